@@ -53,19 +53,24 @@ describe('meta.json', () => {
     expect(decodeSnapshotMeta(text).meta).toEqual(named);
   });
 
-  it('with a checksum says what was written, or nothing, when a bit has turned', () => {
+  it('with a checksum is refused when any bit has changed, also one of the checksum', () => {
     const { meta, crc } = decodeSnapshotMeta(GOLDEN);
     const stored = { meta: { ...meta, clusterID: '0123456789abcdef' }, crc };
     const bytes = utf8(encodeSnapshotMeta(stored));
     for (let bit = 0; bit < 8 * bytes.length; bit += 1) {
       const damaged = bytes.slice();
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      try {
-        expect(decodeSnapshotMeta(new TextDecoder().decode(damaged))).toEqual(stored);
-      } catch (error) {
-        expect(error).toMatchObject({ code: 'ERR_MALFORMED_SNAPSHOT_META' });
-      }
+      expect(() => decodeSnapshotMeta(new TextDecoder().decode(damaged))).toThrow('malformed');
     }
+  });
+
+  it('is refused when an address and both of our keys are damaged (seed 733122740)', () => {
+    const { meta, crc } = decodeSnapshotMeta(GOLDEN);
+    const damaged = encodeSnapshotMeta({ meta: { ...meta, clusterID: '0123456789abcdef' }, crc })
+      .replace(':7002', ':7003')
+      .replace('ClusterID', 'BlusterID')
+      .replace('MetaCRC', 'MetaCRB');
+    expect(() => decodeSnapshotMeta(damaged)).toThrow('its checksum is wrong');
   });
 
   it('writes what is unfinished with null', () => {
@@ -110,6 +115,9 @@ describe('meta.json', () => {
     ['{"Configuration":{"Servers":{}}}', 'Servers must be an array, got {}'],
     ['{"Configuration":{"Servers":[1]}}', 'Server must be an object, got 1'],
     ['{"Configuration":{"Servers":[{"Suffrage":3}]}}', 'Suffrage must be 0, 1 or 2, got 3'],
+    ['{"Configuration":{"Servers":[{"Suffrace":1,"ID":"a","Address":"b"}]}}', 'no Suffrage in {'],
+    ['{"Configuration":{"Servers":[{"Suffrage":1,"IE":"a","Address":"b"}]}}', 'no ID in {'],
+    ['{"Configuration":{"Servers":[{"Suffrage":1,"ID":"a","Addrest":"b"}]}}', 'no Address in {'],
   ])('refuses %s (S199)', (text, complaint) => {
     expect(() => decodeSnapshotMeta(text)).toThrow(complaint);
   });

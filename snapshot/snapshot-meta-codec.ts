@@ -19,11 +19,15 @@ function escapeAsGo(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
 }
 
-/** The end of meta.json: the checksum of all that is before it. */
-const CHECKSUM = /,"MetaCRC":"([0-9a-f]{8})"\}\n$/;
+/**
+ * The checksum after the cluster ID. Its shape identifies it, not its key: otherwise damage to the
+ * key would turn the check off.
+ */
+const CHECKSUM = /(?<=,".{9}":"[^"]*"),".{7}":".{8}"\}\s*$/;
 
-function checksumOf(text: string): string {
-  return crc32(utf8(text)).toString(16).padStart(8, '0');
+/** Ends the JSON object that `text` begins with the checksum of `text`. */
+function withChecksum(text: string): string {
+  return `${text},"MetaCRC":"${crc32(utf8(text)).toString(16).padStart(8, '0')}"}\n`;
 }
 
 /**
@@ -49,9 +53,7 @@ export function encodeSnapshotMeta({ meta, crc }: StoredSnapshotMeta): string {
     ClusterID: meta.clusterID,
   });
   const escaped = text.replace(escapedByGo, escapeAsGo);
-  if (meta.clusterID === undefined) return `${escaped}\n`;
-  const checked = escaped.slice(0, -1);
-  return `${checked},"MetaCRC":"${checksumOf(checked)}"}\n`;
+  return meta.clusterID === undefined ? `${escaped}\n` : withChecksum(escaped.slice(0, -1));
 }
 
 function malformed(text: string, cause?: Error): RaftError {
@@ -102,6 +104,9 @@ function decodeServer(value: unknown): Server {
   const suffrage = fields.integer('Suffrage');
   const known = Object.values(ServerSuffrage).find((candidate) => candidate === suffrage);
   if (known === undefined) throw malformed(`Suffrage must be 0, 1 or 2, got ${suffrage}`);
+  // Go's files have no checksum, and a damaged key `Suffrage` would turn a nonvoter into a voter.
+  const missing = ['Suffrage', 'ID', 'Address'].find((key) => fields.get(key) === undefined);
+  if (missing !== undefined) throw malformed(`no ${missing} in ${JSON.stringify(value)}`);
   return { suffrage: known, id: fields.text('ID'), address: fields.text('Address') };
 }
 
@@ -114,11 +119,11 @@ function decodeConfiguration(value: unknown): Configuration {
 /**
  * What meta.json says. Keys may be in any case, unknown ones are skipped, absent ones are zero (an
  * absent Version is version 0), as in Go. Throws a `RaftError` (`ERR_MALFORMED_SNAPSHOT_META`),
- * also for numbers above 2^53-1, which could not be kept exactly.
+ * also for a server that lacks a key, and for numbers above 2^53-1, which are not exact.
  */
 export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   const checksum = CHECKSUM.exec(text);
-  if (checksum !== null && checksum[1] !== checksumOf(text.slice(0, checksum.index))) {
+  if (checksum !== null && text !== withChecksum(text.slice(0, checksum.index))) {
     throw malformed('its checksum is wrong');
   }
   const fields = new Fields('meta.json', parseJSON(text));
