@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { concatBytes } from '../internal/bytes.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 
 function bytes(length: number, first: number): Uint8Array {
@@ -62,6 +63,24 @@ describe('room for a message that spans chunks', () => {
     expect(read).toEqual(
       Array.from({ length: 6 }, (_, i) => new Uint8Array(5000 + 700 * i).fill(i + 1)),
     );
+  });
+
+  it('is used again although each chunk ends within a message', () => {
+    // Whatever buffer an earlier test has left is taken here.
+    pushInChunks(new ReceiveBuffer(), new Uint8Array(2), 1);
+    const all = concatBytes(Array.from({ length: 200 }, (_, i) => message(4996, i)));
+    const buffer = new ReceiveBuffer();
+    const read: string[] = [];
+    const copy = vi.spyOn(Uint8Array.prototype, 'set');
+    for (let at = 0; at < all.length; at += 1000) {
+      buffer.push(all.slice(at, at + 1000));
+      const data = buffer.takeValues(1)?.bytes();
+      if (data) read.push(`${data.length} of ${[...new Set(data)]}`);
+    }
+    const buffers = new Set(copy.mock.contexts);
+    copy.mockRestore();
+    expect(read).toEqual(Array.from({ length: 200 }, (_, i) => `4996 of ${i}`));
+    expect(buffers.size).toBeLessThan(10);
   });
 
   it('is not shared by two who are in the middle of a message', () => {

@@ -109,7 +109,10 @@ export class ReceiveBuffer {
   }
 
   #makeRoom(count: number): void {
-    const room = roomFor(this.length + count);
+    // Under load the next message has always begun, so the buffer never becomes the spare one.
+    const isReusable = this.#isRoom && this.#bytes.length <= MAX_SPARE_BYTES;
+    const fits = isReusable && 2 * (this.length + count) <= this.#bytes.length;
+    const room = fits ? this.#bytes : roomFor(this.length + count);
     room.set(this.#bytes.subarray(this.#start, this.#end));
     this.#end = this.length;
     this.#start = 0;
