@@ -36,7 +36,7 @@ describe('crc32', () => {
     const bytes = Uint8Array.from({ length: 600 }, () => randomInteger(random, 0, 255));
     for (let end = 0; end <= bytes.length; end += 7) {
       const part = bytes.subarray(end >> 1, end);
-      expect(crc32InJavaScript(part, end)).toBe(crc32(part, 0, part.length, end));
+      expect(crc32InJavaScript(bytes, end >> 1, end, end)).toBe(crc32(part, 0, part.length, end));
     }
   });
 

@@ -2,13 +2,16 @@
 const POLYNOMIAL = 0xedb88320;
 
 /**
- * Node's version. Also for a few bytes: until V8 has optimized a loop in JavaScript, which takes a
- * second, that would take a hundred times as long. The simulator also runs without Node.
+ * Up to this size, JavaScript is faster than a call of Node: five times with 8 bytes. More bytes
+ * would be slow until V8 has optimized the loop.
  */
+const MAX_SHORT_BYTES = 16;
+
+/** Node's version; the simulator also runs without Node. */
 const native = globalThis.process?.getBuiltinModule?.('node:zlib')?.crc32;
 
 /** The effect of each value of a byte. */
-const table = Uint32Array.from({ length: 256 }, (_, byte) => {
+const table = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit += 1) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
   return crc;
@@ -23,13 +26,22 @@ const table = Uint32Array.from({ length: 256 }, (_, byte) => {
  * @returns an unsigned 32-bit integer
  */
 export function crc32(bytes: Uint8Array, start = 0, end = bytes.length, seed = 0): number {
-  const part = end - start === bytes.length ? bytes : bytes.subarray(start, end);
-  return native === undefined ? crc32InJavaScript(part, seed) : native(part, seed);
+  if (native === undefined || end - start <= MAX_SHORT_BYTES) {
+    return crc32InJavaScript(bytes, start, end, seed);
+  }
+  return native(end - start === bytes.length ? bytes : bytes.subarray(start, end), seed);
 }
 
 /** The same without Node. */
-export function crc32InJavaScript(bytes: Uint8Array, seed: number): number {
+export function crc32InJavaScript(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  seed: number,
+): number {
   let crc = ~seed;
-  for (const byte of bytes) crc = (crc >>> 8) ^ (table[(crc ^ byte) & 0xff] ?? 0);
+  for (let at = start; at < end; at += 1) {
+    crc = (crc >>> 8) ^ (table[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0);
+  }
   return ~crc >>> 0;
 }

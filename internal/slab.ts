@@ -24,16 +24,19 @@ let used = 0;
  */
 export function sliceOf(bytes: Uint8Array, start = 0, end = bytes.length): Uint8Array {
   const size = end - start;
-  if (size > LARGEST_SHARED_BYTES) fillYoungHeap(BUFFERS_PER_COPY * size);
-  if (size <= LARGEST_INLINE_BYTES || size > LARGEST_SHARED_BYTES) {
-    return copyingSlice.call(bytes, start, end);
+  if (size <= LARGEST_INLINE_BYTES) return copyingSlice.call(bytes, start, end);
+  const source = size === bytes.length ? bytes : bytes.subarray(start, end);
+  if (size > LARGEST_SHARED_BYTES) {
+    fillYoungHeap(BUFFERS_PER_COPY * size);
+    // Unlike `slice`, the constructor does not fill the memory with zeros first.
+    return new Uint8Array(source);
   }
   if (used + size > SLAB_BYTES) {
     slab = new Uint8Array(SLAB_BYTES);
     used = 0;
   }
   const copy = slab.subarray(used, used + size);
-  copy.set(size === bytes.length ? bytes : bytes.subarray(start, end));
+  copy.set(source);
   used += size;
   return copy;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Timestamp, ZERO_TIME, ZONE_UTC } from './timestamp.ts';
+import { sharedTimestamp, Timestamp, ZERO_TIME, ZONE_UTC } from './timestamp.ts';
 
 describe('Timestamp', () => {
   it('is a Date that keeps the nanoseconds and the zone (S200)', () => {
@@ -33,5 +33,24 @@ describe('ZERO_TIME', () => {
     expect(ZERO_TIME.isZero).toBe(true);
     expect(new Timestamp(ZERO_TIME.unixSeconds, 1).isZero).toBe(false);
     expect(new Timestamp(0, 0).isZero).toBe(false);
+  });
+});
+
+describe('sharedTimestamp', () => {
+  it('is the last one again, unless a user has changed that', () => {
+    const first = sharedTimestamp(5, 7, null);
+    expect(sharedTimestamp(5, 7, null)).toBe(first);
+    first.setMilliseconds(3);
+    expect(sharedTimestamp(5, 7, null).getTime()).toBe(5000);
+  });
+
+  it.each([
+    [6, 7, null],
+    [5, 8, null],
+    [5, 7, 0],
+  ])('tells %s s, %s ns in zone %s from a similar time', (...fields) => {
+    sharedTimestamp(5, 7, null);
+    const { unixSeconds, nanoseconds, zoneOffsetSeconds } = sharedTimestamp(...fields);
+    expect([unixSeconds, nanoseconds, zoneOffsetSeconds]).toEqual(fields);
   });
 });

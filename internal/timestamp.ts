@@ -41,3 +41,22 @@ export class Timestamp extends Date {
 
 /** Go's zero time: 0001-01-01T00:00:00Z. */
 export const ZERO_TIME = new Timestamp(-SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH, 0);
+
+let lastShared = ZERO_TIME;
+
+/**
+ * A {@link Timestamp} that may be the one of the last call: the entries of a batch have the same
+ * time, and creating a `Date` is slow.
+ */
+export function sharedTimestamp(
+  seconds: number,
+  nanoseconds: number,
+  zone: number | null,
+): Timestamp {
+  const isSame =
+    lastShared.nanoseconds === nanoseconds &&
+    lastShared.zoneOffsetSeconds === zone &&
+    lastShared.getTime() === seconds * 1000 + Math.floor(nanoseconds / 1e6);
+  if (!isSame) lastShared = new Timestamp(seconds, nanoseconds, zone);
+  return lastShared;
+}

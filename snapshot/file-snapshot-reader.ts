@@ -14,12 +14,15 @@ export async function checksumOf(
   chunkBytes = CHUNK_BYTES,
 ): Promise<Uint8Array> {
   const checksum = new Crc64();
-  const chunk = new Uint8Array(chunkBytes);
-  for (let position = 0; ; ) {
-    const read = await file.read(chunk, position);
+  let [chunk, next] = [new Uint8Array(chunkBytes), new Uint8Array(chunkBytes)];
+  let reading = file.read(chunk, 0);
+  for (let position = 0; ; [chunk, next] = [next, chunk]) {
+    const read = await reading;
     if (read === 0) return checksum.digest();
-    checksum.update(chunk.subarray(0, read));
     position += read;
+    // Another thread reads while this one computes.
+    reading = file.read(next, position);
+    checksum.update(chunk.subarray(0, read));
   }
 }
 

@@ -1,6 +1,6 @@
 import { copyBytes } from '../internal/bytes.ts';
 import { crc32 } from '../internal/crc32.ts';
-import { Timestamp } from '../internal/timestamp.ts';
+import { sharedTimestamp, Timestamp } from '../internal/timestamp.ts';
 import { DAMAGE_ADVICE, RaftError } from '../raft/errors.ts';
 import { isLogType, type Log, logTypeToString } from '../raft/log.ts';
 
@@ -33,9 +33,12 @@ const TWO_TO_32 = 4_294_967_296;
 /** A length has four bytes; LMDB itself allows no longer value either. */
 const MAX_RECORD_BYTES = TWO_TO_32 - 1;
 
-/** The error for damaged data. */
-export function corrupt(what: string, detail: string): RaftError {
-  const text = `${what} is damaged on disk: ${detail}; ${DAMAGE_ADVICE}`;
+/** An entry is passed by its index: building its name for each read would be slow. */
+const nameOf = (what: string | number): string => (typeof what === 'number' ? `log ${what}` : what);
+
+/** The error for damaged data: `what` is its name, or the index of an entry. */
+export function corrupt(what: string | number, detail: string): RaftError {
+  const text = `${nameOf(what)} is damaged on disk: ${detail}; ${DAMAGE_ADVICE}`;
   return new RaftError('ERR_STORE_CORRUPT', text);
 }
 
@@ -92,12 +95,12 @@ function seal(record: Uint8Array, view: DataView, offset: number, end: number, k
  * Throws unless `record` has a version that is understood and the right checksum. `keySum` is the
  * checksum of its key.
  */
-function checkEnvelope(record: Uint8Array, keySum: number, what: string): void {
+function checkEnvelope(record: Uint8Array, keySum: number, what: string | number): void {
   const version = record[0] ?? 0;
   if (version > RECORD_VERSION) {
     throw new RaftError(
       'ERR_STORE_VERSION',
-      `${what} has record version ${version}, written by a newer release; ` +
+      `${nameOf(what)} has record version ${version}, written by a newer release; ` +
         `this one understands version ${RECORD_VERSION}`,
     );
   }
@@ -225,19 +228,18 @@ export function encodeLog(log: Log): Pair {
  * is damaged; both name the index. `seed` is the one that it was written with.
  */
 export function decodeRecord(index: number, record: Uint8Array, seed = 0, take = part): Log {
-  const what = `log ${index}`;
-  checkEnvelope(record, keySumOf(index, seed), what);
+  checkEnvelope(record, keySumOf(index, seed), index);
   if (record.length < LOG_HEADER_BYTES) {
-    throw corrupt(what, `expected ${LOG_HEADER_BYTES} bytes or more, got ${record.length}`);
+    throw corrupt(index, `expected ${LOG_HEADER_BYTES} bytes or more, got ${record.length}`);
   }
   const type = typeOf(record);
   const flags = record[FLAGS] ?? 0;
-  if (!isLogType(type)) throw corrupt(what, `entry type ${logTypeToString(type)} does not exist`);
-  if ((flags & ~KNOWN_FLAGS) !== 0) throw corrupt(what, `flags ${flags} do not exist`);
+  if (!isLogType(type)) throw corrupt(index, `entry type ${logTypeToString(type)} does not exist`);
+  if ((flags & ~KNOWN_FLAGS) !== 0) throw corrupt(index, `flags ${flags} do not exist`);
   const term = getInt64(record, TERM);
-  if (!Number.isSafeInteger(term) || term < 0) throw corrupt(what, `term ${term} is out of range`);
+  if (!Number.isSafeInteger(term) || term < 0) throw corrupt(index, `term ${term} is out of range`);
   const dataStart = LOG_HEADER_BYTES + getUint32(record, EXTENSIONS_LENGTH);
-  if (dataStart > record.length) throw corrupt(what, 'its extensions reach beyond its end');
+  if (dataStart > record.length) throw corrupt(index, 'its extensions reach beyond its end');
   const zone = (flags & IN_UTC) === 0 ? getUint32(record, ZONE) | 0 : null;
   return {
     index,
@@ -245,7 +247,7 @@ export function decodeRecord(index: number, record: Uint8Array, seed = 0, take =
     type,
     extensions: (flags & HAS_EXTENSIONS) === 0 ? null : take(record, LOG_HEADER_BYTES, dataStart),
     data: (flags & HAS_DATA) === 0 ? null : take(record, dataStart, record.length),
-    appendedAt: new Timestamp(getInt64(record, SECONDS), getUint32(record, NANOSECONDS), zone),
+    appendedAt: sharedTimestamp(getInt64(record, SECONDS), getUint32(record, NANOSECONDS), zone),
   };
 }
 

@@ -28,7 +28,8 @@ export class FileWindow {
   async load(offset: number, length: number): Promise<boolean> {
     // A damaged length may be gigabytes.
     if (length > this.#minBytes && offset + length > (await this.#file.size())) return false;
-    const bytes = new Uint8Array(Math.max(length, this.#minBytes));
+    const size = Math.max(length, this.#minBytes);
+    const bytes = this.#bytes.length === size ? this.#bytes : new Uint8Array(size);
     let filled = 0;
     while (filled < bytes.length) {
       const count = await this.#file.read(bytes.subarray(filled), offset + filled);
@@ -45,7 +46,7 @@ export class FileWindow {
     return getUint32(this.#bytes, offset - this.#start);
   }
 
-  /** A view of the bytes from `start` to `end`. */
+  /** A view of the bytes from `start` to `end`; the next `load` may overwrite them. */
   view(start: number, end: number): Uint8Array {
     return this.#bytes.subarray(start - this.#start, end - this.#start);
   }

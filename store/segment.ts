@@ -27,7 +27,7 @@ const MAX_SPARE_BYTES = 16 << 20;
 /** A read takes so many bytes at least, unless the segments are smaller. */
 const MIN_READ_BYTES = 64 << 10;
 /** A read takes no more bytes at once, unless an entry is larger. */
-const MAX_READ_BYTES = 1 << 20;
+const MAX_READ_BYTES = 512 << 10;
 
 const TWO_TO_32 = 4_294_967_296;
 
@@ -177,7 +177,7 @@ export class Segment {
     const window = new FileWindow(file, atOnce);
     const load = async (offset: number, length: number): Promise<void> => {
       if (await window.load(offset, length)) return;
-      throw corrupt(`log ${first + logs.length}`, 'the file ends before it');
+      throw corrupt(first + logs.length, 'the file ends before it');
     };
     const logs: Log[] = [];
     let sizeBytes = 0;
@@ -196,7 +196,7 @@ export class Segment {
       this.#offsets.add(index, at);
       if (index >= first) {
         const expected = first + logs.length;
-        if (index !== expected) throw corrupt(`log ${expected}`, `log ${index} is in its place`);
+        if (index !== expected) throw corrupt(expected, `log ${index} is in its place`);
         if (!window.has(at, end - at)) await load(at, end - at); // Limit: bytes read at once
         const record = window.view(at + RECORD_HEAD_BYTES, end);
         const log = decodeRecord(index, record, this.#seed, sliceOf);

@@ -1,4 +1,8 @@
-import { SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH, Timestamp, ZERO_TIME } from '../timestamp.ts';
+import {
+  SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH,
+  sharedTimestamp,
+  type Timestamp,
+} from '../timestamp.ts';
 import { MsgpackError } from './error.ts';
 
 /** How far a `Date` reaches from the epoch, in seconds; Go's times reach further. */
@@ -15,7 +19,7 @@ function checked(seconds: number, nanoseconds: number, zone: number | null): Tim
   if (nanoseconds > 999_999_999) {
     throw new MsgpackError(`expected at most 999999999 nanoseconds, got ${nanoseconds}`);
   }
-  return new Timestamp(seconds, nanoseconds, zone);
+  return sharedTimestamp(seconds, nanoseconds, zone);
 }
 
 /** Encoded times are copied out at once, so that none of them needs memory of its own. */
@@ -116,28 +120,8 @@ function decodeBinaryTime(bytes: Uint8Array, at: number, size: 15 | 16): Timesta
   );
 }
 
-/** The bytes that were read last and their time: neighbouring entries mostly have the same. */
-const decodedBytes = new Uint8Array(16);
-let decodedSize: number | null = null;
-let decodedLast = ZERO_TIME;
-
-function isDecodedLast(bytes: Uint8Array, at: number, size: number): boolean {
-  if (size !== decodedSize) return false;
-  for (let i = 0; i < size; i += 1) if (bytes[at + i] !== decodedBytes[i]) return false;
-  return true;
-}
-
 /** The moment that the `size` bytes at `at` stand for, in either form. */
 export function decodeTime(bytes: Uint8Array, at: number, size: number): Timestamp {
-  if (isDecodedLast(bytes, at, size)) return decodedLast;
-  const time = decodeAnew(bytes, at, size);
-  decodedBytes.set(bytes.subarray(at, at + size));
-  decodedSize = size;
-  decodedLast = time;
-  return time;
-}
-
-function decodeAnew(bytes: Uint8Array, at: number, size: number): Timestamp {
   switch (size) {
     case 4:
       return checked(readUint32(bytes, at), 0, null);
