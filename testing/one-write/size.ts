@@ -46,3 +46,5 @@ for (const folder of FOLDERS) {
   console.log(`${folder.padEnd(13)}${lines}   ${calledIn([folder])}`);
 }
 console.log(`${'raft + store'.padEnd(23)}   ${calledIn(['raft', 'store'])}`);
+const forNode = linesIn('store') - linesIn('store/indexeddb');
+console.log(`store without the one for browsers: ${forNode.toLocaleString('en')} code lines`);

@@ -1,0 +1,59 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import process from 'node:process';
+import { startChild } from '../interop/suite/child-process.ts';
+import { contenders } from './contenders.ts';
+import { newRunner, type Runner } from './measure.ts';
+import { planOf } from './plan.ts';
+import { ACTIVITIES, sharesOf } from './profile-shares.ts';
+
+const MAX_REPORT_BYTES = 2 ** 28;
+
+/** Samples all processors during one round, and returns the report of `perf`. */
+async function profileRound(runner: Runner, file: string): Promise<string> {
+  // perf records while `cat` runs: from its first echo to the end of its input.
+  const perf = startChild('perf', ['record', '-qaNB', '-F', '997', '-o', file, 'cat']);
+  perf.stderr.pipe(process.stderr);
+  const closed = once(perf, 'close');
+  perf.stdin.write('\n');
+  await Promise.race([once(perf.stdout, 'data'), closed]);
+  if (perf.exitCode !== null) throw new Error('perf cannot sample all processors: run as root');
+  try {
+    await runner.round();
+  } finally {
+    perf.stdin.end();
+    await closed;
+  }
+  const report = ['report', '-q', '-i', file, '-F', 'sample,comm,dso,sym', '-t', '\t'];
+  return execFileSync('perf', report, { encoding: 'utf8', maxBuffer: MAX_REPORT_BYTES });
+}
+
+/** Prints what the processors do during a round of quorate, for each row of the benchmark. */
+async function main(): Promise<void> {
+  const { rows, length } = planOf(process.argv.slice(2));
+  const directory = await mkdtemp(path.join(tmpdir(), 'quorate-profile-'));
+  console.log(`| | ${ACTIVITIES.join(' | ')} |\n|${' --- |'.repeat(1 + ACTIVITIES.length)}`);
+  for (const [at, row] of rows.entries()) {
+    const runner = await newRunner(row, contenders[row.contenders[0] ?? 'ours'], length);
+    try {
+      // In the first round, V8 still optimizes the code.
+      await runner.round();
+      const report = await profileRound(runner, path.join(directory, `${at + 1}.data`));
+      const cells = sharesOf(report).map((share) => `${Math.round(100 * share)} %`);
+      console.log(`| ${row.name} | ${cells.join(' | ')} |`);
+    } finally {
+      await runner.close();
+    }
+  }
+  console.log(`\nThe functions of the first row: perf report -i ${directory}/1.data`);
+}
+
+try {
+  await main();
+} catch (error) {
+  console.error(`no profile (it needs Linux and perf): ${String(error)}`);
+  process.exitCode = 1;
+}
