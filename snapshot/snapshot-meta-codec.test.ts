@@ -4,7 +4,7 @@ import { utf8 } from '../internal/bytes.ts';
 import { Crc64 } from '../internal/crc64.ts';
 import { Configuration } from '../raft/configuration.ts';
 import { RaftError } from '../raft/errors.ts';
-import { decodeSnapshotMeta, encodeSnapshotMeta } from './snapshot-meta-codec.ts';
+import { decodeMetaOf, decodeSnapshotMeta, encodeSnapshotMeta } from './snapshot-meta-codec.ts';
 
 // Written by hashicorp/raft v1.7.3, for the 13 bytes of STATE.
 const GOLDEN =
@@ -57,7 +57,8 @@ describe('meta.json', () => {
     const { meta, crc } = decodeSnapshotMeta(GOLDEN);
     const stored = { meta: { ...meta, clusterID: '0123456789abcdef' }, crc };
     const bytes = utf8(encodeSnapshotMeta(stored));
-    for (let bit = 0; bit < 8 * bytes.length; bit += 1) {
+    // The last byte is the end of the line.
+    for (let bit = 0; bit < 8 * (bytes.length - 1); bit += 1) {
       const damaged = bytes.slice();
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       expect(() => decodeSnapshotMeta(new TextDecoder().decode(damaged))).toThrow('malformed');
@@ -72,6 +73,21 @@ describe('meta.json', () => {
       .replace('MetaCRC', 'MetaCRB');
     expect(() => decodeSnapshotMeta(damaged)).toThrow('its checksum is wrong');
   });
+
+  it('is checked with any cluster ID, and any end of line', () => {
+    const { meta, crc } = decodeSnapshotMeta(GOLDEN);
+    const text = encodeSnapshotMeta({ meta: { ...meta, clusterID: 'a"b' }, crc }).trimEnd();
+    expect(decodeSnapshotMeta(`${text}\r\n`).meta.clusterID).toBe('a"b');
+    expect(() => decodeSnapshotMeta(text.replace(':7002', ':7003'))).toThrow('checksum is wrong');
+  });
+
+  it.each(['Version', 'Configuration', 'Servers', 'ConfigurationIndex'])(
+    'of Go is refused when the key %s is damaged',
+    (key) => {
+      const damaged = GOLDEN.replace(`"${key}"`, `"X${key.slice(1)}"`);
+      expect(() => decodeMetaOf('3-10-1795249495969', damaged)).toThrow(`it has no ${key}`);
+    },
+  );
 
   it('writes what is unfinished with null', () => {
     const { meta } = decodeSnapshotMeta('{"Version":1,"ID":"x"}');

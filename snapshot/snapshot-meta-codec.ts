@@ -23,7 +23,7 @@ function escapeAsGo(character: string): string {
  * The checksum after the cluster ID. Its shape identifies it, not its key: otherwise damage to the
  * key would turn the check off.
  */
-const CHECKSUM = /(?<=,".{9}":"[^"]*"),".{7}":".{8}"\}\s*$/;
+const CHECKSUM = /(?<=,".{9}":"(?:[^"]|\\")*"),".{7}":".{8}"\}\s*$/;
 
 /** Ends the JSON object that `text` begins with the checksum of `text`. */
 function withChecksum(text: string): string {
@@ -123,7 +123,7 @@ function decodeConfiguration(value: unknown): Configuration {
  */
 export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   const checksum = CHECKSUM.exec(text);
-  if (checksum !== null && text !== withChecksum(text.slice(0, checksum.index))) {
+  if (checksum !== null && `${text.trimEnd()}\n` !== withChecksum(text.slice(0, checksum.index))) {
     throw malformed('its checksum is wrong');
   }
   const fields = new Fields('meta.json', parseJSON(text));
@@ -144,6 +144,9 @@ export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   };
 }
 
+/** hashicorp/raft 1.0 added these keys together. If one alone is missing, its name is damaged. */
+const MEMBER_KEYS = ['Version', 'Configuration', 'Servers', 'ConfigurationIndex'];
+
 /**
  * What meta.json says of the snapshot in the directory `name`, as {@link decodeSnapshotMeta} does.
  * Throws the same error if it says another ID, which is used to delete the snapshot later, or
@@ -153,6 +156,8 @@ export function decodeMetaOf(name: string, text: string): StoredSnapshotMeta {
   const stored = decodeSnapshotMeta(text);
   const { id, term, index } = stored.meta;
   if (id !== name) throw malformed(`expected ID ${name}, got ${JSON.stringify(id)}`);
+  const missing = MEMBER_KEYS.filter((key) => !new RegExp(`"${key}"`, 'i').test(text));
+  if (missing.length === 1) throw malformed(`it has no ${missing}`);
   const age = ageOf(name);
   if (age === null || (age.term === term && age.index === index)) return stored;
   throw malformed(`expected entry ${age.index} of term ${age.term}, got ${index} of term ${term}`);
