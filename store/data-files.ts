@@ -77,10 +77,8 @@ export async function checkDirectory(path: string): Promise<void> {
   await checkNothingLost(path);
   const free = await freeBytes(path);
   if (free < MIN_FREE_BYTES) {
-    throw new RaftError(
-      'ERR_STORE_FULL',
-      `a new store needs ${MIN_FREE_BYTES} bytes, the disk has ${free}`,
-    );
+    const text = `a new store needs ${MIN_FREE_BYTES} bytes, the disk has ${free}`;
+    throw new RaftError('ERR_STORE_FULL', text);
   }
 }
 

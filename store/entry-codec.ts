@@ -29,7 +29,7 @@ const HAS_DATA = 2;
 const IN_UTC = 4;
 const KNOWN_FLAGS = HAS_EXTENSIONS | HAS_DATA | IN_UTC;
 
-const TWO_TO_32 = 4_294_967_296;
+export const TWO_TO_32 = 4_294_967_296;
 /** A length has four bytes; LMDB itself allows no longer value either. */
 const MAX_RECORD_BYTES = TWO_TO_32 - 1;
 
@@ -43,7 +43,7 @@ export function corrupt(what: string | number, detail: string): RaftError {
 }
 
 /** Writes an integer from -2^53 to 2^53 as eight bytes, big-endian, two's complement. */
-function setInt64(view: DataView, offset: number, value: number): void {
+export function setInt64(view: DataView, offset: number, value: number): void {
   view.setInt32(offset, Math.floor(value / TWO_TO_32));
   view.setUint32(offset + 4, value >>> 0);
 }
@@ -129,10 +129,8 @@ function recordSizeBytes(log: Log): number {
 }
 
 function refuse(log: Log, expected: string, came: unknown): never {
-  throw new RaftError(
-    'ERR_INVALID_ARGUMENT',
-    `log ${log.index}: ${expected} expected, got ${String(came)}`,
-  );
+  const text = `log ${log.index}: ${expected} expected, got ${String(came)}`;
+  throw new RaftError('ERR_INVALID_ARGUMENT', text);
 }
 
 /** Callers without types can pass anything; it must be rejected before a byte is written. */

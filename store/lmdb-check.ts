@@ -1,6 +1,7 @@
 import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
+import { utf8ToString } from '../internal/bytes.ts';
 import { DAMAGE_ADVICE, RaftError } from '../raft/errors.ts';
 import {
   damaged,
@@ -24,9 +25,15 @@ import {
 
 /** Pages read before yielding to the event loop: about a millisecond. */
 const READS_PER_TURN = 256;
+/** Unused pages beyond the end of the file. LMDB maps them, and crashes if there are too many. */
+const MAX_UNWRITTEN_PAGES = 2 ** 20;
 const NUMBER_BYTES = 8;
+/** The flag of a tree whose keys are numbers. */
+const INTEGER_KEYS = 8;
 /** The first two pages are meta pages. */
 const FIRST_PAGE = 2;
+/** The keys of the main tree of a store. */
+const NAMES = ['format', 'logs', 'stable'];
 
 interface Visit {
   readonly page: number;
@@ -46,24 +53,41 @@ class PageCheck {
     this.#file = file;
     this.#meta = meta;
     this.#sizeBytes = sizeBytes;
+    this.#checkEnd(meta.lastPage - MAX_UNWRITTEN_PAGES, 1);
     this.#taken = new Uint8Array(Math.ceil((meta.lastPage + 1) / 8));
   }
 
-  async all(): Promise<void> {
+  async all(older: Meta): Promise<void> {
     const { free, main } = this.#meta;
     await this.#tree(free, (node, page) => this.#freePages(node, page));
     const named: Tree[] = [];
-    await this.#tree(main, ({ flags, sizeBytes, dataAt }, page) => {
+    const names: string[] = [];
+    await this.#tree(main, ({ key, flags, sizeBytes, dataAt }, page) => {
+      names.push(utf8ToString(key).replace(/\0$/, ''));
       if ((flags & NODE_TREE) !== 0 && sizeBytes === TREE_BYTES) named.push(treeAt(page, dataAt));
     });
     for (const tree of named) await this.#tree(tree, () => {});
+    // LMDB would create an empty database in the place of one with a damaged name.
+    const isOurs = names.includes('format') && names.length === NAMES.length;
+    if (isOurs && `${names}` !== `${NAMES}`) throw damaged(`expected ${NAMES}, got ${names}`);
+    // With a damaged transaction number, LMDB would undo the last write.
+    if (this.#writtenAt(older.main) <= this.#writtenAt(main)) return;
+    throw damaged('the older meta page has the newer data');
+  }
+
+  /** The transaction that last changed a tree. LMDB keeps the trees of both meta pages intact. */
+  #writtenAt({ root }: Tree): number {
+    if (root === null || root > this.#sizeBytes / this.#meta.pageBytes) return 0;
+    return headOf(this.#bytes(root, HEADER_BYTES)).transaction;
   }
 
   /** Visits the pages of a tree in the order of its keys. */
   async #tree(tree: Tree, take: (node: PageNode, page: Uint8Array) => void): Promise<void> {
     const found = { pages: 0, entries: 0 };
     const isFree = tree === this.#meta.free;
-    let last: Uint8Array | null = null;
+    if (tree.flags !== (isFree ? INTEGER_KEYS : 0)) throw damaged(`a tree has flags ${tree.flags}`);
+    // No key is empty.
+    let last: Uint8Array = new Uint8Array(0);
     const visits: Visit[] = tree.root === null ? [] : [{ page: tree.root, depth: 1 }];
     for (let next = visits.pop(); next !== undefined; next = visits.pop()) {
       const { page: number, depth } = next;
@@ -81,7 +105,7 @@ class PageCheck {
         continue;
       }
       for (const node of nodes) {
-        if (!isFree && last !== null && Buffer.compare(last, node.key) >= 0) {
+        if (!isFree && Buffer.compare(last, node.key) >= 0) {
           throw damaged(`page ${number} is damaged: its keys are not in order`);
         }
         last = node.key;
@@ -97,6 +121,7 @@ class PageCheck {
 
   /** Marks the pages of a large value as used; returns their number. */
   #value({ flags, sizeBytes, dataAt }: PageNode, page: Uint8Array, number: number): number {
+    if (flags > NODE_TREE) throw damaged(`page ${number} is damaged: an entry has flags ${flags}`);
     if ((flags & NODE_BIG) === 0) {
       if (dataAt + sizeBytes <= page.length) return 0;
       throw damaged(`page ${number} is damaged: a value is cut off`);
@@ -106,11 +131,8 @@ class PageCheck {
     this.#take(first, pages);
     this.#checkEnd(first, pages);
     // LMDB trusts this header when it frees the pages, and would free pages in use.
-    const { overflowPages } = this.#checkHead(
-      this.#bytes(first, HEADER_BYTES),
-      first,
-      PAGE_OVERFLOW,
-    );
+    const header = this.#bytes(first, HEADER_BYTES);
+    const { overflowPages } = this.#checkHead(header, first, PAGE_OVERFLOW);
     if (overflowPages === pages) return pages;
     throw damaged(`page ${first} is damaged: it begins ${overflowPages} pages, not ${pages}`);
   }
@@ -136,9 +158,7 @@ class PageCheck {
 
   #take(first: number, count: number): void {
     if (first < FIRST_PAGE || first + count - 1 > this.#meta.lastPage) {
-      throw damaged(
-        `something is said to lie on page ${first}, and the last is ${this.#meta.lastPage}`,
-      );
+      throw damaged(`a tree uses page ${first}, and the last is ${this.#meta.lastPage}`);
     }
     for (let page = first; page < first + count; page += 1) {
       const bit = 1 << (page & 7);
@@ -190,7 +210,7 @@ export async function checkPages(path: string): Promise<void> {
   try {
     const meta = await readMeta(file);
     try {
-      await new PageCheck(file, meta, (await file.stat()).size).all();
+      await new PageCheck(file, meta, (await file.stat()).size).all(meta.older);
     } catch (thrown) {
       const { transaction } = await readMeta(file);
       if (transaction === meta.transaction) throw thrown;

@@ -8,7 +8,7 @@ import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from './data-fil
 import { DirectoryLock } from './directory-lock.ts';
 import type { Pair } from './entry-codec.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
-import type { KeyDatabase } from './stable-keys.ts';
+import { checkKeys, type KeyDatabase } from './stable-keys.ts';
 
 const FORMAT_KEY = utf8('format');
 /** Address space reserved at the start; LMDB extends it, so this is no limit. */
@@ -35,10 +35,8 @@ function checkAlone(root: Root): void {
   // kernel), it clears the table of readers. The read for these statistics takes the first place,
   // so a second reader is another process.
   if (statistic(root.getStats(), 'numReaders') === 1) return;
-  throw new RaftError(
-    'ERR_STORE_LOCKED',
-    'it is open in another process, and a store belongs to one process at a time',
-  );
+  const text = 'it is open in another process, and a store belongs to one process at a time';
+  throw new RaftError('ERR_STORE_LOCKED', text);
 }
 
 /** Throws if the environment has an unknown format, or one of another release. */
@@ -90,6 +88,7 @@ export class LMDBEnvironment implements KeyDatabase {
     this.#root = root;
     this.logs = root.openDB<Uint8Array, Uint8Array>('logs', BINARY);
     this.#values = root.openDB<Uint8Array, Uint8Array>('stable', BINARY);
+    checkKeys(this, [...this.#values.getKeys()]);
   }
 
   /** Opens or makes the environment in the directory `path`; see `newLMDBStore` for the errors. */
@@ -152,10 +151,9 @@ export class LMDBEnvironment implements KeyDatabase {
   }
 
   putRecords(records: readonly Pair[]): Promise<void> {
-    const sizeBytes = records.reduce((sum, { record }) => sum + record.length, 0);
     return this.commit(() => {
       for (const { key, record } of records) this.#values.put(key, record);
-    }, sizeBytes);
+    }, records);
   }
 
   writeError(thrown: unknown, sizeBytes: number): Promise<Error> {
@@ -166,13 +164,14 @@ export class LMDBEnvironment implements KeyDatabase {
    * Performs one transaction. Resolves when it is durable; rejects if none of it was written.
    *
    * @param queue puts and removes; must not throw, or the calls before would be written
-   * @param sizeBytes the size of the write, for the error when the disk is full
+   * @param records what it puts: the error names their size when the disk is full
    */
-  async commit(queue: () => void, sizeBytes: number): Promise<void> {
+  async commit(queue: () => void, records: readonly Pair[]): Promise<void> {
     this.checkOwner();
     try {
       await this.#values.batch(queue);
     } catch (thrown) {
+      const sizeBytes = records.reduce((sum, { record }) => sum + record.length, 0);
       throw await this.writeError(thrown, sizeBytes);
     }
     this.checkOwner();

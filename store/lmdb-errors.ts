@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { asError, RaftError } from '../raft/errors.ts';
+import { asError, RaftError, wrapError } from '../raft/errors.ts';
 import { freeBytes } from './data-files.ts';
 
 const MDB_MAP_FULL = -30_792;
@@ -58,30 +58,21 @@ export async function writeError(
   if (thrown instanceof RaftError) return thrown;
   const cause = await reasonOf(thrown);
   const full = FULL_CODES.includes(property(cause, 'code')) || (await isDiskFull(path, sizeBytes));
-  return full
-    ? new RaftError(
-        'ERR_STORE_FULL',
-        `no space left for ${sizeBytes} bytes in the store at ${path}: ${cause.message}`,
-        { cause },
-      )
-    : new RaftError('ERR_STORE_WRITE', `cannot write to the store at ${path}: ${cause.message}`, {
-        cause,
-      });
+  const failure = full ? `no space left for ${sizeBytes} bytes in` : 'cannot write to';
+  const code = full ? 'ERR_STORE_FULL' : 'ERR_STORE_WRITE';
+  return wrapError(code, `${failure} the store at ${path}`, cause);
 }
 
 /** The error for a store at `path` that cannot be opened. */
 export function openError(thrown: unknown, path: string): RaftError {
-  const cause = asError(thrown);
-  const code = cause instanceof RaftError ? cause.code : 'ERR_STORE_OPEN';
-  return new RaftError(code, `cannot open the store at ${path}: ${cause.message}`, { cause });
+  const code = thrown instanceof RaftError ? thrown.code : 'ERR_STORE_OPEN';
+  return wrapError(code, `cannot open the store at ${path}`, thrown);
 }
 
 /** The error when `what` cannot be read from the store at `path`. */
 export function readError(thrown: unknown, what: string, path: string): RaftError {
   if (thrown instanceof RaftError) return thrown;
-  const cause = asError(thrown);
-  const text = `cannot read ${what} from the store at ${path}: ${cause.message}`;
-  return new RaftError('ERR_STORE_READ', text, { cause });
+  return wrapError('ERR_STORE_READ', `cannot read ${what} from the store at ${path}`, thrown);
 }
 
 /** The value of a key, `undefined` if there is none; `what` names it in the error. */

@@ -17,6 +17,9 @@ const MAX_DEPTH = 32;
 export const PAGE_BRANCH = 1;
 export const PAGE_LEAF = 2;
 export const PAGE_OVERFLOW = 4;
+const PAGE_META = 8;
+/** A flag of the file, which is stored with those of the tree of free pages. */
+const ENCRYPTED = 0x2000;
 /** The value has pages of its own. */
 export const NODE_BIG = 1;
 /** The value is a tree: a named database. */
@@ -29,6 +32,8 @@ const isLittle = endianness() === 'LE';
 export interface Tree {
   /** `null` when it is empty. */
   readonly root: number | null;
+  /** How its keys are compared. */
+  readonly flags: number;
   readonly depth: number;
   readonly pages: number;
   readonly entries: number;
@@ -44,8 +49,8 @@ export interface Meta {
   readonly transaction: number;
 }
 
-/** Reads the newer of the two meta pages. */
-export async function readMeta(file: FileHandle): Promise<Meta> {
+/** Reads the newer of the two meta pages, and the `older` one. */
+export async function readMeta(file: FileHandle): Promise<Meta & { readonly older: Meta }> {
   const read = async (page: number, position: number) => {
     const bytes = new Uint8Array(META_BYTES);
     const { bytesRead } = await file.read(bytes, 0, META_BYTES, position);
@@ -53,7 +58,9 @@ export async function readMeta(file: FileHandle): Promise<Meta> {
   };
   const first = await read(0, 0);
   const second = await read(1, first.pageBytes);
-  return first.transaction > second.transaction ? first : second;
+  // LMDB takes the higher number, and expects an even one on the first page.
+  const isFirst = Math.max(first.transaction, second.transaction) % 2 === 0;
+  return isFirst ? { ...first, older: second } : { ...second, older: first };
 }
 
 /** The head of a page. */
@@ -95,11 +102,12 @@ export function treeAt(bytes: Uint8Array, offset: number): Tree {
   const view = viewOf(bytes);
   const root = view.getBigUint64(offset + 40, isLittle);
   const depth = Math.min(view.getUint16(offset + 6, isLittle), MAX_DEPTH);
-  const [branches, leaves, overflows] = [8, 16, 24].map((at) => numberAt(bytes, offset + at));
   return {
     root: root === NO_PAGE || depth === 0 ? null : Number(root),
+    flags: view.getUint16(offset + 4, isLittle) & 0xff,
     depth,
-    pages: (branches ?? 0) + (leaves ?? 0) + (overflows ?? 0),
+    // Branches, leaves and pages of large values.
+    pages: [8, 16, 24].reduce((sum, at) => sum + numberAt(bytes, offset + at), 0),
     entries: numberAt(bytes, offset + 32),
   };
 }
@@ -110,7 +118,9 @@ function metaOf(bytes: Uint8Array, page: number): Meta {
   const view = viewOf(bytes);
   const [magic, version] = [view.getUint32(24, isLittle), view.getUint32(28, isLittle)];
   const pageBytes = view.getUint32(FREE_TREE, isLittle);
-  if (magic !== MAGIC || version !== DATA_VERSION || pageBytes < 512 || pageBytes > 65_536) {
+  const isMeta = headOf(bytes).kind === PAGE_META && magic === MAGIC && version === DATA_VERSION;
+  const isEncrypted = (view.getUint16(FREE_TREE + 4, isLittle) & ENCRYPTED) !== 0;
+  if (!isMeta || isEncrypted || pageBytes < 512 || pageBytes > 65_536) {
     const found = `${magic.toString(16)}, data format ${version}, ${pageBytes} bytes a page`;
     throw damaged(`meta page ${page} is damaged, or of another program: ${found}`);
   }
@@ -138,6 +148,7 @@ export function nodesOf(page: Uint8Array, number: number): PageNode[] {
   const view = viewOf(page);
   const count = view.getUint16(20, isLittle) >> 1;
   const nodes: PageNode[] = [];
+  let lowest = page.length;
   for (let at = 0; at < count; at += 1) {
     const slot = HEADER_BYTES + at * 2;
     const isInside = slot + 2 <= page.length;
@@ -156,6 +167,9 @@ export function nodesOf(page: Uint8Array, number: number): PageNode[] {
     const low = view.getUint32(start, isLittle);
     const child = flags * 2 ** 32 + low;
     nodes.push({ key: page.slice(keyAt, dataAt), flags, sizeBytes: low, child, dataAt });
+    lowest = Math.min(lowest, start);
   }
-  return nodes;
+  // LMDB writes the next entry in front of this offset.
+  if (lowest === HEADER_BYTES + view.getUint16(22, isLittle)) return nodes;
+  throw damaged(`page ${number} is damaged: its free space does not end at its entries`);
 }

@@ -187,15 +187,16 @@ describe('opening an LMDBStore', () => {
     await store.setUint64(KEY_CURRENT_TERM, 5);
     await store.close();
     await tamper('logs', (db) => db.put(encodeUint64(2), new Uint8Array(60).fill(1)));
-    await tamper('stable', (db) => db.put(KEY_CURRENT_TERM, encodeUint64(6)));
     const again = await openStore();
     expect(again.getLog(1).index).toBe(1);
     expect(again.getLog(3).index).toBe(3);
     const damaged = coded('ERR_STORE_CORRUPT', /^log 2 is damaged on disk/);
     expect(() => again.getLog(2)).toThrow(damaged);
     expect(() => again.getLogRange(1, 3, 1000)).toThrow(damaged);
-    expect(() => again.getUint64(KEY_CURRENT_TERM)).toThrow(
-      coded('ERR_STORE_CORRUPT', /^stable key "CurrentTerm" is damaged/),
+    await again.close();
+    await tamper('stable', (db) => db.put(KEY_CURRENT_TERM, encodeUint64(6)));
+    await expect(opening()).rejects.toEqual(
+      coded('ERR_STORE_CORRUPT', /: stable key "CurrentTerm" is damaged/),
     );
   });
 

@@ -116,12 +116,10 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
     const { logs } = this.#environment;
     const gone = cut === null ? [] : this.#keys(...cut);
     if (gone.length === 0 && pairs.length === 0) return;
-    let sizeBytes = 0;
-    for (const { record } of pairs) sizeBytes += record.length;
     await this.#environment.commit(() => {
       for (const key of gone) logs.remove(key);
       for (const { key, record } of pairs) logs.put(key, record);
-    }, sizeBytes);
+    }, pairs);
     this.#readEnds();
   }
 
@@ -161,7 +159,8 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
  *
  * Rejects with `ERR_INVALID_ARGUMENT` for bad options, `ERR_STORE_LOCKED` when the directory is
  * open already, `ERR_STORE_FORMAT` when it holds something else, `ERR_STORE_VERSION` when another
- * release made it, `ERR_STORE_READ` when its index is damaged, `ERR_STORE_OPEN` for anything else.
+ * release made it, `ERR_STORE_CORRUPT` or `ERR_STORE_READ` when its index or a stable key is
+ * damaged, `ERR_STORE_OPEN` for anything else.
  */
 export async function newLMDBStore(options: LMDBStoreOptions): Promise<LMDBStore> {
   checkObject('options', 'an object with path', options);

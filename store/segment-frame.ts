@@ -1,13 +1,15 @@
 import { utf8 } from '../internal/bytes.ts';
 import { crc32 } from '../internal/crc32.ts';
-import { RaftError } from '../raft/errors.ts';
 import { isTracked, type Log } from '../raft/log.ts';
+import { refuse } from './arguments.ts';
 import {
   corrupt,
   decodeRecord,
   entryBytes,
   KEY_BYTES,
   RECORD_HEAD_BYTES,
+  setInt64,
+  TWO_TO_32,
   typeOf,
   writeEntry,
 } from './entry-codec.ts';
@@ -29,8 +31,6 @@ const SUM = 8;
 const LENGTH = 12;
 const SECTOR = 16;
 const COMMIT = 20;
-
-const TWO_TO_32 = 4_294_967_296;
 
 /** The seed for the checksums of a segment: data from an earlier use of the file never matches. */
 export function seedOf(name: string): number {
@@ -55,8 +55,7 @@ export function frameBytes(logs: readonly Log[]): number {
   let sizeBytes = 0;
   for (const log of logs) sizeBytes += entryBytes(log);
   if (sizeBytes < TWO_TO_32) return sectorsOf(sizeBytes);
-  const text = `entries of one write must have less than ${TWO_TO_32} bytes, got ${sizeBytes}`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', text);
+  refuse(`entries of one write must have less than ${TWO_TO_32} bytes, got ${sizeBytes}`);
 }
 
 /** Writes a frame to the beginning of `into`, and zeros behind it; `offset` is its place. */
@@ -75,8 +74,7 @@ export function writeFrame(
   view.setUint32(4, FRAME_VERSION);
   view.setUint32(LENGTH, end - FRAME_HEAD_BYTES);
   view.setUint32(SECTOR, offset / SECTOR_BYTES);
-  view.setUint32(COMMIT, Math.floor(commitIndex / TWO_TO_32));
-  view.setUint32(COMMIT + 4, commitIndex % TWO_TO_32);
+  setInt64(view, COMMIT, commitIndex);
   view.setUint32(SUM, crc32(into, LENGTH, FRAME_HEAD_BYTES, seed));
 }
 

@@ -3,7 +3,7 @@ import type { EditableFile, EditableFileSystem, ReadableFile } from '../internal
 import { sliceOf } from '../internal/slab.ts';
 import { RaftError, wrapError } from '../raft/errors.ts';
 import type { Log } from '../raft/log.ts';
-import { corrupt, decodeRecord, KEY_BYTES, RECORD_HEAD_BYTES } from './entry-codec.ts';
+import { corrupt, decodeRecord, KEY_BYTES, RECORD_HEAD_BYTES, TWO_TO_32 } from './entry-codec.ts';
 import { FileWindow } from './file-window.ts';
 import { OffsetIndex } from './offset-index.ts';
 import {
@@ -28,8 +28,6 @@ const MAX_SPARE_BYTES = 16 << 20;
 const MIN_READ_BYTES = 64 << 10;
 /** A read takes no more bytes at once, unless an entry is larger. */
 const MAX_READ_BYTES = 512 << 10;
-
-const TWO_TO_32 = 4_294_967_296;
 
 /** Options that the segments of a log share. */
 export interface SegmentOptions {

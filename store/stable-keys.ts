@@ -3,8 +3,15 @@ import { asError, codeOf, ErrKeyNotFound, RaftError, wrapError } from '../raft/e
 import type { Log } from '../raft/log.ts';
 import { type Meter, silentMeter, type WithMeter } from '../raft/metrics.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/stable.ts';
-import { checkInteger } from './arguments.ts';
-import { decodeUint64, decodeValue, encodeUint64, encodeValue, type Pair } from './entry-codec.ts';
+import { checkInteger, refuse } from './arguments.ts';
+import {
+  corrupt,
+  decodeUint64,
+  decodeValue,
+  encodeUint64,
+  encodeValue,
+  type Pair,
+} from './entry-codec.ts';
 import { StoreTelemetry } from './store-telemetry.ts';
 
 const MAX_KEY_BYTES = 511;
@@ -148,6 +155,13 @@ export function readValue(database: KeyRecords, key: Uint8Array): Uint8Array | u
   return record === undefined ? undefined : decodeValue(key, record, what);
 }
 
+/** Throws if a stored key is damaged: a lookup would take it for one that was never set. */
+export function checkKeys(database: KeyRecords, keys: Iterable<Uint8Array>): void {
+  for (const key of keys) {
+    if (readValue(database, key) === undefined) throw corrupt(nameOf(key), 'a lookup misses it');
+  }
+}
+
 /** Takes keys and values at the call, and returns the transaction that writes them. */
 export function putValues(
   database: KeyRecords,
@@ -156,10 +170,7 @@ export function putValues(
   const records = writes.map(({ key, value }) => {
     checkInteger('length of a key', key.length, 1);
     if (key.length > MAX_KEY_BYTES) {
-      throw new RaftError(
-        'ERR_INVALID_ARGUMENT',
-        `a key must have ${MAX_KEY_BYTES} bytes or fewer, got ${key.length}`,
-      );
+      refuse(`a key must have ${MAX_KEY_BYTES} bytes or fewer, got ${key.length}`);
     }
     if (typeof value === 'number') checkInteger('value', value, 0);
     return encodeValue(key, typeof value === 'number' ? encodeUint64(value) : value);

@@ -1,6 +1,6 @@
 import { asError, RaftError } from '../../raft/errors.ts';
 import type { Pair } from '../entry-codec.ts';
-import type { KeyRecords } from '../stable-keys.ts';
+import { checkKeys, type KeyRecords } from '../stable-keys.ts';
 import { lockStore } from './tab-lock.ts';
 
 /** The version of {@link STORES}. */
@@ -176,6 +176,8 @@ export class Database implements KeyRecords {
     // Read only now: the owner before this one cannot change anything any more.
     const pairs = await this.read<Pair[]>('stable', (store) => store.getAll());
     this.#stable = new Map(pairs.map((pair) => [pair.key.join(), pair]));
+    const keys = pairs.map(({ key }) => key);
+    checkKeys(this, keys);
   }
 
   #commit(change: (transaction: IDBTransaction) => void): Promise<void> {

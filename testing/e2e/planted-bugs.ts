@@ -48,6 +48,16 @@ export const testedBugs: readonly TestedBug[] = [
     failure: "expected 'done' to match /^ERR_STORE_LOCKED",
   },
   {
+    name: 'damaged-key-is-no-key',
+    title: 'a store forgets its vote or deletes its log, because the name of a key is damaged',
+    file: 'store/lmdb-environment.ts',
+    find: '    checkKeys(this, [...this.#values.getKeys()]);\n',
+    replace: '',
+    test: 'store/changed-bits.test.ts',
+    caughtBy: 'keeps the files of the log when the key of their list is damaged',
+    failure: 'instead of rejecting',
+  },
+  {
     name: 'snapshot-under-way-removed',
     title: 'opening a snapshot store removes the snapshot that a node is writing',
     file: 'snapshot/file-snapshot-store.ts',

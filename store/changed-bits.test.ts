@@ -1,0 +1,116 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { utf8 } from '../internal/bytes.ts';
+import { ZERO_TIME } from '../internal/timestamp.ts';
+import { LogType } from '../raft/log.ts';
+import { bundleProgram } from '../testing/bundled-program.ts';
+import { newLMDBStore } from './lmdb-store.ts';
+import { newWALStore } from './wal-store.ts';
+
+const KEYS = ['ClusterID', 'CurrentTerm', 'LastVoteTerm'];
+const OPENERS = { newWALStore, newLMDBStore };
+const PAGE_BYTES = 4096;
+/** Offsets in a meta page: the roots of both trees, the transaction, and its end. */
+const META = { free: 88, main: 136, transaction: 152, end: 160 };
+const TEST_MS = 300_000;
+
+/** Opens a copy of a store for each bit that it is given, and prints what it finds there. */
+const program = await bundleProgram(`
+import fs from 'node:fs';
+import { newLMDBStore } from './store/lmdb-store.ts';
+import { newWALStore } from './store/wal-store.ts';
+const [opener, path, ...bits] = process.argv.slice(2);
+const intact = fs.readFileSync(path + '/data.mdb');
+for (const bit of bits) {
+  const bytes = Buffer.from(intact);
+  bytes[bit >> 3] ^= 1 << (bit & 7);
+  for (const file of ['/data.mdb', '/lock.mdb']) fs.rmSync(path + file, { force: true });
+  fs.writeFileSync(path + '/data.mdb', bytes);
+  let store;
+  try {
+    store = await { newLMDBStore, newWALStore }[opener]({ path });
+    const found = ${JSON.stringify(KEYS)}.map((key) => store.getUint64(Buffer.from(key)));
+    for (let i = store.firstIndex() || 1; i <= store.lastIndex(); i += 1) {
+      found.push((await store.getLog(i)).index);
+    }
+    console.log(bit, found.join());
+  } catch (error) {
+    console.log(bit, error.code);
+  }
+  await store?.close();
+}`);
+
+// In memory, thousands of syncs take no time.
+const directory = await mkdtemp(
+  join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'quorate-bits-'),
+);
+afterAll(() => rm(directory, { recursive: true }));
+
+/** The directory of a process that was killed right after it had voted. */
+async function killedStore(opener: keyof typeof OPENERS): Promise<string> {
+  const path = await mkdtemp(join(directory, opener));
+  const store = await OPENERS[opener]({ path });
+  const entry = { term: 7, type: LogType.LogCommand, data: null, extensions: null };
+  await store.storeLogs([1, 2].map((index) => ({ ...entry, index, appendedAt: ZERO_TIME })));
+  for (const key of KEYS) await store.setUint64(utf8(key), 7);
+  await cp(path, `${path}-killed`, { recursive: true });
+  await store.close();
+  return `${path}-killed`;
+}
+
+function bitsOf(start: number, end: number): number[] {
+  return Array.from({ length: 8 * (end - start) }, (_, bit) => 8 * start + bit);
+}
+
+/** The bits that LMDB reads, if each tree has one page. */
+function bitsInUse(file: Buffer): number[] {
+  const numberAt = (offset: number): number => file.readInt32LE(offset);
+  const isFirst = numberAt(META.transaction) > numberAt(PAGE_BYTES + META.transaction);
+  const meta = isFirst ? 0 : PAGE_BYTES;
+  const main = numberAt(meta + META.main);
+  const named = ['logs\0', 'stable\0'].map((name) =>
+    numberAt(file.indexOf(name, main * PAGE_BYTES) + name.length + 40),
+  );
+  const pages = [numberAt(meta + META.free), main, ...named].filter((page) => page > 0);
+  const inTrees = pages.flatMap((page) => {
+    const start = page * PAGE_BYTES;
+    const freeStart = start + 24 + file.readUInt16LE(start + 20);
+    const freeEnd = start + 24 + file.readUInt16LE(start + 22);
+    return [...bitsOf(start, freeStart), ...bitsOf(freeEnd, start + PAGE_BYTES)];
+  });
+  return [...bitsOf(0, META.end), ...bitsOf(PAGE_BYTES, PAGE_BYTES + META.end), ...inTrees];
+}
+
+it.each(['newWALStore', 'newLMDBStore'] as const)(
+  '%s has all its data or reports an error, whichever bit of data.mdb has changed',
+  async (opener) => {
+    const path = await killedStore(opener);
+    const bits = bitsInUse(await readFile(join(path, 'data.mdb')))
+      // The meta pages are the same in both stores.
+      .filter((bit) => opener === 'newWALStore' || bit >= 8 * 2 * PAGE_BYTES)
+      .map(String);
+    // Without a PATH, the store does not start `flock` thousands of times.
+    const args = [program, opener, path, ...bits];
+    const options = { env: { PATH: '' }, encoding: 'utf8', timeout: TEST_MS } as const;
+    const { stdout, signal } = spawnSync(process.execPath, args, options);
+    const lines = stdout.trim().split('\n');
+    expect(lines.length, `${signal} at bit ${bits[lines.length]}`).toBe(bits.length);
+    expect(lines.filter((line) => !/ (7,7,7,1,2|ERR_(STORE|LOG)_\w+)$/.test(line))).toEqual([]);
+    expect(stdout).toContain('7,7,7,1,2');
+    if (opener === 'newWALStore') expect(await readdir(join(path, 'log'))).toHaveLength(1);
+  },
+  TEST_MS,
+);
+
+it('keeps the files of the log when the key of their list is damaged', async () => {
+  const path = await killedStore('newWALStore');
+  const file = join(path, 'data.mdb');
+  const text = await readFile(file, 'latin1');
+  await writeFile(file, text.replaceAll('LogSegments', 'LogSegmentr'), 'latin1');
+  await expect(newWALStore({ path })).rejects.toThrow('stable key "LogSegmentr" is damaged');
+  expect(await readdir(join(path, 'log'))).toHaveLength(1);
+});
