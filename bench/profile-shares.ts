@@ -1,6 +1,8 @@
 /** The parts of V8 that find and free garbage. */
-const COLLECTOR =
-  /Scaveng|Mark(ing|Compact)|Sweep|Evacuat|BodyDescriptor|IterateObjectCache|heap::base|Heap::|RememberedSet|Worklist|SizeFromMap|GlobalHandles::|Visitor/;
+const COLLECTOR = new RegExp(
+  'Scaveng|Mark(ing|Compact)|Sweep|Evacuat|BodyDescriptor|IterateObjectCache|heap::base|Heap::|' +
+    'RememberedSet|Worklist|SizeFromMap|GlobalHandles::|Visitor',
+);
 
 /** A line of the report counts for the first activity that matches it. */
 const PATTERNS: readonly (readonly [activity: string, pattern: RegExp])[] = [
