@@ -216,7 +216,9 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     const { maxReadAhead, maxReadAheadBytes, maxBufferedBytes } = this.#limits;
     if (this.#slots.length >= maxReadAhead) return true; // Limit: requests in progress
     if (this.#slotBytes >= maxReadAheadBytes) return true; // Limit: bytes in progress
-    return this.#buffer.length >= maxBufferedBytes && this.#context.limits.isQueueFull;
+    const isLarge = this.#buffer.length >= maxBufferedBytes;
+    if (isLarge && this.#context.limits.isQueueFull) return true; // Limit: a large request waits
+    return false;
   }
 
   /** True when the connection waits only for the rest of a message. */

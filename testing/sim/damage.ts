@@ -1,26 +1,39 @@
 import { utf8ToString } from '../../internal/bytes.ts';
-import { randomInteger } from '../../internal/random.ts';
+import { randomInteger, seededRandom } from '../../internal/random.ts';
 import type { SimDisk } from './disk.ts';
 import { logDirectory } from './log-in-files.ts';
 import { oneOf } from './one-of.ts';
 import { SimDirectory, type SimEntry, SimFile } from './sim-files.ts';
 import { snapshotDirectory } from './snapshot-files.ts';
+import { hashText } from './trace.ts';
+
+const CHECKSUM_KEY = '"MetaCRC"';
 
 /** The files of a snapshot in which a changed bit can be found: metadata of Go has no checksum. */
 function checkedFiles([name, snapshot]: readonly [string, SimEntry]): SimFile[] {
   if (!(snapshot instanceof SimDirectory)) return [];
   const [state, meta] = ['state.bin', 'meta.json'].map((part) => snapshot.visible.get(part));
-  const isChecked = meta instanceof SimFile && utf8ToString(meta.visible).includes('"MetaCRC"');
+  const isChecked = meta instanceof SimFile && utf8ToString(meta.visible).includes(CHECKSUM_KEY);
   const isComplete = !name.endsWith('.tmp');
   return [state, isChecked && isComplete ? meta : null].filter((file) => file instanceof SimFile);
 }
 
-/** Changes a bit of a snapshot; false when there is none. */
+/** Half of the damage to metadata also hits its checksum, which must not turn the check off. */
+function damageChecksum(file: SimFile): void {
+  const text = utf8ToString(file.durable);
+  const start = text.indexOf(CHECKSUM_KEY);
+  // Not the numbers of the disk: seeds that tests name keep their runs.
+  const random = seededRandom(hashText(text));
+  if (start >= 0 && random.next() < 0.5) file.rot(random, file.durable.length, start);
+}
+
+/** Changes a bit or two of a snapshot; false when there is none. */
 export function damageSnapshot(disk: SimDisk): boolean {
   const snapshots = snapshotDirectory(disk.files)?.visible ?? [];
   const file = oneOf(disk.random, [...snapshots].flatMap(checkedFiles));
   if (file === undefined) return false;
   file.rot(disk.random);
+  damageChecksum(file);
   disk.isDamaged = true;
   return true;
 }

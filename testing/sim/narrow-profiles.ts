@@ -170,10 +170,10 @@ export const GROWN_FROM_ONE: Partial<Profile> = {
   oldNodes: false,
 };
 
-/** Clusters for `sleepThroughElections`: three servers vote, one does not. */
-export const WITH_A_NONVOTER: Partial<Profile> = {
+/** Clusters for `joinTogether`: nobody else changes the members. */
+export const JOINS: Partial<Profile> = {
   nodes: 3,
-  spares: 1,
+  spares: 2,
   memberChanges: false,
   userRestores: false,
   neighbours: 0,
@@ -181,8 +181,12 @@ export const WITH_A_NONVOTER: Partial<Profile> = {
   rpcTimeoutMs: 400,
 };
 
-/** Clusters for `joinTogether`: nobody else changes the members. */
-export const JOINS: Partial<Profile> = { ...WITH_A_NONVOTER, spares: 2 };
+/** Clusters for `sleepThroughElections`: with fast disks, an election ends during the sleep. */
+export const WITH_A_NONVOTER: Partial<Profile> = {
+  ...JOINS,
+  spares: 1,
+  diskSpeed: { minSyncMs: 0.1, maxSyncMs: 0.5 },
+};
 
 /**
  * Clusters for `restoreAlone` and `readDuringRestores`: a server that was away is sent a snapshot.

@@ -340,7 +340,7 @@ export function muteTransferTarget(cluster: SimCluster, random: Random): void {
 
 /**
  * A server without a vote sleeps while the leader changes, and finds the entries of both leaders
- * when it wakes up.
+ * when it wakes up. Or its disk is slow meanwhile, so that they wait together for the next write.
  */
 export function sleepThroughElections(cluster: SimCluster, random: Random): void {
   const { scheduler } = cluster.world;
@@ -351,10 +351,16 @@ export function sleepThroughElections(cluster: SimCluster, random: Random): void
   scheduler.schedule(500, () => ask((raft) => raft.addNonvoter(id, address)));
   for (let atMs = 700; atMs < 1900; atMs += 200) {
     scheduler.schedule(atMs, () => {
-      spare.process?.pause();
-      ask((raft) => raft.apply(utf8(`asleep${atMs}=1`)));
-      scheduler.schedule(5, () => ask((raft) => raft.leadershipTransfer()));
-      scheduler.schedule(50, () => spare.process?.resume());
+      const write = (): void => ask((raft) => raft.apply(utf8(`asleep${scheduler.nowMs}=1`)));
+      if (random.next() < 0.5) spare.process?.pause();
+      else spare.disk.speed = { minSyncMs: 60, maxSyncMs: 80 };
+      write();
+      scheduler.schedule(5, write);
+      scheduler.schedule(10, () => ask((raft) => raft.leadershipTransfer()));
+      scheduler.schedule(50, () => {
+        spare.process?.resume();
+        spare.disk.speed = cluster.world.profile.diskSpeed;
+      });
     });
   }
 }

@@ -118,10 +118,10 @@ export class SimFile {
     return mixed;
   }
 
-  /** Turns one bit round, as an old disk does; only among the first `end` bytes. */
-  rot(random: Random, end = this.durable.length): void {
+  /** Changes one bit, as an old disk does; only in the bytes from `start` to `end`. */
+  rot(random: Random, end = this.durable.length, start = 0): void {
     if (end === 0) return;
-    const at = randomInteger(random, 0, end - 1);
+    const at = randomInteger(random, start, end - 1);
     const bit = 1 << randomInteger(random, 0, 7);
     const rotten = (bytes: Uint8Array): Uint8Array => {
       const copy = bytes.slice();

@@ -211,6 +211,9 @@ describe('a seed that found a bug', () => {
 
   it('keeps a log whose directory was made by a process that was killed before its sync', () =>
     runCleanly({ seed: 1336346612, strikes: [1, 17, 20] }));
+
+  it('refuses the metadata of a snapshot whose checksum is damaged, too', () =>
+    runCleanly({ seed: 733122740, strikes: [5, 7, 8, 9, 16] }));
 });
 
 describe('a seed on which an invariant was wrong', () => {
@@ -257,6 +260,9 @@ describe('a seed on which an invariant was wrong', () => {
 
   it('knows where the second restore of a leader that is cut off stands', () =>
     runCleanly({ seed: 1815700208, strikes: [] }));
+
+  it('does not count a delayed snapshot that is older than the installed one', () =>
+    runCleanly({ seed: 1818147058, strikes: [1, 3, 6, 7, 9, 14, 15, 17, 20, 21, 22] }));
 });
 
 describe('a failure', () => {

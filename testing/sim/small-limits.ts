@@ -80,7 +80,10 @@ export function drawTransportBytes(random: Random): number {
   return randomInteger(random, 1, 3000);
 }
 
-/** Draws the limits of a transport. */
-export function drawTransportLimits(random: Random): TransportLimits {
-  return drawSmall(random, TRANSPORT_LIMITS, transportRanges);
+/** Draws the limits of a transport. One connection gets at most its usual share of `maxBytes`. */
+export function drawTransportLimits(random: Random, maxBytes: number): TransportLimits {
+  const drawn = drawSmall(random, TRANSPORT_LIMITS, transportRanges);
+  const share = TRANSPORT_LIMITS.maxBufferedBytes / TRANSPORT_LIMITS.maxBytes;
+  const maxBufferedBytes = Math.min(drawn.maxBufferedBytes, Math.ceil(share * maxBytes));
+  return { ...drawn, maxBytes, maxBufferedBytes };
 }

@@ -106,7 +106,7 @@ export class WatchedTransport extends NetworkTransport implements Endpoint {
       maxPool: randomInteger(random, 0, 3),
       maxRPCsInFlight: randomInteger(random, 0, 5),
       msgpackUseNewTimeFormat: random.next() < 0.5,
-      limits: { ...drawTransportLimits(random), maxBytes },
+      limits: drawTransportLimits(random, maxBytes),
     });
     this.process = process;
     this.address = address;

@@ -22,7 +22,7 @@ export const oneSnapshotIsEnough: Invariant = {
   source: 'Raft paper, §7 (snapshots are for followers that lag far behind)',
   watch(facts, violated) {
     /** Snapshots that each server has installed in one term without an entry behind them. */
-    const installed = new Map<NodeView, { readonly term: number; readonly count: number }>();
+    const installed = new Map<NodeView, { term: number; index: number; count: number }>();
     /** When a leader last gave each server up: a transfer that began before may still end. */
     const forgottenMs = new Map<NodeView, number>();
     let max = MAX_IN_A_ROW;
@@ -63,10 +63,12 @@ export const oneSnapshotIsEnough: Invariant = {
         if (reply.kind !== 'InstallSnapshotResponse' || !reply.success) return;
         const sentMs = facts.answers.sentMsOf(request, facts.nowMs);
         if (sentMs < (forgottenMs.get(node) ?? 0)) return;
-        const { term } = request;
+        const { term, lastLogIndex: index } = request;
         const before = installed.get(node);
+        // A server confirms a delayed older snapshot, but does not install it.
+        if (before !== undefined && index < before.index) return;
         const count = before?.term === term ? before.count + 1 : 1;
-        installed.set(node, { term, count });
+        installed.set(node, { term, index, count });
         if (count < max || node.profile.limits.retainableBytes < MIN_ROOM_BYTES) return;
         violated(`${node.id} has installed ${count} snapshots in a row, and no entry behind them`);
       },

@@ -3,6 +3,20 @@ import { restoreAlone } from '../restore-scripts.ts';
 import { delayAnswers, hangTheLeader, loseSnapshotNames } from '../scripts.ts';
 import type { Mutant } from './mutant.ts';
 
+const DAMAGED_SNAPSHOTS = {
+  faults: ['rot-snapshot', 'kill', 'isolate'],
+  faultEveryMs: 60,
+  profile: {
+    nodes: 3,
+    memberChanges: false,
+    userRestores: false,
+    snapshotThreshold: 1,
+    snapshotIntervalMs: 50,
+    trailingLogs: 0,
+    workEveryMs: 10,
+  },
+} satisfies Mutant['run'];
+
 /** Bugs in what is kept on disks and in snapshots. */
 export const brokenStorage: readonly Mutant[] = [
   {
@@ -123,20 +137,22 @@ export const brokenStorage: readonly Mutant[] = [
     file: 'raft/runtime/startup.ts',
     find: 'checkSkipped(await newestSnapshot(sources.snaps), ',
     replace: 'checkSkipped((await sources.snaps.list())[0] ?? null, ',
-    run: {
-      faults: ['rot-snapshot', 'kill', 'isolate'],
-      faultEveryMs: 60,
-      profile: {
-        nodes: 3,
-        memberChanges: false,
-        userRestores: false,
-        snapshotThreshold: 1,
-        snapshotIntervalMs: 50,
-        trailingLogs: 0,
-        workEveryMs: 10,
-      },
-    },
+    run: DAMAGED_SNAPSHOTS,
     seeds: 400,
+  },
+  {
+    name: 'damaged-checksum-is-no-checksum',
+    title: 'metadata of a snapshot is not checked when the key of its checksum is damaged, too',
+    file: 'snapshot/snapshot-meta-codec.ts',
+    find: ',".{7}":".{8}"',
+    replace: ',"MetaCRC":"[0-9a-f]{8}"',
+    run: {
+      ...DAMAGED_SNAPSHOTS,
+      faults: ['rot-snapshot'],
+      // The members are most of the metadata then, and the damaged snapshot is the newest.
+      profile: { ...DAMAGED_SNAPSHOTS.profile, nodes: 7, retainedSnapshots: 1 },
+    },
+    seeds: 200,
   },
   {
     name: 'entry-checksum-unread',
