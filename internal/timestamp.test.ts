@@ -44,7 +44,7 @@ describe('sharedTimestamp', () => {
     expect(sharedTimestamp(5, 7, null).getTime()).toBe(5000);
   });
 
-  it.each([
+  it.each<[number, number, number | null]>([
     [6, 7, null],
     [5, 8, null],
     [5, 7, 0],

@@ -16,6 +16,8 @@ const OPENERS = { newWALStore, newLMDBStore };
 const PAGE_BYTES = 4096;
 /** Offsets in a meta page: the roots of both trees, the transaction, and its end. */
 const META = { free: 88, main: 136, transaction: 152, end: 160 };
+/** One bit of each byte at least. All bits, with `EVERY_BIT=1`, take two minutes. */
+const STEP = 'EVERY_BIT' in process.env ? 1 : 7;
 const TEST_MS = 300_000;
 
 /** Opens a copy of a store for each bit that it is given, and prints what it finds there. */
@@ -86,12 +88,11 @@ function bitsInUse(file: Buffer): number[] {
 }
 
 it.each(['newWALStore', 'newLMDBStore'] as const)(
-  '%s has all its data or reports an error, whichever bit of data.mdb has changed',
+  '%s has all its data or reports an error, when a bit of data.mdb has changed',
   async (opener) => {
     const path = await killedStore(opener);
     const bits = bitsInUse(await readFile(join(path, 'data.mdb')))
-      // The meta pages are the same in both stores.
-      .filter((bit) => opener === 'newWALStore' || bit >= 8 * 2 * PAGE_BYTES)
+      .filter((bit) => bit % STEP === 0)
       .map(String);
     // Without a PATH, the store does not start `flock` thousands of times.
     const args = [program, opener, path, ...bits];

@@ -359,6 +359,7 @@ const scenarios: Scenarios = {
     (fixture) => {
       fixture.elect(2);
       fixture.step('a', { commit: 2 });
+      fixture.step('b');
       fixture.snapshot('b', 2, 1, new Configuration(members.servers.slice(0, 2)));
       fixture.step('b');
     },
