@@ -58,6 +58,7 @@ export const onHeartbeatReply: PeerRule<'heartbeatReply'> = (node, sent, out) =>
   }
   if (endsLeadership(node, peer, reply.term, out)) return;
   detectLostDisk(node, peer, sent.round, reply, out);
+  noticeInstalledSnapshot(node, peer, reply.lastLog, out);
   if (reply.success) confirmRound(node, peer, sent.round, out);
   if (peer.heartbeatPending) sendHeartbeat(node, peer, out);
   else {
@@ -65,6 +66,16 @@ export const onHeartbeatReply: PeerRule<'heartbeatReply'> = (node, sent, out) =>
     out.setPeerTimer(peer, 'nextHeartbeat', randomTimeoutMs(node.random, intervalMs));
   }
 };
+
+/**
+ * Ends the pause when the follower has installed a snapshot whose request timed out. Otherwise the
+ * pauses grow to ten seconds, and after each of them it may need the next snapshot.
+ */
+function noticeInstalledSnapshot(node: NodeState, peer: Progress, lastIndex: number, out: Effects) {
+  const isNew = peer.reportedIndex < peer.snapshotIndex && peer.matchIndex < peer.snapshotIndex;
+  peer.reportedIndex = lastIndex;
+  if (isNew && lastIndex >= peer.snapshotIndex) endPause(node, peer, out);
+}
 
 function heartbeatFailed(node: NodeState, peer: Progress, error: Error, out: Effects): void {
   const capMs = node.config.heartbeatTimeoutMs / 2;

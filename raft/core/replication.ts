@@ -129,8 +129,8 @@ export function backOff(peer: Progress, out: Effects): void {
 }
 
 /**
- * The peer answers heartbeats again, and gets the log at once: after long silence the pause takes
- * ten seconds, in which the leader may need this peer to commit.
+ * A heartbeat shows that the peer works again, so it gets the log at once: a pause takes up to ten
+ * seconds, in which the leader may need this peer to commit.
  */
 export function endPause(node: NodeState, peer: Progress, out: Effects): void {
   if (!peer.backingOff) return;

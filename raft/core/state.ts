@@ -122,7 +122,7 @@ export class Progress {
   matchIndex = 0;
   /** Requests after this round are answered by a server that has acknowledged `matchIndex`. */
   matchRound = 0;
-  /** In state `snapshot`: the snapshot includes at least all entries up to this index. */
+  /** The last snapshot that was sent includes at least all entries up to this index. */
   snapshotIndex = 0;
   /** Requests without a reply yet. */
   inFlight = 0;
@@ -158,6 +158,8 @@ export class Progress {
   heartbeatPending = false;
   /** Consecutive failures of heartbeats. */
   heartbeatFailures = 0;
+  /** The last index in its newest reply to a heartbeat; that entry may not be the leader's. */
+  reportedIndex = 0;
 
   /** True for a removed server that still gets the entries up to its removal. */
   get leaving(): boolean {

@@ -214,6 +214,9 @@ describe('a seed that found a bug', () => {
 
   it('refuses the metadata of a snapshot whose checksum is damaged, too', () =>
     runCleanly({ seed: 733122740, strikes: [5, 7, 8, 9, 16] }));
+
+  it('goes on with a follower that installs each snapshot after its request has timed out', () =>
+    runCleanly({ seed: 1332843118, strikes: [1, 5, 7, 9, 10, 12] }));
 });
 
 describe('a seed on which an invariant was wrong', () => {

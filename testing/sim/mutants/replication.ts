@@ -1,4 +1,12 @@
-import { BARE_LOGS, DIVIDED, LATE_ANSWERS, ORPHANS, SLOW_RESTORES } from '../narrow-profiles.ts';
+import { LIMITS } from '../../../raft/runtime/limits.ts';
+import {
+  BARE_LOGS,
+  DIVIDED,
+  LATE_ANSWERS,
+  ORPHANS,
+  SLOW_RESTORES,
+  SNAPSHOTS,
+} from '../narrow-profiles.ts';
 import {
   answerLate,
   joinManyWrites,
@@ -185,6 +193,27 @@ export const brokenReplication: readonly Mutant[] = [
       durationMs: 5000,
       script: returnToManyWrites,
       profile: SLOW_RESTORES,
+    },
+    seeds: 40,
+  },
+  {
+    name: 'late-install-not-noticed',
+    title: 'a leader pauses longer and longer, although its follower installs each snapshot',
+    file: 'raft/core/peer-replies.ts',
+    find: '  noticeInstalledSnapshot(node, peer, reply.lastLog, out);\n',
+    replace: '',
+    run: {
+      faults: [],
+      durationMs: 16_000,
+      script: returnToManyWrites,
+      profile: {
+        ...SLOW_RESTORES,
+        ...SNAPSHOTS,
+        rpcTimeoutMs: 60,
+        workEveryMs: 100_000,
+        proposalsPerSecond: 30,
+        limits: { ...LIMITS, retainableBytes: 1, logMarkBytes: 1 },
+      },
     },
     seeds: 40,
   },
