@@ -173,9 +173,15 @@ export class SimNetwork {
     return this.#endpoints.get(address);
   }
 
-  /** Who hears what is sent to `address`: its owner, unless addresses are mixed up. */
-  hearerOf(address: ServerAddress): Endpoint | undefined {
-    return this.#endpoints.get(this.#mixedUp.get(address) ?? address);
+  /**
+   * Who hears what is sent to `address`: its owner, unless addresses are mixed up. A delayed
+   * `request` without a cluster ID stays in its cluster: no server could tell that it is foreign.
+   */
+  hearerOf(address: ServerAddress, request?: RPCRequest): Endpoint | undefined {
+    const other = this.#mixedUp.get(address) ?? address;
+    const isForeign = other !== address && this.watcherOf(other) !== this.watcherOf(address);
+    const stays = isForeign && request !== undefined && !request.rpcHeader.clusterID;
+    return this.#endpoints.get(stays ? address : other);
   }
 
   /** A request arrives at `address` that no server of the cluster has sent. */

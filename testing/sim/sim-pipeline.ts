@@ -161,7 +161,7 @@ export class SimPipeline implements AppendPipeline {
   }
 
   #arrive(request: RPCRequest): void {
-    const endpoint = this.#network.hearerOf(this.#to);
+    const endpoint = this.#network.hearerOf(this.#to, request);
     this.#peer ??= endpoint ?? null;
     if (endpoint === undefined || endpoint !== this.#peer) {
       this.#stalled = true;

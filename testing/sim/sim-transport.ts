@@ -224,7 +224,7 @@ export class SimTransport
       const arriveBack = (): void => void this.process.deliver(0, () => settle(answer));
       this.#network.carry(target, this.address, arriveBack, false);
     };
-    const endpoint = this.#network.hearerOf(target);
+    const endpoint = this.#network.hearerOf(target, request);
     if (endpoint === undefined) {
       goBack({ response: null, error: new Error(`dial tcp ${target}: connection refused`) });
       return;
