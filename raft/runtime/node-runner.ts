@@ -311,7 +311,9 @@ export class NodeRunner implements NodeContext {
     this.#restores.stop(reason);
     this.#attempt(() => this.#stepShutdown());
     this.#leadershipNotifier.close();
-    this.#publish({ ...published(this.node), role: RaftState.Shutdown });
+    // The core may be ahead of the disk, which writes nothing more (rule 7).
+    const { leaderAddress, leaderID } = this.node;
+    this.#publish({ ...this.#published, role: RaftState.Shutdown, leaderAddress, leaderID });
     this.#attempt(() => trans.setHeartbeatHandler(null));
     this.#receiver.stop();
     this.#peers.close();

@@ -217,6 +217,9 @@ describe('a seed that found a bug', () => {
 
   it('goes on with a follower that installs each snapshot after its request has timed out', () =>
     runCleanly({ seed: 1332843118, strikes: [1, 5, 7, 9, 10, 12] }));
+
+  it('shows no commit index of entries that were never written when a server stops', () =>
+    runCleanly({ seed: 390956096, strikes: [2, 3, 4] }));
 });
 
 describe('a seed on which an invariant was wrong', () => {
@@ -266,6 +269,9 @@ describe('a seed on which an invariant was wrong', () => {
 
   it('does not count a delayed snapshot that is older than the installed one', () =>
     runCleanly({ seed: 1818147058, strikes: [1, 3, 6, 7, 9, 14, 15, 17, 20, 21, 22] }));
+
+  it('expects no server to reject a foreign request that has no cluster ID', () =>
+    runCleanly({ seed: 390956385, strikes: [5] }));
 });
 
 describe('a failure', () => {

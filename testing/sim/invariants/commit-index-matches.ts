@@ -12,9 +12,7 @@ export const commitIndexMatches: Invariant = {
     const seen = new Map<string, number>();
     return {
       started: ({ id }) => void seen.delete(id),
-      stepped({ id, raft, disk, stableDisk }) {
-        // A server whose disk failed stops: it may have counted on entries that were never written.
-        if (disk.hasFailed || stableDisk.hasFailed) return;
+      stepped({ id, raft, disk }) {
         const index = raft?.commitIndex() ?? 0;
         if (index === 0 || seen.get(id) === index) return;
         seen.set(id, index);

@@ -155,6 +155,16 @@ export const brokenStorage: readonly Mutant[] = [
     seeds: 200,
   },
   {
+    name: 'stop-shows-unwritten-state',
+    rule: 7,
+    title: 'a node that stops during a write reports the state that it would have had after it',
+    file: 'raft/runtime/node-runner.ts',
+    find: '{ ...this.#published, role:',
+    replace: '{ ...published(this.node), role:',
+    run: { faults: ['orphaned-burst', 'full-disk'], faultEveryMs: 100 },
+    seeds: 200,
+  },
+  {
     name: 'entry-checksum-unread',
     title: 'the checksum of an entry is not compared',
     file: 'store/entry-codec.ts',
