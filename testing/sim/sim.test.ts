@@ -272,6 +272,9 @@ describe('a seed on which an invariant was wrong', () => {
 
   it('expects no server to reject a foreign request that has no cluster ID', () =>
     runCleanly({ seed: 390956385, strikes: [5] }));
+
+  it('remembers that a disk was erased when its server starts twice', () =>
+    runCleanly({ seed: 145512479, strikes: [] }));
 });
 
 describe('a failure', () => {

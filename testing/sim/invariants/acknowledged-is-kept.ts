@@ -34,11 +34,14 @@ export const acknowledgedIsKept: Invariant = {
     /** The last entry that each server has acknowledged in its newest term. */
     const acknowledged = new Map<string, { readonly term: number; readonly index: number }>();
     return {
-      replySent({ id, disk }, request, reply) {
+      started({ id, disk }) {
+        if (disk.wasPutBack) acknowledged.delete(id);
+      },
+      replySent({ id }, request, reply) {
         if (!('term' in request) || !('success' in reply) || !reply.success) return;
         const { term } = request;
         const before = acknowledged.get(id);
-        const index = before?.term === term && !disk.wasPutBack ? before.index : 0;
+        const index = before?.term === term ? before.index : 0;
         acknowledged.set(id, { term, index: Math.max(index, lastSentBy(request)) });
         if (!('lastLog' in reply) || reply.lastLog >= index) return;
         violated(`${id} says that its log ends at ${reply.lastLog}; it has acknowledged ${index}`);
