@@ -275,6 +275,11 @@ describe('a seed on which an invariant was wrong', () => {
 
   it('remembers that a disk was erased when its server starts twice', () =>
     runCleanly({ seed: 145512479, strikes: [] }));
+
+  it('lets a request that waited for the start of a server change its members', async () => {
+    await runCleanly({ seed: 1327596601, strikes: [1, 4, 8, 11, 12, 15, 24, 26, 28, 29] });
+    await runCleanly({ seed: 1235645784, strikes: [5, 11, 13, 16, 17] });
+  });
 });
 
 describe('a failure', () => {

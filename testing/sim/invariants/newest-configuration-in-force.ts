@@ -9,13 +9,15 @@ function isLeader({ raft }: NodeView): boolean {
 /**
  * A server goes by the latest configuration in its log, committed or not, and by no other, such as
  * that of a truncated entry. Leaders are checked after every event, other nodes when they
- * campaign and after each start or truncation, as soon as the disk is idle.
+ * start or campaign, and after each truncation, as soon as the disk is idle.
  */
 export const newestConfigurationInForce: Invariant = {
   name: 'newest-configuration-in-force',
   source: 'Raft paper, §6 (a server uses the latest configuration in its log); thesis, §4.1',
   watch(facts, violated) {
-    const due = new Set<NodeView>();
+    const truncated = new Set<NodeView>();
+    /** Nodes that know only what they have read at their start. */
+    const starting = new Set<NodeView>();
     const judge = (node: NodeView): void => {
       const [written] = facts.configurationsOf(node);
       const latest = node.raft?.getConfiguration();
@@ -30,21 +32,29 @@ export const newestConfigurationInForce: Invariant = {
       violated(`${node.id} goes by ${found}; the newest in its log is ${expected}`);
     };
     return {
-      started: (node) => void due.add(node),
+      started(node) {
+        truncated.delete(node);
+        starting.add(node);
+      },
+      // A request may change the members before the disk is asked to write.
+      requestArrived(node, request) {
+        if (request.kind === 'AppendEntriesRequest' && !request.entries?.length) return;
+        starting.delete(node);
+      },
       // The node stops, and its disk keeps what was to be replaced.
-      writeFailed: (node) => void due.delete(node),
+      writeFailed: (node) => void truncated.delete(node),
       requestSent(node, { kind }) {
         if (kind !== 'RequestVoteRequest' && kind !== 'RequestPreVoteRequest') return;
         if (node.disk.isIdle) judge(node);
       },
       writeIssued(node, write) {
         const isCut = write.kind === 'replace' && write.from <= node.disk.issued.lastIndex;
-        if (isCut) due.add(node);
+        if (isCut) truncated.add(node);
       },
       stepped(node) {
-        if (node.raft === null) return;
-        if (!isLeader(node) && !(due.has(node) && node.disk.isIdle)) return;
-        due.delete(node);
+        if (node.raft !== null && starting.delete(node)) judge(node);
+        if (!isLeader(node) && !(truncated.has(node) && node.disk.isIdle)) return;
+        truncated.delete(node);
         judge(node);
       },
     };
