@@ -140,6 +140,8 @@ export type StartedEffect =
   | { readonly kind: 'bindEntry'; readonly requestID: RequestID; readonly index: number }
   | { readonly kind: 'observe'; readonly data: Observed }
   | { readonly kind: 'leadership'; readonly isLeader: boolean }
+  /** Takes a snapshot, unless one is being taken; the result is `snapshotTaken`. */
+  | { readonly kind: 'takeSnapshot' }
   /** Allows the store to delete the log up to `upTo`. */
   | { readonly kind: 'compactLog'; readonly upTo: number }
   /**

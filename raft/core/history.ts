@@ -1,6 +1,7 @@
 import { assert } from '../../internal/assert.ts';
 import { RaftError } from '../errors.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../messages.ts';
+import { interruptedRestoreError, mayBeInterruptedRestore } from './interrupted-restore.ts';
 import { type NodeState, termOf } from './node.ts';
 import { senderOf } from './sender.ts';
 
@@ -36,13 +37,13 @@ export function validateHistory(
 }
 
 /**
- * Detects a snapshot of a user restore that was interrupted before a quorum had it. The leader then
- * has an entry of a newer term at or before the snapshot's index. Terms never decrease in a log, so
- * the snapshot does not belong to the leader's log.
+ * Detects a leader that has an entry of a newer term at or before the index of this server's
+ * snapshot. Terms never decrease in a log, so the snapshot does not belong to the leader's log.
+ * Mostly it is a user restore that was interrupted before a quorum had it.
  *
- * From then on this server also rejects the heartbeats of that leader. If a majority does, the
- * leader can commit nothing and steps down, and a server with a restore can be elected and complete
- * it. Pre-votes keep a minority from disturbing the others.
+ * Until a snapshot replaces its own, this server also rejects the heartbeats of that leader. If a
+ * majority does, the leader steps down, and a server with a restore can be elected and complete it.
+ * Pre-votes keep a minority from disturbing the others.
  */
 function restoreConflict(node: NodeState, request: AppendEntriesRequest): RaftError | null {
   if (node.contradiction?.term === request.term) return node.contradiction.error;
@@ -50,14 +51,15 @@ function restoreConflict(node: NodeState, request: AppendEntriesRequest): RaftEr
   const { snapshotIndex: index, snapshotTerm } = node;
   if (previous > index) return null;
   const inside = Math.min(request.entries?.length ?? 0, index - previous);
-  const youngest = request.entries?.[inside - 1]?.term ?? prevLogTerm;
-  if (youngest <= snapshotTerm) return null;
-  // A user restore that no quorum took.
-  const error = new RaftError(
-    'ERR_SNAPSHOT_CONTRADICTED',
-    `the leader of term ${request.term} has entries of term ${youngest} where a snapshot of term ` +
-      `${snapshotTerm} up to ${index} stands here: a restore that no quorum took`,
-  );
+  const newest = request.entries?.[inside - 1]?.term ?? prevLogTerm;
+  if (newest <= snapshotTerm) return null;
+  const error = mayBeInterruptedRestore(node)
+    ? interruptedRestoreError(node, request.term)
+    : new RaftError(
+        'ERR_COMMITTED_CONFLICT',
+        `the leader of term ${request.term} has entries of term ${newest} within a snapshot of ` +
+          `term ${snapshotTerm} up to entry ${index}, which is committed here`,
+      );
   const isFollowed =
     request.term === node.currentTerm && senderOf(node.self, request).id === node.leaderID;
   if (isFollowed && node.config.preVote) {
@@ -88,7 +90,7 @@ function committedConflict(node: NodeState, request: AppendEntriesRequest): Raft
 
 function snapshotConflict(node: NodeState, request: InstallSnapshotRequest): RaftError | null {
   const { lastLogIndex: index, lastLogTerm: term } = request;
-  // A younger snapshot replaces a user restore that no quorum took.
+  // A snapshot of a newer term replaces an interrupted restore.
   if (index > node.commitIndex || index <= node.snapshotIndex) return null;
   const ours = termOf(node, index);
   if (ours === undefined || ours === term) return null;

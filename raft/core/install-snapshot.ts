@@ -129,6 +129,8 @@ function receive(
       size: request.size,
     };
     node.installation = snapshot;
+    // The leader may need this server's answers to heartbeats until the snapshot has arrived.
+    node.contradiction = null;
     out.push({ kind: 'receiveSnapshot', ...snapshot });
   } catch (error) {
     out.fail(requestID, asError(error));
@@ -158,7 +160,6 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   const keepsSuffix = node.terms.termAt(index) === term;
 
   node.refusedSnapshots = null;
-  node.contradiction = null;
   node.snapshotIndex = index;
   node.snapshotTerm = term;
   node.lastApplied = index;

@@ -5,6 +5,7 @@ import type { AppendEntriesResponse, WithRPCHeader } from '../messages.ts';
 import type { Effects } from './effect.ts';
 import { sendHeartbeat } from './heartbeat.ts';
 import type { Outcome } from './input.ts';
+import { replaceRestore } from './interrupted-restore.ts';
 import { onPeerAnswered } from './leadership-transfer.ts';
 import { detectLostDisk } from './lost-disk.ts';
 import type { NodeState } from './node.ts';
@@ -106,6 +107,7 @@ export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
     if (!current) return;
     // Fault: an AppendEntries request fails
     node.log.error({ peer: formatPeer(peer.server), error }, 'failed to appendEntries to');
+    if (replaceRestore(node, peer, error, out)) return;
     returnToProbe(peer, out);
     backOff(peer, out);
     return;

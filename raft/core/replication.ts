@@ -94,7 +94,7 @@ export function replicate(node: NodeState, peer: Progress, out: Effects): void {
 }
 
 /** Sends the snapshot: the log no longer has the entries the follower needs (§7). */
-function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
+export function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
   if (peer.leaving) return endReplication(peer, out);
   returnToProbe(peer, out);
   peer.state = 'snapshot';

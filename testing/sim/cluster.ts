@@ -8,7 +8,6 @@ import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { RPC, type RPCResponse } from '../../raft/transport.ts';
 import type { CrashKind } from './disk.ts';
 import { oneOf } from './one-of.ts';
-import { endOf, endOfSnapshot } from './plain-rules.ts';
 import type { World } from './sim-node.ts';
 import { SimNode } from './sim-node.ts';
 import type { SimProcess } from './virtual-clock.ts';
@@ -110,22 +109,6 @@ export class SimCluster {
   someLeader(random: Random): SimNode | undefined {
     const leaders = this.nodes.filter((node) => node.isLeader);
     return oneOf(random, leaders);
-  }
-
-  /** True when the state of a server need not be that of the others. */
-  isLeftOut(node: SimNode): boolean {
-    return node.isLost || this.holdsLostRestore(node);
-  }
-
-  /**
-   * True when a server holds a user restore that no quorum took, where its leader has entries of a
-   * newer term. It may wait long for a snapshot then.
-   */
-  holdsLostRestore({ disk }: SimNode): boolean {
-    const { index, term } = endOfSnapshot(disk.issued);
-    const leader = this.newestLeader()?.disk.issued;
-    const theirs = leader?.termAt(Math.min(index, endOf(leader).index)) ?? 0;
-    return index > 0 && theirs > term;
   }
 
   /** The leader of the newest term that has one. */

@@ -211,6 +211,14 @@ export const LONELY_RESTORES: Partial<Profile> = {
   proposalsPerSecond: 60,
 };
 
+/** The same without regular snapshots, which would replace an interrupted restore by chance. */
+export const RESTORES_ONLY: Partial<Profile> = {
+  ...LONELY_RESTORES,
+  trailingLogs: 10_000,
+  snapshotThreshold: 10_000,
+  workEveryMs: 10_000,
+};
+
 /** Two clusters that begin together in one process, as the groups of one service. */
 export const SIBLINGS: Partial<Profile> = {
   nodes: 3,

@@ -12,6 +12,7 @@ import {
   LONG_LEASES,
   OLD_DISKS,
   PROMOTIONS,
+  RESTORES_ONLY,
   SIBLINGS,
   SNAPSHOTS,
   TRANSFERS,
@@ -119,6 +120,8 @@ const laterRuns: readonly NarrowRun[] = [
   scripted(LATE_ANSWERS, slowDownTheLeader),
   scripted(LONELY_RESTORES, restoreTwiceAlone),
   lostSnapshotNames,
+  scripted(RESTORES_ONLY, restoreTwiceAlone),
+  scripted({ ...RESTORES_ONLY, nodes: 4 }, restoreTwiceAlone),
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -1,7 +1,9 @@
 import { type Random, randomInteger } from '../../internal/random.ts';
+import { votersOf } from '../../raft/configuration.ts';
 import { UNLIMITED } from './calls.ts';
 import type { SimCluster } from './cluster.ts';
 import { flood, isolate } from './fault.ts';
+import { endOf, endOfSnapshot } from './plain-rules.ts';
 import type { SimNode } from './sim-node.ts';
 import { newUserState } from './user-restore.ts';
 
@@ -72,23 +74,27 @@ export function restoreAlone(cluster: SimCluster, random: Random): void {
 
 /**
  * Two leaders in turn are cut off as soon as they have a state that a user restores. When they are
- * back, both contradict the log of the third server, which the first of them elects.
+ * back, both contradict the log of the next leader. In half of the runs the others restart first,
+ * so that this leader may not know which entries are committed.
  */
 export function restoreTwiceAlone(cluster: SimCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
-  const cutOff = (leader: SimNode, index: number): void => {
+  const cutOff = (leader: SimNode, index: number, isLast: boolean): void => {
     if (leader.fsm?.state.index === index) {
       network.heal();
       isolate(cluster, leader);
+      if (isLast && random.next() < 0.5) {
+        for (const node of cluster.nodes) if (node !== leader) cluster.crash(node, 'kill', 1);
+      }
     } else if (leader.isLeader) {
-      scheduler.schedule(0.5, () => cutOff(leader, index));
+      scheduler.schedule(0.5, () => cutOff(leader, index, isLast));
     }
   };
   for (const number of [1, 2]) {
     scheduler.schedule(700 * number - 200, () => {
       const leader = cluster.someLeader(random);
       if (leader === undefined) return;
-      restoreThrough(cluster, leader, number, (index) => cutOff(leader, index));
+      restoreThrough(cluster, leader, number, (index) => cutOff(leader, index, number === 2));
     });
   }
   scheduler.schedule(1700, () => network.heal());
@@ -112,4 +118,26 @@ export function readDuringRestores(cluster: SimCluster, random: Random): void {
       }
     });
   }
+}
+
+/**
+ * True when interrupted restores keep the newest leader from committing, and it cannot replace
+ * them: they are on half of the voters, and it knows no committed entry of a newer term than any of
+ * them. With pre-votes, more than half would elect one of themselves.
+ */
+export function restoresNeedOperator({ nodes, world }: SimCluster): boolean {
+  const { facts } = world.checker;
+  const leader = nodes.find(({ id }) => id === facts.leaderOf(facts.newestTermLed));
+  const [newest] = leader === undefined ? [] : facts.configurationsOf(leader);
+  if (leader === undefined || newest === undefined) return false;
+  const log = leader.disk.issued;
+  const voters = votersOf(newest.configuration).map(({ id }) => id);
+  const restores = nodes
+    .filter(({ id }) => voters.includes(id))
+    .map(({ disk }) => endOfSnapshot(disk.issued))
+    .filter(({ index, term }) => (log.termAt(Math.min(index, endOf(log).index)) ?? 0) > term);
+  const committedTerm = log.termAt(leader.raft?.commitIndex() ?? 0) ?? 0;
+  if (restores.some(({ term }) => term < committedTerm)) return false;
+  const surplus = 2 * restores.length - voters.length;
+  return world.profile.preVoteDisabled ? surplus >= 0 : surplus === 0;
 }

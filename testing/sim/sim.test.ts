@@ -220,6 +220,9 @@ describe('a seed that found a bug', () => {
 
   it('shows no commit index of entries that were never written when a server stops', () =>
     runCleanly({ seed: 390956096, strikes: [2, 3, 4] }));
+
+  it('commits again after restores were interrupted on two of four servers', () =>
+    runCleanly({ seed: 260615821, strikes: [1, 3, 4, 5, 6, 8, 17, 24] }));
 });
 
 describe('a seed on which an invariant was wrong', () => {

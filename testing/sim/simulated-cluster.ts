@@ -251,7 +251,7 @@ export class SimulatedCluster<F extends FSM> {
     const states: ReplicaState[] = [];
     for (const node of this.#cluster.nodes) {
       const { id, userFSM, process } = node;
-      if (process === null || userFSM === null || this.#cluster.isLeftOut(node)) continue;
+      if (process === null || userFSM === null || node.isLost) continue;
       const count = states.length;
       const look = async (): Promise<void> => {
         const state = await this.#machines.get(id)?.watched.now();
@@ -300,7 +300,7 @@ export class SimulatedCluster<F extends FSM> {
   }
 
   #isSettled(): boolean {
-    const up = this.#cluster.nodes.filter((node) => !this.#cluster.isLeftOut(node));
+    const up = this.#cluster.nodes.filter((node) => !node.isLost);
     if (up.some(({ raft, hasStopped }) => raft === null || hasStopped)) return false;
     if ([...this.#unanswered.values()].some(({ isAlive }) => isAlive)) return false;
     const indexes = new Set(up.map(({ raft }) => raft?.appliedIndex() ?? -1));

@@ -20,6 +20,7 @@ import { NeedlessWorkCounter } from './needless-work.ts';
 import { Neighbours } from './neighbours.ts';
 import { SimNetwork } from './network.ts';
 import { drawProfile, drawSegmentBytes, drawSwarm } from './profile.ts';
+import { restoresNeedOperator } from './restore-scripts.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import type { World } from './sim-node.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from './sim-transport.ts';
@@ -205,7 +206,7 @@ class Simulation {
     };
     tryAgain();
     if (!(await this.#inTime(() => probe !== 0, limitMs))) {
-      if (this.#needsOperator()) return;
+      if (restoresNeedOperator(this.#cluster)) return;
       this.#checker.violated('liveness', `no write and read in ${limitMs} ms without faults`);
     } else if (!(await this.#inTime(() => this.#membersAgree(), limitMs))) {
       this.#checker.violated('liveness', `no agreement in ${limitMs} ms without faults`);
@@ -252,21 +253,8 @@ class Simulation {
     if (leader === undefined || index < facts.acknowledgedUpTo) return false;
     const members = this.#members();
     return this.#cluster.nodes
-      .filter((node) => members.has(node.id) && !this.#cluster.isLeftOut(node))
+      .filter((node) => members.has(node.id) && !node.isLost)
       .every(({ fsm }) => fsm?.state.index === index);
-  }
-
-  /**
-   * True when half of the members or more hold user restores that no quorum took, and there are no
-   * pre-votes: then the others lead, and cannot commit.
-   */
-  #needsOperator(): boolean {
-    const { preVoteDisabled } = this.#cluster.world.profile;
-    const members = this.#members();
-    const stuck = this.#cluster.nodes.filter(
-      (node) => members.has(node.id) && this.#cluster.holdsLostRestore(node),
-    );
-    return preVoteDisabled && 2 * stuck.length >= members.size;
   }
 
   /** The servers of the leader's configuration. */

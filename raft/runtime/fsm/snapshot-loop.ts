@@ -83,6 +83,11 @@ export class SnapshotLoop {
     return future;
   }
 
+  /** Takes a snapshot, unless one is in progress. */
+  takeIfIdle(): void {
+    if (this.#asked.size === 0) this.take();
+  }
+
   async #answer(future: TakenSnapshot): Promise<void> {
     const { node, parts } = this.#context;
     try {

@@ -45,6 +45,7 @@ export interface Performers {
   readonly answerHeartbeats: () => void;
   readonly observe: (data: ObservationData) => Promise<void> | undefined;
   readonly leadershipChanged: (isLeader: boolean) => void;
+  readonly takeSnapshot: () => void;
   readonly shutdownSelf: () => void;
 }
 
@@ -227,6 +228,7 @@ export class EffectRunner {
     closePipeline: ({ peer }) => void this.#performers.peers.closePipeline(peer),
     observe: ({ data }) => this.#performers.observe(dated(data, new LazyNow(this.#context.clock))),
     leadership: ({ isLeader }) => void this.#performers.leadershipChanged(isLeader),
+    takeSnapshot: () => void this.#performers.takeSnapshot(),
     compactLog: ({ upTo }) => void this.#performers.writer.compact(upTo),
     writeRestore: (effect) => void this.#performers.restores.write(effect),
     dropRestore: ({ requestID }) => void this.#performers.restores.drop(requestID),

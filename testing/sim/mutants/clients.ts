@@ -1,4 +1,4 @@
-import { DIVIDED, LONELY_RESTORES, LONG_LEASES } from '../narrow-profiles.ts';
+import { DIVIDED, LONELY_RESTORES, LONG_LEASES, RESTORES_ONLY } from '../narrow-profiles.ts';
 import { readDuringRestores, restoreTwiceAlone } from '../restore-scripts.ts';
 import { replaceLeaderUnnoticed, replacePausedLeader } from '../scripts.ts';
 import type { Mutant } from './mutant.ts';
@@ -93,8 +93,16 @@ export const brokenAnswers: readonly Mutant[] = [
     file: 'raft/core/history.ts',
     find: 'node.contradiction = { term: request.term, error };',
     replace: '',
-    run: { faults: [], script: restoreTwiceAlone, profile: LONELY_RESTORES },
+    run: { faults: [], script: restoreTwiceAlone, profile: RESTORES_ONLY },
     seeds: 100,
+  },
+  {
+    name: 'interrupted-restore-stays',
+    title: 'a leader takes no snapshot for a follower with an interrupted restore',
+    file: 'raft/core/interrupted-restore.ts',
+    find: "out.push({ kind: 'takeSnapshot' });",
+    replace: '{}',
+    seeds: 500,
   },
   {
     name: 'reads-forgotten',
