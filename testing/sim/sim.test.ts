@@ -226,6 +226,9 @@ describe('a seed that found a bug', () => {
 });
 
 describe('a seed on which an invariant was wrong', () => {
+  it('has no limit so small that a heartbeat waits as a large request', () =>
+    runCleanly({ seed: 34326066, strikes: [] }));
+
   it('lets a server whose disk has failed count on what was never written', () =>
     runCleanly({ seed: 22, strikes: [2, 3, 6] }));
 

@@ -80,10 +80,13 @@ export function drawTransportBytes(random: Random): number {
   return randomInteger(random, 1, 3000);
 }
 
-/** Draws the limits of a transport. One connection gets at most its usual share of `maxBytes`. */
+/** Requests of this size wait while the queue is full. A heartbeat must not, so it is smaller. */
+const MIN_LARGE_BYTES = 256;
+
+/** Draws the limits of a transport. */
 export function drawTransportLimits(random: Random, maxBytes: number): TransportLimits {
   const drawn = drawSmall(random, TRANSPORT_LIMITS, transportRanges);
-  const share = TRANSPORT_LIMITS.maxBufferedBytes / TRANSPORT_LIMITS.maxBytes;
-  const maxBufferedBytes = Math.min(drawn.maxBufferedBytes, Math.ceil(share * maxBytes));
+  const isSmall = maxBytes < TRANSPORT_LIMITS.maxBytes;
+  const maxBufferedBytes = isSmall ? MIN_LARGE_BYTES : drawn.maxBufferedBytes;
   return { ...drawn, maxBytes, maxBufferedBytes };
 }
