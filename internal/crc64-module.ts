@@ -121,7 +121,7 @@ function moduleBytes(): Uint8Array<ArrayBuffer> {
   return Uint8Array.from([...magicAndVersion, ...content]);
 }
 
-/** As much of it as is used here: the types of Node name no values of it. */
+/** The part of the WebAssembly API used here: Node's types do not declare it. */
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object;
   readonly Instance: new (module: object) => { readonly exports: Record<string, unknown> };

@@ -31,7 +31,7 @@ function openWithoutBlocking(fs: FileSystem, fd: 1 | 2): number {
   try {
     return fs.openSync(`/proc/self/fd/${fd}`, O_WRONLY | O_NONBLOCK | O_NOCTTY);
   } catch {
-    Reflect.get(process, fd === 1 ? 'stdout' : 'stderr'); // Made at the first look.
+    Reflect.get(process, fd === 1 ? 'stdout' : 'stderr'); // Node creates it on first access.
     return fd;
   }
 }

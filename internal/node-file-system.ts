@@ -38,7 +38,7 @@ function fillReserve(): void {
   try {
     while (reserve.length < RESERVED_FILES) reserve.push(fs.openSync(devNull, 'r'));
   } catch {
-    // The next file that is closed makes room.
+    // No descriptor is free until the next file is closed.
   }
 }
 

@@ -8,7 +8,7 @@
 export class RingBuffer<T> {
   #slots: (T | undefined)[];
   #head = 0;
-  /** Only to be read: a field, because this is asked many times per command. */
+  /** Read-only. A field, not a getter, because it is read many times per command. */
   length = 0;
 
   constructor(initialCapacity = 16) {

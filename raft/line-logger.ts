@@ -8,7 +8,7 @@ export type { LineOutput } from '../internal/log-output.ts';
  * A logger that writes hclog's lines. It is what a node uses without a logger of the user, so that
  * neither Node nor a page needs a package for it.
  *
- * @param name the part that logs, such as "raft-net"; stands before each message
+ * @param name the part that logs, such as "raft-net"; the prefix of each message
  * @param output standard error when absent, which is the console in a page
  * @param lowest the lowest level that is written, in capitals or not
  */

@@ -42,7 +42,7 @@ export class PartLogger implements Logger, WithLogger {
   #logger: Logger;
 
   /**
-   * @param name which part speaks, on standard error
+   * @param name the prefix of its lines on standard error
    * @param logger the user's, when there is one
    */
   constructor(name: string, logger: Logger | null | undefined) {

@@ -135,7 +135,7 @@ export interface SnapshotStore {
   open(id: string): MaybePromise<OpenSnapshot>;
 }
 
-/** What tells a snapshot from others: its name, and its last entry. */
+/** The identity of a snapshot: its name and its last entry. */
 type SnapshotAge = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
 
 function knowsNames<S extends object>(

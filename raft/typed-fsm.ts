@@ -222,7 +222,8 @@ export class TypedRaft<Command, Response> {
 
   /**
    * Proposes a command, as `Raft.apply` does, with the same timeout and errors. Fails with
-   * `ERR_INVALID_ARGUMENT` for a command that cannot be encoded. The command is taken at the call.
+   * `ERR_INVALID_ARGUMENT` for a command that cannot be encoded. The command is encoded during the
+   * call.
    */
   apply(command: Command, timeout?: Timeout): TypedApplyFuture<Response> {
     let bytes: Uint8Array;

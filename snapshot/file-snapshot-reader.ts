@@ -8,7 +8,7 @@ import type { StateFile } from './state-file.ts';
 /** Small enough that checksumming a chunk (about 4 GB/s) does not hold the event loop up. */
 export const CHUNK_BYTES = 256 * 1024;
 
-/** The CRC-64 of a whole file. The event loop turns between chunks. */
+/** The CRC-64 of a whole file. Yields to the event loop between chunks. */
 export async function checksumOf(
   file: ReadableFile,
   chunkBytes = CHUNK_BYTES,

@@ -73,10 +73,10 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Takes the next bytes; the caller may reuse them once this has resolved. The disk may still be
-   * at work then. Rejects with the disk's error, in this call or in a later one or in `close()`,
-   * after which the snapshot can only be cancelled, or with a `RaftError`: after `close()`
-   * or `cancel()` (`ERR_SNAPSHOT_CLOSED`), or when `chunk` is not bytes (`ERR_INVALID_ARGUMENT`).
+   * Takes the next bytes; the caller may reuse them once this has resolved. The write may still be
+   * in progress. Rejects with the disk's error, in this call or in a later one or in `close()`,
+   * after which the snapshot can only be cancelled, or with a `RaftError`: after `close()` or
+   * `cancel()` (`ERR_SNAPSHOT_CLOSED`), or when `chunk` is not bytes (`ERR_INVALID_ARGUMENT`).
    * Go: `FileSnapshotSink.Write`.
    */
   write(chunk: Uint8Array): Promise<number> {
@@ -89,7 +89,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Has the state written by `write`, which is given the path of a file and the signal of
+   * Lets `write` write the state. It is given the path of a file and the signal of
    * `cancel()`; then nothing more can be written. False when no worker reaches the file, or some of
    * the state was written already. Rejects with what `write` rejected with, after which the
    * snapshot can only be cancelled, or after `close()` or `cancel()` with a `RaftError`
@@ -256,7 +256,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     const { stateFile } = this.#init;
     try {
       await this.#flush();
-      // The system tells an error of the disk only once, so an earlier sync may have it.
+      // The kernel reports a disk error only once, so an earlier sync may have received it.
       await this.#syncing;
       await this.#taken();
       await stateFile.sync();

@@ -255,8 +255,8 @@ export class FileSnapshotStore implements SnapshotStore, WithLogger {
   }
 
   /**
-   * The name of a new snapshot, which is later than those of the same entry, even if the clock was
-   * set back: otherwise a recovery would change nothing, because the snapshot before it counts.
+   * A name that sorts as newer than all others of the same term and index, even if the clock was
+   * set back: otherwise the older snapshot would be used, and a recovery would have no effect.
    */
   async #freeName(term: number, index: number): Promise<string> {
     let ms = Math.max(this.#clock.wallTime().getTime(), this.#lastNameMs + 1);

@@ -132,7 +132,7 @@ export class InmemSnapshotSink implements ReadableSnapshotSink {
   }
 }
 
-/** Copies go out, so that a reader that changes its bytes does not change the snapshot. */
+/** Returns copies, so that a reader that changes its bytes does not change the snapshot. */
 async function* readChunks(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
   for (const chunk of chunks) yield Uint8Array.from(chunk);
 }

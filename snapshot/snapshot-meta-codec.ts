@@ -25,7 +25,7 @@ function escapeAsGo(character: string): string {
  */
 const CHECKSUM = /(?<=,".{9}":"(?:[^"]|\\")*"),".{7}":".{8}"\}\s*$/;
 
-/** Ends the JSON object that `text` begins with the checksum of `text`. */
+/** Closes the unfinished JSON object in `text`, with the checksum of `text` as its last key. */
 function withChecksum(text: string): string {
   return `${text},"MetaCRC":"${crc32(utf8(text)).toString(16).padStart(8, '0')}"}\n`;
 }

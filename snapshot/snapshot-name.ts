@@ -6,7 +6,7 @@ import type { Transport } from '../raft/transport.ts';
 type Beginning = Omit<SnapshotMeta, 'id' | 'peers' | 'size'>;
 
 /**
- * The metadata of a snapshot that begins, all but its name. Throws a `RaftError`
+ * The metadata of a new snapshot, without its name. Throws a `RaftError`
  * (`ERR_UNSUPPORTED_SNAPSHOT`) for any version but the newest.
  */
 export function newSnapshotMeta(
@@ -31,10 +31,10 @@ export function snapshotName(term: number, index: number, wallMs: number): strin
   return `${term}-${index}-${wallMs}`;
 }
 
-/** What orders snapshots, all of it in their names. */
+/** The sort key of a snapshot; its name contains all fields. */
 type SnapshotAge = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
 
-/** What the name of a snapshot tells; `null` for any other name. */
+/** Parses the name of a snapshot; `null` for any other name. */
 export function ageOf(name: string): (SnapshotAge & { readonly wallMs: number }) | null {
   const parts = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/.exec(name);
   if (parts === null) return null;

@@ -185,7 +185,7 @@ export function entryBytes(log: Log): number {
 
 /**
  * Writes index, length and record of an entry at `offset`; returns where they end. `seed` goes into
- * the checksum, so that the entry counts only where it is looked for with the same one.
+ * the checksum, so that the entry is valid only when it is read with the same seed.
  */
 export function writeEntry(
   log: Log,

@@ -87,7 +87,7 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
     return this.storeLogs([log]);
   }
 
-  /** Stores entries in one transaction: all of them or none. Their bytes are taken at the call. */
+  /** Stores entries in one transaction: all of them or none. They are copied during the call. */
   async storeLogs(logs: readonly Log[]): Promise<void> {
     checkLogs(logs);
     const pairs = logs.map(encodeLog);

@@ -28,19 +28,19 @@ function wrapped(thrown: unknown): RaftError {
 
 /**
  * Keeps the entries written last in memory, in front of any log store: a ring in which index i lies
- * at slot i mod capacity. Entries are shared with the caller, not copied. It has the
- * optional abilities of the store behind it. Go: `LogCache`.
+ * at slot i mod capacity. Entries are shared with the caller, not copied. It has the optional
+ * abilities of the wrapped store. Go: `LogCache`.
  */
 export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
-  /** Set when the store behind can replace a tail in one write. */
+  /** Set when the wrapped store can replace a tail in one write. */
   readonly replaceTail?: TailReplacingLogStore['replaceTail'];
-  /** Set when the store behind can read a range in one call. */
+  /** Set when the wrapped store can read a range in one call. */
   readonly getLogRange?: RangeReadingLogStore['getLogRange'];
-  /** Set, like `getCommitIndex`, when the store behind keeps the commit index. */
+  /** Set, like `getCommitIndex`, when the wrapped store keeps the commit index. */
   readonly stageCommitIndex?: CommitTrackingLogStore['stageCommitIndex'];
-  /** The commit index in the store behind. */
+  /** The commit index in the wrapped store. */
   readonly getCommitIndex?: CommitTrackingLogStore['getCommitIndex'];
-  /** Set when the store behind knows where the configurations are. */
+  /** Set when the wrapped store knows where the configurations are. */
   readonly getTrackedIndexes?: ConfigurationTrackingLogStore['getTrackedIndexes'];
   readonly #store: LogStore;
   readonly #slots: (Log | undefined)[];
@@ -76,17 +76,17 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
     if (supportsMeter(this.#store)) this.#store.useMeter(meter);
   }
 
-  /** True when the store behind cannot hold gaps. Go: `LogCache.IsMonotonic`. */
+  /** True when the wrapped store cannot hold gaps. Go: `LogCache.IsMonotonic`. */
   isMonotonic(): boolean {
     return isMonotonicStore(this.#store);
   }
 
-  /** The first index of the store behind. Go: `LogCache.FirstIndex`. */
+  /** The first index of the wrapped store. Go: `LogCache.FirstIndex`. */
   firstIndex(): MaybePromise<number> {
     return this.#store.firstIndex();
   }
 
-  /** The last index of the store behind. Go: `LogCache.LastIndex`. */
+  /** The last index of the wrapped store. Go: `LogCache.LastIndex`. */
   lastIndex(): MaybePromise<number> {
     return this.#store.lastIndex();
   }
@@ -105,9 +105,9 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   }
 
   /**
-   * Stores entries behind and, once that has succeeded, in memory. Fails with the text `unable to
-   * store logs within log store, err: ...` and the code and cause of the store's error.
-   * Go: `LogCache.StoreLogs`.
+   * Stores entries in the wrapped store and, once that has succeeded, in memory. Fails with the
+   * text `unable to store logs within log store, err: ...` and the code and cause of the store's
+   * error. Go: `LogCache.StoreLogs`.
    */
   storeLogs(logs: readonly Log[]): Promise<void> {
     return this.#write(logs, () => this.#store.storeLogs(logs));

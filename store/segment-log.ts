@@ -130,8 +130,8 @@ export class SegmentLog {
   }
 
   /**
-   * Appends entries, all or none, and with them the commit index: what it tells of an entry must
-   * not outlive the entry.
+   * Appends entries, all or none, and with them the commit index: the stored index must never cover
+   * an entry that is gone.
    */
   async append(logs: readonly Log[], commitIndex = 0): Promise<void> {
     const last = logs.at(-1)?.index;
@@ -185,8 +185,8 @@ export class SegmentLog {
   }
 
   /**
-   * Writes down where the log ends, then closes the files. So damage to the last entry is not taken
-   * for a write that a crash has torn. No write may be under way.
+   * Saves the last index, then closes the files. So damage to the last entry is not mistaken for a
+   * torn write. No write may be under way.
    */
   async close(): Promise<void> {
     const open = this.#open;

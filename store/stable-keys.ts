@@ -155,14 +155,14 @@ export function readValue(database: KeyRecords, key: Uint8Array): Uint8Array | u
   return record === undefined ? undefined : decodeValue(key, record, what);
 }
 
-/** Throws if a stored key is damaged: a lookup would take it for one that was never set. */
+/** Throws if a stored key is damaged: a lookup would report it as never set. */
 export function checkKeys(database: KeyRecords, keys: Iterable<Uint8Array>): void {
   for (const key of keys) {
     if (readValue(database, key) === undefined) throw corrupt(nameOf(key), 'a lookup misses it');
   }
 }
 
-/** Takes keys and values at the call, and returns the transaction that writes them. */
+/** Copies keys and values now, and returns the transaction that writes them. */
 export function putValues(
   database: KeyRecords,
   writes: readonly StableWrite[],

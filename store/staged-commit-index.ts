@@ -3,7 +3,7 @@ import { checkInteger } from './arguments.ts';
 
 /**
  * The commit index that is stored with the next entries. It is never above the last of them, and it
- * is forgotten with its entry: others may take that index, and nobody has committed them.
+ * is forgotten with its entry: new entries may get that index, and they are not committed.
  */
 export class StagedCommitIndex {
   #index: number;

@@ -25,8 +25,8 @@ export interface WALStoreOptions {
   /** The directory of the store; made when it does not exist. It must hold nothing else. */
   readonly path: string;
   /**
-   * Bytes of a file of the log, 1 MiB or more; a file takes no further entry when it has as many.
-   * Space is given back file by file. Default: 64 MiB. raft-wal: `WithSegmentSize`.
+   * Bytes of a file of the log, 1 MiB or more; a file of this size accepts no more entries. Space
+   * is freed file by file. Default: 64 MiB. raft-wal: `WithSegmentSize`.
    */
   readonly segmentBytes?: number;
 }

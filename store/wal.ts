@@ -15,7 +15,7 @@ import { StagedCommitIndex } from './staged-commit-index.ts';
 import { dataBytes } from './store-telemetry.ts';
 
 /**
- * A log and stable store: each entry is written once, to the newest of a row of files, and is on
+ * A log and stable store: each entry is written once, to the newest of a series of files, and is on
  * the disk when the write is answered. Writes are performed in the order of the calls. After one
  * has failed, all later ones are refused with `ERR_STORE_FAILED`, while everything that was
  * acknowledged can still be read. Entries must follow one another without a gap.
@@ -144,7 +144,7 @@ export class WALStore
     try {
       await perform();
     } catch (thrown) {
-      // A directory that was removed or moved is the better reason.
+      // If the directory was removed or moved, reports that instead: it is the real cause.
       this.#database.checkOwner();
       throw await this.#database.writeError(thrown, dataBytes(logs));
     }

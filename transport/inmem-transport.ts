@@ -71,7 +71,7 @@ function detached(request: RPCRequest): RPCRequest {
  *
  * A call rejects with the peer's error, `ErrTransportShutdown`, or a `RaftError`:
  * `ERR_PEER_UNREACHABLE` for a peer that is not connected, `ERR_TRANSPORT_TIMEOUT` for one that
- * takes or answers nothing in time, `ERR_UNEXPECTED_RESPONSE`. Go: `InmemTransport`.
+ * does not accept or answer a request in time, `ERR_UNEXPECTED_RESPONSE`. Go: `InmemTransport`.
  */
 export class InmemTransport implements LoopbackTransport, WithDisconnectHandler {
   readonly #localAddr: ServerAddress;

@@ -21,7 +21,7 @@ export class Mux {
   /** By header; `null` for connections without one. */
   readonly #layers = new Map<number | null, AcceptQueue>();
   readonly #silent = new Set<PeekedConnection>();
-  /** Of each protocol, and of those without a first byte: room for two protocols. */
+  /** The limit for each protocol, and for connections without a first byte; sized for two. */
   readonly #maxConnections: number;
   #isAccepting = false;
 

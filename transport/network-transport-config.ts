@@ -45,7 +45,7 @@ export interface NetworkTransportConfig {
   msgpackUseNewTimeFormat?: boolean;
   /** Beyond Go: where time comes from. Default: the machine. */
   clock?: Clock;
-  /** @internal How much it takes in. */
+  /** @internal Limits on incoming connections and requests. */
   limits?: TransportLimits;
 }
 

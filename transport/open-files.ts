@@ -3,7 +3,7 @@ import { RaftError } from '../raft/errors.ts';
 
 /** Files that a server needs for itself: those of Node, its data, and connections to others. */
 const OWN_FILES = 52;
-/** With fewer, members could not reach each other while strangers hold connections. */
+/** With fewer, members could not reach each other while other clients hold connections. */
 const MIN_OPEN_FILES = 76;
 
 /** Files that a process may open, sockets included; `Infinity` where the system does not tell. */

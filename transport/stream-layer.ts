@@ -21,7 +21,7 @@ export interface StreamConnection {
   readonly remoteAddress: ServerAddress;
   /** Resolves, never rejects, when the connection holds no resources any more. */
   readonly closed: Promise<void>;
-  /** Starts the flow of bytes; called once. `handler` hears nothing more after `destroy`. */
+  /** Starts the flow of bytes; called once. `handler` is not called after `destroy`. */
   start(handler: StreamHandler): void;
   /** Sends bytes, which must not change any more; false asks to wait for `drained`. */
   write(chunk: Uint8Array): boolean;

@@ -136,7 +136,7 @@ function rejectionOf(socket: tls.TLSSocket, error: Error): Error {
 export class TLSStreamLayer implements StreamLayer {
   /** Follows from how many files this process may open. */
   readonly maxConnections = maxIncomingConnections();
-  // Limit for strangers: only members get further than the handshake.
+  // Limits unauthenticated clients: only members get further than the handshake.
   readonly #maxHandshakes = Math.min(MAX_HANDSHAKES, Math.floor(this.maxConnections / 2));
   readonly #server: tls.Server;
   readonly #address: ServerAddress;
@@ -268,7 +268,7 @@ export class TLSStreamLayer implements StreamLayer {
           : allowed.some((name) => tls.checkServerIdentity(name, certificate) === undefined);
       if (isMember) return undefined;
     } catch (error) {
-      return asError(error); // a stranger's certificate must not end the process
+      return asError(error); // a bad certificate must not end the process
     }
     const names = certificate.subjectaltname ?? `CN:${certificate.subject.CN}`;
     const expected = typeof allowed === 'function' ? '' : `: ${allowed.join(', ')}`;

@@ -99,8 +99,8 @@ export function encodeParts(request: RPCRequest, timeFormat: TimeFormat): readon
   }
   if (last?.timeFormat === timeFormat && isLikeLast(request, last)) return last.parts;
   const parts = encoded(request, timeFormat).parts();
-  // Large data is a part of its own. It would stay in memory until the next request, on a node that
-  // leads no more for ever.
+  // Large data is a part of its own. It is not cached: it would stay in memory until the next
+  // request, and for ever on a node that has stepped down.
   const isSmall = parts.length === 1;
   last = isSmall ? { request, entries: [...request.entries], timeFormat, parts } : null;
   return parts;

@@ -22,7 +22,7 @@ export class Decoder {
   #at = 0;
 
   constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
-    // Not a subarray: that of a Node Buffer is one, too, and its slice() shares memory.
+    // Not `subarray()`: on a Node Buffer it returns a Buffer, whose `slice()` shares memory.
     this.#bytes = new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
   }
 
@@ -49,7 +49,7 @@ export class Decoder {
     return (head >= 0x90 && head <= 0x9f) || head === 0xdc || head === 0xdd;
   }
 
-  /** Steps over `bytes` when they come next; what the encoder of a peer like us always writes. */
+  /** Skips `bytes` if they come next: a fast path for the bytes that our encoder writes. */
   takeIfNext(bytes: Uint8Array): boolean {
     const at = this.#at;
     for (let i = 0; i < bytes.length; i += 1) if (this.#bytes[at + i] !== bytes[i]) return false;
@@ -114,7 +114,7 @@ export class Decoder {
     }
   }
 
-  /** A moment in any of its forms; nil is Go's zero time. */
+  /** A timestamp in any of its encodings; nil is Go's zero time. */
   time(): Timestamp {
     const head = this.peek();
     const isExtension = head === 0xd6 || head === 0xd7 || head === 0xc7;
@@ -150,7 +150,7 @@ export class Decoder {
     throw new MsgpackError(`expected a map, got ${hexByte(head)}`);
   }
 
-  /** Steps over whatever comes. */
+  /** Skips the next value, of any type. */
   skip(): void {
     const scanner = new Scanner();
     scanner.expect(1);
@@ -197,7 +197,7 @@ export class Decoder {
     return bytes;
   }
 
-  /** Goes `size` bytes on; returns where that is. */
+  /** Advances by `size` bytes; returns the new position. */
   #step(size: number): number {
     const next = this.#at + size;
     if (next > this.#bytes.length) {

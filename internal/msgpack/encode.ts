@@ -139,7 +139,7 @@ export class Encoder {
 
   /** A string, as UTF-8. */
   string(value: string): void {
-    // The error of a reply that has none: the platform's encoder costs more than all the rest.
+    // Fast path for the empty error of a reply: `TextEncoder` would cost more than the rest.
     if (value === '') this.byte(0xa0);
     else this.bytes(textEncoder.encode(value));
   }
@@ -166,7 +166,7 @@ export class Encoder {
     this.#length += 1 + width;
     if (this.#length > this.#bytes.length) this.#grow();
     this.#bytes[start] = head;
-    // Each byte takes the lowest 8 bits of its number. Shifting would cut it to 32 bits.
+    // Each byte takes the lowest 8 bits of its number. Shifting would truncate it to 32 bits.
     let rest = value;
     for (let at = start + width; at > start; at -= 1, rest = Math.floor(rest / 256)) {
       this.#bytes[at] = rest;

@@ -2,7 +2,7 @@ import type { Decoder } from './decode.ts';
 import { Encoder } from './encode.ts';
 import { MsgpackError } from './error.ts';
 
-/** One field of a Go struct: its name on the wire and how its value goes there and back. */
+/** One field of a Go struct: its name on the wire and how its value is encoded and decoded. */
 export interface Field<T> {
   readonly key: string;
   readonly write: (to: Encoder, from: T) => void;
@@ -81,7 +81,7 @@ function withEncodedKey<T>(field: Field<T>): KeyedField<T> {
 
 /**
  * A Go struct on the wire: a map of all its fields, sorted by name. Read as Go reads it: keys in
- * any order, unknown ones stepped over, of a key given twice the last; or an array of the fields in
+ * any order, unknown ones skipped, the last duplicate wins; or an array of the fields in
  * the order of their declaration; or nil, which leaves every field as it is.
  */
 export class Struct<T> {
@@ -124,7 +124,7 @@ export class Struct<T> {
         if (field === undefined) from.skip();
         else field.read(from, into);
       } catch (error) {
-        // The reader of a log cannot see which field was being read.
+        // Adds the name of the field, so that the logged error says where decoding failed.
         if (field === undefined || !(error instanceof MsgpackError)) throw error;
         throw new MsgpackError(`${field.key}: ${error.message}`);
       }

@@ -27,7 +27,7 @@ const scratch = new Uint8Array(16);
 const scratchView = new DataView(scratch.buffer);
 const scratchOf = new Map([4, 8, 12, 15, 16].map((size) => [size, scratch.subarray(0, size)]));
 
-/** The time whose binary form lies in the scratch: a leader gives many entries the same one. */
+/** The time encoded in the scratch buffer: a leader gives many entries the same time. */
 let encodedLast: Timestamp | null = null;
 let encodedSize: 15 | 16 = 15;
 
@@ -120,7 +120,7 @@ function decodeBinaryTime(bytes: Uint8Array, at: number, size: 15 | 16): Timesta
   );
 }
 
-/** The moment that the `size` bytes at `at` stand for, in either form. */
+/** Decodes the timestamp in the `size` bytes at `at`, in either form. */
 export function decodeTime(bytes: Uint8Array, at: number, size: number): Timestamp {
   switch (size) {
     case 4:

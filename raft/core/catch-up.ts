@@ -234,7 +234,7 @@ export function onAnswerTaken(
   if (isNonvoter(catchUp)) return report(catchUp, out);
   if (reply === undefined || catchUp.lastError !== null) return;
   if (peer.joining === 'asking' && catchUp.acknowledged === null) {
-    // Its id and its data are right, so it follows this leader from now on.
+    // Its id and its log passed the checks, so it follows this leader from now on.
     peer.joining = 'filling';
     const held = reply.kind === 'AppendEntriesResponse' ? reply.lastLog : 0;
     peer.nextIndex = Math.min(held, node.commitIndex) + 1;

@@ -36,7 +36,7 @@ function neededByFollowers(node: NodeState, now: Now): number {
 export const onSnapshotTaken: Rule<'snapshotTaken'> = (node, taken, now, out) => {
   const { index, term, durableIndex, retainableFrom } = taken;
   if (index < node.snapshotIndex || term < node.snapshotTerm) return;
-  // A follower that has just received the snapshot before this one goes on behind that.
+  // Keeps the previous snapshot's term: a follower that just installed it continues from there.
   node.terms.noteBefore(node.snapshotIndex, node.snapshotTerm);
   node.snapshotIndex = index;
   node.snapshotTerm = term;

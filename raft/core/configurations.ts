@@ -46,7 +46,7 @@ export function noteConfiguration(
   return true;
 }
 
-/** Notes what the rules need to know of new entries of the log. */
+/** Records the metadata of new log entries that the rules need. */
 export function noteEntries(node: NodeState, entries: readonly Log[]): void {
   for (let at = 0; at < entries.length; ) {
     const first = at;
@@ -63,7 +63,7 @@ export function noteEntries(node: NodeState, entries: readonly Log[]): void {
 }
 
 /**
- * Truncates the log at `from`, which forgets what was noted of its entries. Falls back to the
+ * Truncates the log at `from`, and drops the metadata of the deleted entries. Falls back to the
  * committed configuration if the latest is gone.
  */
 export function truncateLog(node: NodeState, from: number): void {

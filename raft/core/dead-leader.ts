@@ -30,10 +30,10 @@ const SILENCE_MS = 30;
 const FIRST_TURN_MS = 20;
 /** The time between two followers that ask: if they asked at once, they would split the votes. */
 const TURN_MS = 50;
-/** After a leader was wrongly taken for dead, none is for this many heartbeat timeouts. */
+/** After a false alarm, no leader is declared dead for this many heartbeat timeouts. */
 const FALSE_ALARM_TIMEOUTS = 10;
 
-/** All connections of `peer` are closed: looks soon whether the leader is heard. */
+/** All connections of `peer` are closed: if it is the leader, starts the silence timer. */
 export const onDisconnected: Rule<'disconnected'> = (node, { peer }, _now, out) => {
   const leader = { id: node.leaderID, address: node.leaderAddress };
   if (node.role !== RaftState.Follower || !node.config.preVote) return;

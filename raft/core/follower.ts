@@ -34,9 +34,9 @@ export function noteCatchUp(node: NodeState, leaderCommit: number, out: Effects)
 }
 
 /**
- * Ends a wait that has no end. A log that has all that its leader has committed, an entry of the
- * leader's own term among it, lacks no committed entry (§5.4.3). If the noted index is higher, it
- * came from a leader of another cluster, by a wrong address: this one may never get that far.
+ * Clears a catch-up index that this log may never reach. If the log has the leader's commit index,
+ * and that entry is of the leader's term, it has every committed entry (§5.4.3). A higher catch-up
+ * index then came from a leader of another cluster, which used a wrong address.
  */
 export function settleCatchUp(node: NodeState, leaderCommit: number, out: Effects): void {
   if (lastIndexOf(node) >= node.catchUpIndex || leaderCommit !== node.commitIndex) return;

@@ -38,7 +38,7 @@ import { answerConfirmed } from './verify-leader.ts';
  */
 export function acceptsConfigurationChange(node: NodeState, own?: CatchUp): boolean {
   const { leadership, configurations } = node;
-  if (leadership === null || leadership.transfer !== null) return true; // to be refused at once
+  if (leadership === null || leadership.transfer !== null) return true; // it is rejected at once
   return (
     configurations.latestIndex === configurations.committedIndex &&
     node.commitIndex >= leadership.commitment.startIndex &&
@@ -156,7 +156,7 @@ export const onCatchUp: Rule<'catchUp'> = (node, { catchUp }, now, out) => {
   if (!acceptsConfigurationChange(node, catchUp)) return;
   const next = configurationAfter(node, change, requestID, out);
   if (next !== null) changeConfiguration(node, leadership, change, next, requestID, now, out);
-  // `updatePeers` has taken over the peer of a new member, so it does not end here.
+  // `updatePeers` now owns the peer of a new member, so its replication does not end here.
   endCatchUp(catchUp, null, out);
 };
 

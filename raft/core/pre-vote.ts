@@ -69,7 +69,7 @@ export const onRequestPreVote: Rule<'requestPreVote'> = (
   if (granted && request.term > node.currentTerm) {
     node.log.debug({}, 'received a requestPreVote with a newer term, grant the pre-vote');
   }
-  // One election is under way: this server would split its votes.
+  // Another server is campaigning: if this one campaigned too, they would split the vote.
   if (granted && node.deadLeader !== null) {
     node.deadLeader.candidacy = null;
     out.cancelTimer('deadLeader');

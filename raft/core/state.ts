@@ -101,7 +101,7 @@ export class Leadership {
 
 /**
  * One follower as its leader sees it (§5.3). One object lives as long as one leadership replicates
- * to one server; an answer that carries another object is from another time and is dropped.
+ * to one server; a reply that carries another object is stale and is dropped.
  *
  *              success                       a gap in the log
  *     ┌─ probe ───────▶ pipeline      any ─────────────────────▶ snapshot

@@ -18,7 +18,7 @@ export interface TermRun {
  */
 export class TermIndex {
   readonly #runs: TermRun[];
-  /** Index of the last entry, 0 when there is none. Only to be read. */
+  /** Index of the last entry, 0 when there is none. Read-only. */
   lastIndex = 0;
   /** The entry before the first one, if it is known. */
   #before = { index: 0, term: 0 };
@@ -69,7 +69,7 @@ export class TermIndex {
     return undefined;
   }
 
-  /** Keeps an entry's term if the log begins right behind that entry. */
+  /** Keeps an entry's term if the log begins right after that entry. */
   noteBefore(index: number, term: number): void {
     if (index + 1 === this.firstIndex) this.#before = { index, term };
   }
@@ -79,7 +79,7 @@ export class TermIndex {
     return index - 1 === this.#before.index ? this.#before.term : undefined;
   }
 
-  /** Adds entries `first` to `last` of one term behind all others. */
+  /** Adds entries `first` to `last` of one term at the end. */
   append(first: number, last: number, term: number): void {
     const { lastIndex: before, lastTerm } = this;
     assert(
@@ -89,7 +89,7 @@ export class TermIndex {
     this.#extend(first, last, term);
   }
 
-  /** Forgets the entry at `from` and everything behind it. */
+  /** Forgets the entry at `from` and all later ones. */
   truncateFrom(from: number): void {
     if (from <= this.firstIndex) this.#before = { index: 0, term: 0 };
     for (let run = this.#runs.at(-1); run && run.last >= from; run = this.#runs.at(-1)) {

@@ -1,5 +1,5 @@
 /**
- * Snapshots that the main thread does not feel: worker threads encode, write, verify and decode.
+ * Snapshots that barely block the main thread: worker threads encode, write, verify and decode.
  *
  * @packageDocumentation
  */

@@ -14,14 +14,14 @@ const MAX_THREADS = 4;
 function startThread({ maxHeapMiB }: SnapshotWorkersInit): Piscina {
   const isProgramText = process.execArgv.some((flag) => flag.startsWith('--input-type'));
   return new Piscina({
-    // What a thread runs is named in package.json: sources, built and packed code find the same.
+    // package.json names the thread's module, so it resolves from sources, build and package.
     filename: createRequire(import.meta.url).resolve('#snapshot-thread'),
     minThreads: 1,
     maxThreads: 1,
     idleTimeout: Number.POSITIVE_INFINITY,
-    // With atomics a thread sleeps in them, and messages on its ports are not delivered.
+    // With atomics, an idle thread blocks, and messages on its ports are not delivered.
     atomics: 'disabled',
-    // A thread inherits the flags of the process, and this one allows it no file of its own.
+    // A thread inherits the flags of the process; with `--input-type` it cannot load a file.
     ...(isProgramText && { execArgv: [] }),
     ...(maxHeapMiB !== undefined && { resourceLimits: { maxOldGenerationSizeMb: maxHeapMiB } }),
   });

@@ -48,7 +48,7 @@ export class Turns {
     return this.#pace.clock.monotonicMs() - this.#startMs >= this.#pace.sliceMs * SPARE;
   }
 
-  /** Ends a slice, rests, and begins the next one. */
+  /** Ends a slice, pauses, and begins the next one. */
   async turn(): Promise<void> {
     await rest(this.#pace, this.#pace.clock.monotonicMs() - this.#startMs);
     this.#startMs = this.#pace.clock.monotonicMs();

@@ -87,7 +87,7 @@ export class Database implements KeyRecords {
     const number = crypto.getRandomValues(new Uint32Array(2)).join('-');
     let unlock = (): void => {};
     try {
-      // Behind the path there may be secrets of the user, which must not get into a log.
+      // The URL may contain secrets after the path, which must not be logged.
       const place = location.href.replace(/[?#].*/, '');
       const owner = `${place} since ${new Date().toISOString()}`;
       unlock = await lockStore(name, owner);
@@ -173,7 +173,7 @@ export class Database implements KeyRecords {
     await this.#commit((transaction) => {
       transaction.objectStore('owner').put(this.#owner, 'owner');
     });
-    // Read only now: the owner before this one cannot change anything any more.
+    // Reads only after taking ownership: now the previous owner cannot write any more.
     const pairs = await this.read<Pair[]>('stable', (store) => store.getAll());
     this.#stable = new Map(pairs.map((pair) => [pair.key.join(), pair]));
     const keys = pairs.map(({ key }) => key);

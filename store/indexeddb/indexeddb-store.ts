@@ -137,7 +137,7 @@ export class IndexedDBStore
     return this.storeLogs([log]);
   }
 
-  /** Stores entries in one transaction: all of them or none. Their bytes are taken at the call. */
+  /** Stores entries in one transaction: all of them or none. They are copied during the call. */
   async storeLogs(logs: readonly Log[]): Promise<void> {
     checkLogs(logs);
     await this.#replace(1, 0, logs);

@@ -54,9 +54,9 @@ export interface MessageLink {
 export interface LinkOwner {
   /** False once the layer accepts no connections any more. */
   isListening(): boolean;
-  /** There is a way to a peer. */
+  /** A peer has become reachable. */
   opened(peer: Peer): void;
-  /** The way to a peer is gone. */
+  /** A peer is no longer reachable on this channel. */
   ended(peer: Peer, reason: Error): void;
   /** A peer opened a stream. */
   accept(stream: MessageStream): void;
@@ -157,7 +157,7 @@ export class Link implements MessageLink {
     const peer = this.#peers.get(from);
     if (kind === Kind.Hello) {
       const { address } = peer ?? this.#meet(message);
-      // Only who has heard of this side can greet it by its number.
+      // A hello with this side's number proves that the peer has received our hello.
       if (message.to !== 0) this.#opened.resolve(address);
     } else if (kind === Kind.Bye) {
       if (payload.length === 0) this.#drop(from, 'lose', connectionRefused());
@@ -202,7 +202,7 @@ export class Link implements MessageLink {
     return peer;
   }
 
-  /** Ends the way to one peer. A channel for two is of no use without it. */
+  /** Drops one peer. A point-to-point channel is closed with it. */
   #drop(id: number, how: 'fail' | 'lose', reason: Error): void {
     if (this.#isShared) this.#forget(id, how, reason);
     else this.#end(how, reason);
@@ -236,7 +236,7 @@ export class Link implements MessageLink {
     try {
       sendOn(this.#channel, encodeMessage(header, payload));
     } catch (thrown) {
-      // Not at once: the caller may be in the middle of something.
+      // Deferred: the caller may be in the middle of a state change.
       runMicrotask(() => this.#end('fail', asError(thrown)));
     }
   }

@@ -57,9 +57,9 @@ export class MessageStreamLayer implements StreamLayer {
   readonly #clock: Clock;
   readonly #accepted = new AcceptQueue();
   readonly #links = new Set<Link>();
-  /** All ways to others, the newest last. */
+  /** The routes to peers, the newest last. */
   readonly #peers = new Map<Peer, Link>();
-  /** Why there is no way to an address any more. */
+  /** Why an address is no longer reachable. */
   readonly #ended = new Map<ServerAddress, Error>();
   #isListening = true;
   #isAcceptingOthers = false;
@@ -78,7 +78,7 @@ export class MessageStreamLayer implements StreamLayer {
     }
   }
 
-  /** That of the other layer, which has its own connections. */
+  /** The limit of the `others` layer, which has its own connections. */
   get maxConnections(): number {
     return this.#others?.maxConnections ?? Number.POSITIVE_INFINITY;
   }
@@ -114,7 +114,7 @@ export class MessageStreamLayer implements StreamLayer {
     );
     this.#links.add(link);
     void link.closed.then(() => this.#links.delete(link));
-    // The other side would take it for a way to the node, which may run elsewhere by now.
+    // A closed layer closes the channel: the peer would use it for a node that may have moved.
     link.closeIfIdle();
     return link;
   }
@@ -162,7 +162,7 @@ export class MessageStreamLayer implements StreamLayer {
     const failure = dialFailed(address, this.#ended.get(address) ?? unknown);
     if (this.#others === undefined) throw failure;
     return this.#others.dial(address, timeout, signal).catch((thrown: unknown) => {
-      // The name of a page is no address of a server: only its channel is missing.
+      // The name of a page is not a network address: the real error is its missing channel.
       const isName = codeOf(thrown) === 'ERR_INVALID_ADDRESS';
       throw isName ? failure : thrown;
     });

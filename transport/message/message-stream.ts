@@ -36,7 +36,7 @@ export class MessageStream implements StreamConnection {
   readonly #closed = newDeferred<void>();
   #handler: StreamHandler | null = null;
   #failure: Error | null = null;
-  /** Why nothing more arrives or leaves, although nothing is wrong with the stream. */
+  /** Why the channel was closed; bytes that have arrived can still be read. */
   #lost: Error | null = null;
   #isOver = false;
 
@@ -190,7 +190,7 @@ export class MessageStream implements StreamConnection {
     this.#deliver();
   }
 
-  /** Passes on what the handler does not know yet, unless it has paused. */
+  /** Delivers pending events to the handler, unless it has paused. */
   readonly #deliver = (): void => {
     if (this.#failure !== null) {
       const handler = this.#handler;

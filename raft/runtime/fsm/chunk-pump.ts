@@ -12,7 +12,7 @@ import { silenceLimitMs } from '../self.ts';
 
 const SENDER = 'the sender of a snapshot';
 
-/** A sender that can also be heard in other ways than by its stream. */
+/** A sender that also shows that it is alive outside its stream, by heartbeats. */
 export interface KnownSender {
   /** When it was last heard, on the clock of the node; undefined for never. */
   readonly heardMs: () => number | undefined;
@@ -72,8 +72,8 @@ export class ChunkPump {
   }
 
   /**
-   * The result of the current wait, which ends early when the sender is gone. A connection does not
-   * tell that the machine at its other end has lost its power.
+   * The result of the current wait, which ends early when the sender is gone. A connection reports
+   * no error when the remote machine loses power.
    */
   async #whileHeard<T>(wait: Promise<T>): Promise<T> {
     const sender = this.#sender;

@@ -135,7 +135,7 @@ export class FsmLoop {
   /**
    * Resolves when the FSM has finished `index`; undefined when it has already.
    *
-   * @param caller forgotten when it gives up: the FSM may not get there for days
+   * @param caller removed when it cancels: the FSM may not reach `index` for days
    */
   untilFinished(index: number, caller?: Awaited): Promise<void> | undefined {
     if (index <= this.#finished && !this.#isReplaced) return undefined;

@@ -34,7 +34,7 @@ export class SnapshotReceiver {
     this.#watchdog = watchdog;
     const { node } = context;
     this.#pump = new ChunkPump(context, {
-      // A leader that goes on may have given up the snapshot: then only more bytes of it count.
+      // After a newer request, the snapshot may be abandoned: only its bytes count as contact.
       heardMs: () => (this.#isOvertaken ? undefined : node.lastContactMs),
       get contactLimitMs() {
         return CONTACT_ELECTION_TIMEOUTS * node.config.electionTimeoutMs;

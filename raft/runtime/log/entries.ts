@@ -9,8 +9,8 @@ import type { Watchdog } from './watchdog.ts';
 const ENTRY_OVERHEAD_BYTES = 128;
 
 /**
- * The part of the memory for entries that nobody needs any more. It is small, because data that is
- * dropped soon costs much less garbage collection.
+ * The share of the cache for entries that neither followers nor the FSM need. It is small, because
+ * data that is dropped soon costs much less garbage collection.
  */
 const UNNEEDED_SHARE = 1 / 8;
 

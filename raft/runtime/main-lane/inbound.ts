@@ -178,8 +178,8 @@ export class Inbound {
     if (node.contradiction?.term === term) return null;
     if (validateRequest(node, request, nowMs) !== null) return null;
     noteLeaderContact(node, nowMs);
-    // All that may be acknowledged: told of less, the leader would conclude that this server has
-    // lost its disk.
+    // Reports the highest durable index: with a lower one, the leader would conclude that this
+    // server has lost its disk.
     const lastLog = Math.max(this.#writer.durableIndex, node.snapshotIndex);
     const rpcHeader = node.self.header;
     return new AppendEntriesResponse({ rpcHeader, term, lastLog, success: true });

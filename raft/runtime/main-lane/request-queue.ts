@@ -24,7 +24,7 @@ export class RequestQueue<T extends QueuedRequest> {
   readonly #limits: Limits;
   /** With cancelled requests, which are removed later. */
   readonly #requests = new RingBuffer<T>();
-  /** Requests that still wait. Only to be read. */
+  /** Requests that still wait. Read-only. */
   length = 0;
   #bytes = 0;
   /** Expires at the earliest deadline, or before it. */

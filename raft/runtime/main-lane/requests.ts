@@ -97,7 +97,7 @@ export class Requests {
     const { timeoutMs, signal } = limitsOf(timeout);
     const { node, pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>();
-    this.#main.flush(); // The node may stop in it.
+    this.#main.flush(); // The node may stop during this call.
     if (node.config.protocolVersion < minimumVersion) future.rejected(ErrUnsupportedProtocol);
     else if (!this.#isRejected(future, signal)) {
       let requestID: RequestID = 0;
@@ -191,7 +191,7 @@ export class Requests {
 
   async #untilOtherLeads(): Promise<void> {
     const error = await this.transfer(null).error();
-    // A transfer that the user has started serves as well.
+    // A transfer that the user has already started is good enough.
     if (error !== null && error !== ErrLeadershipTransferInProgress) return;
     const noOther = ['', this.#context.node.self.address];
     while (!this.#context.isStopped && noOther.includes(this.#context.published.leaderAddress)) {
@@ -205,7 +205,7 @@ export class Requests {
     const { timeoutMs, signal } = limitsOf(timeout);
     const { pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>();
-    this.#main.flush(); // The node may stop in it.
+    this.#main.flush(); // The node may stop during this call.
     if (this.#isRejected(future, signal)) return future;
     if (pendingReplies.isFull) future.rejected(ErrEnqueueTimeout);
     else {

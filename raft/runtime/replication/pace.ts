@@ -11,17 +11,17 @@ import { sizeOf } from '../log/entries.ts';
 const PAUSE_MS = 50;
 /** A follower gets the log this many times as fast as it grows, or no pause. */
 const GAIN = 1.1;
-/** An entry takes so many bytes more in memory than on the disk. */
+/** An entry needs this many more bytes in memory than on disk. */
 const MEMORY_BYTES = 80;
 /**
- * Requests are so much smaller while clients write: a long write of old entries holds up the disk.
+ * Requests shrink by this factor while clients write: a long write of old entries delays theirs.
  * With 256 KiB instead of 1 MiB, the p99 of clients was a sixth shorter.
  */
 const REQUEST_SHARE = 1 / 4;
 
 /**
- * Paces what a follower gets that is far behind: reading, sending and storing old entries needs the
- * disks and processors that clients' writes need, too. While entries are committed without this
+ * Throttles replication to a follower far behind: reading, sending and storing old entries needs
+ * the disks and processors that clients' writes need, too. While entries are committed without this
  * follower, it gets the log in small parts, with a pause after each.
  */
 export class Pace {
