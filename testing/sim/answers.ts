@@ -37,7 +37,7 @@ export class Answers {
     this.#sentMs.set(request, nowMs);
   }
 
-  /** A request that travelled as bytes left, for all that is known, when it arrives. */
+  /** For a request that was sent as bytes, the arrival time is used as the send time. */
   requestArrived(request: RPCRequest, nowMs: number): void {
     if (!this.#sentMs.has(request)) this.#sentMs.set(request, nowMs);
   }

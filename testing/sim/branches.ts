@@ -11,7 +11,7 @@ const MARKED: readonly string[] = [
 ];
 /** The same for the simulator of replicas. */
 export const MARKED_IN_REPLICAS: readonly string[] = ['replica/'];
-/** Stands in or behind the branch that handles a fault or a reached limit, and says which. */
+/** The comment in or after a branch that handles a fault or a reached limit, and says which. */
 const MARK = /\/\/ (?:Fault|Limit): (.+)$/gm;
 
 /** A branch that handles a fault, or a limit that is reached. */

@@ -40,8 +40,8 @@ function describeError(error: Error | null): string {
 }
 
 /**
- * The calls that clients make. All callers in one process share a signal until they hang up, as the
- * calls do that a program makes for one request.
+ * The calls that clients make. All callers in one process share a signal until it is aborted, like
+ * the calls that a program makes for one request.
  */
 export class Calls {
   readonly #checker: InvariantChecker;
@@ -117,7 +117,7 @@ export class Calls {
     });
   }
 
-  /** Asks every future once more how it ended: it must not have changed its mind. */
+  /** Reads the result of every future again: it must not have changed. */
   askAgain(): void {
     for (const { question, describe } of this.#answered) {
       this.#checker.answered(question, describe());

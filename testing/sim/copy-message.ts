@@ -53,7 +53,7 @@ export function copyMessage<M extends RPCRequest | RPCReply>(
 /** A request that a script makes, and no server. */
 export type Intrusion = AppendEntriesRequest | RequestVoteRequest;
 
-/** The same request of the servers' own classes: scripts are not planted, so theirs are others. */
+/** Rebuilds a request with the servers' classes: a mutant's bundle has its own copies of them. */
 export function rebuilt(request: Intrusion): Intrusion {
   return request.kind === 'AppendEntriesRequest'
     ? new AppendEntriesRequest(request)

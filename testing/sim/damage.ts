@@ -22,7 +22,7 @@ function checkedFiles([name, snapshot]: readonly [string, SimEntry]): SimFile[] 
 function damageChecksum(file: SimFile): void {
   const text = utf8ToString(file.durable);
   const start = text.indexOf(CHECKSUM_KEY);
-  // Not the numbers of the disk: seeds that tests name keep their runs.
+  // A separate random source, not the disk's: seeds named in tests must give the same runs.
   const random = seededRandom(hashText(text));
   if (start >= 0 && random.next() < 0.5) file.rot(random, file.durable.length, start);
 }
@@ -57,7 +57,7 @@ function damageRecord(disk: SimDisk): boolean {
 }
 
 /**
- * A store cannot tell damage to its last write from what a crash has torn: see
+ * A store cannot tell damage to its last write from a torn write: see
  * docs/how-it-is-tested.md.
  */
 function damageSegment(disk: SimDisk, directory: SimDirectory): boolean {

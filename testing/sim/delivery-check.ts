@@ -6,7 +6,7 @@ import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
 import { describeMessage } from './copy-message.ts';
 import { hashOfLog } from './facts.ts';
 
-/** Everything of a message that its receiver goes by. */
+/** All fields of a message that affect its receiver. */
 function contentOf(message: RPCRequest | RPCReply): string {
   const text = `${describeMessage(message)} of ${utf8ToString(message.rpcHeader.id)}`;
   if (message.kind !== 'AppendEntriesRequest' || message.entries === null) return text;

@@ -15,7 +15,7 @@ export type DiskWrite = StoreWrite | DeleteWrite | ReplaceWrite | KeysWrite | Sn
 
 /** Entries are stored. */
 export interface StoreWrite {
-  /** Tells it from the others. */
+  /** The type of the write. */
   readonly kind: 'store';
   /** The entries. */
   readonly logs: readonly Log[];
@@ -23,27 +23,27 @@ export interface StoreWrite {
 
 /** Entries are deleted. */
 export interface DeleteWrite {
-  /** Tells it from the others. */
+  /** The type of the write. */
   readonly kind: 'delete';
-  /** The first index that goes. */
+  /** The first index to delete. */
   readonly min: number;
-  /** The last index that goes. */
+  /** The last index to delete. */
   readonly max: number;
 }
 
 /** A tail is replaced. */
 export interface ReplaceWrite {
-  /** Tells it from the others. */
+  /** The type of the write. */
   readonly kind: 'replace';
-  /** The first index that goes. */
+  /** The first index to delete. */
   readonly from: number;
-  /** What comes in its place. */
+  /** The new entries. */
   readonly logs: readonly Log[];
 }
 
 /** Stable keys are written. */
 export interface KeysWrite {
-  /** Tells it from the others. */
+  /** The type of the write. */
   readonly kind: 'keys';
   /** Their values, by key. */
   readonly writes: ReadonlyMap<string, Uint8Array | number>;
@@ -51,7 +51,7 @@ export interface KeysWrite {
 
 /** A snapshot becomes visible. */
 export interface SnapshotWrite {
-  /** Tells it from the others. */
+  /** The type of the write. */
   readonly kind: 'snapshot';
   /** The snapshot. */
   readonly snapshot: StoredSnapshot;
@@ -64,7 +64,7 @@ const REMEMBERED_SNAPSHOTS = 4;
 export class DiskImage {
   readonly #log = new Map<number, Log>();
   readonly #keys = new Map<string, Uint8Array | number>();
-  /** Records of which a bit has turned, by index. */
+  /** Records with a flipped bit, by index. */
   readonly #rotten = new Map<number, Uint8Array>();
   #snapshots: readonly StoredSnapshot[] = [];
   #first = 0;
@@ -100,12 +100,12 @@ export class DiskImage {
     return this.#log.get(index);
   }
 
-  /** True when a bit of that entry has turned. */
+  /** True when that entry has a flipped bit. */
   isRotten(index: number): boolean {
     return this.#rotten.has(index);
   }
 
-  /** Turns a bit of the record of an entry. */
+  /** Flips a bit in the record of an entry. */
   rot(index: number, bit: number): void {
     const log = this.#log.get(index);
     if (log === undefined) return;
@@ -115,7 +115,7 @@ export class DiskImage {
     this.#rotten.set(index, record);
   }
 
-  /** What the store makes of an entry's record: it must find out when a bit has turned. */
+  /** Reads an entry. A damaged record goes through the real decoder, which must detect it. */
   read(index: number): Log | undefined {
     const record = this.#rotten.get(index);
     return record === undefined ? this.#log.get(index) : decodeRecord(index, record);

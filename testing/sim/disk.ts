@@ -8,7 +8,7 @@ import { SimFiles } from './sim-files.ts';
 import { snapshotDirectory, snapshotNamed, snapshotNameOf } from './snapshot-files.ts';
 import type { Scheduler, SimProcess } from './virtual-clock.ts';
 
-/** How a process ends without being asked. */
+/** How a process crashes. */
 export type CrashKind =
   /** kill -9: what the kernel had stays readable, though nothing more of it is synced. */
   | 'kill'
@@ -26,7 +26,7 @@ export type DiskFault =
   /** The write never ends. */
   | 'hang';
 
-/** What a disk tells those who watch it. `name` is the disk's. */
+/** The events that a disk reports to its observers. `name` is the disk's. */
 export interface DiskWatcher {
   /** A process asked for a write; nothing of it has happened yet. */
   writeIssued(name: string, write: DiskWrite): void;
@@ -62,7 +62,7 @@ interface PendingWrite {
  * - `visible`: what the kernel would show to a reader now;
  * - `durable`: what would be left after a power loss.
  *
- * A write becomes visible when the disk turns to it and durable when its sync, which takes a while,
+ * A write becomes visible when the disk starts it and durable when its sync, which takes a while,
  * is done. Writes happen one at a time in the order of the calls. Snapshots, and the log of some
  * stores, are files beside that queue: see {@link SimFiles}.
  */
@@ -93,7 +93,7 @@ export class SimDisk {
   isFull = false;
   /** Something on it is no longer what was written. */
   isDamaged = false;
-  /** When a checksum first told that to a process, in virtual time; `null` before. */
+  /** When a process first saw the wrong checksum, in virtual time; `null` before. */
   damageSeenMs: number | null = null;
   /** A store that is not atomic may leave the first entries of a torn write. */
   readonly tears: boolean;
@@ -150,7 +150,7 @@ export class SimDisk {
     return this.#hangingSinceMs;
   }
 
-  /** True when a fault has met the process that uses the disk now. */
+  /** True when a disk fault has hit the current process. */
   get hasFailed(): boolean {
     return this.#failed;
   }
@@ -170,7 +170,7 @@ export class SimDisk {
     this.#speed = speed;
   }
 
-  /** The next write meets `fault`; `null` takes it back. */
+  /** Injects `fault` into the next write; `null` cancels that. */
   set nextFault(fault: DiskFault | null) {
     this.#fault = fault;
   }
@@ -229,7 +229,7 @@ export class SimDisk {
     throw new Error('EIO: i/o error, fsync');
   }
 
-  /** Something has another name: a complete snapshot may be in its place now. */
+  /** A path was renamed: this may have made a complete snapshot visible. */
   renamed(from: string, to: string): void {
     this.removed(from);
     const name = snapshotNameOf(to);
@@ -241,7 +241,7 @@ export class SimDisk {
     this.#watcher.snapshotAppeared(this.name);
   }
 
-  /** Something is gone: the snapshot that it was, or was part of, is none any more. */
+  /** A path was removed: the snapshot that it belonged to no longer exists. */
   removed(path: string): void {
     const name = snapshotNameOf(path);
     if (name === null || !this.#fresh.delete(name)) return;
@@ -281,7 +281,8 @@ export class SimDisk {
   /** The process is gone. What was being written may or may not have made it. */
   crash(kind: CrashKind): void {
     this.#life += 1;
-    // After a failed sync the kernel shows what it will never write: only a reboot tells the truth.
+    // After a failed sync the kernel shows what it will never write: only a reboot shows what is on
+    // disk.
     if (kind === 'power-loss' || this.#poisoned) this.#losePower();
     this.log.crash();
     this.#issued = this.#visible.clone();
@@ -310,7 +311,7 @@ export class SimDisk {
     this.#visible = this.#durable.clone();
   }
 
-  /** Names that were not synced may have stayed or come back: what the files hold is the truth. */
+  /** Rebuilds the list of snapshots from the files: a crash may undo unsynced renames. */
   #findSnapshots(): void {
     this.#fresh.clear();
     const names = [...(snapshotDirectory(this.files)?.visible.keys() ?? [])];

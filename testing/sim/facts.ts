@@ -168,7 +168,7 @@ export class Facts {
     return found;
   }
 
-  /** Complains unless the node goes by a configuration that allows what it did. */
+  /** Reports a violation unless a configuration that the node uses allows what it did. */
   requireConfiguration(verdict: Verdict): void {
     const { node, allows } = verdict;
     if (this.configurationsOf(node).some(({ configuration }) => allows(configuration))) return;
@@ -176,7 +176,7 @@ export class Facts {
   }
 
   /**
-   * Complains unless a majority of the voters agrees, by a configuration that the node goes by:
+   * Reports a violation unless a majority agrees, in a configuration that the node uses:
    * one of `written`, or one that it has not written yet.
    */
   requireMajority(
@@ -186,19 +186,19 @@ export class Facts {
     written = this.configurationsOf(node),
   ): void {
     if (written.some(({ configuration }) => hasMajority(configuration, agrees))) return;
-    // A later configuration is asked who agreed now.
+    // Records who agrees now, to check it against a configuration that is written later.
     const agreed = new Set(this.nodes.map(({ id }) => id).filter(agrees));
     const allows = (servers: Configuration): boolean =>
       hasMajority(servers, (id) => agreed.has(id));
     this.#verdicts.add({ node, allows, complain });
   }
 
-  /** A node has run, and nothing of it is half-way. */
+  /** A node has finished a step. */
   stepped(node: NodeView): void {
     this.#verdicts.decide(node);
   }
 
-  /** A node has begun a new life. */
+  /** A node has started a new process. */
   started(node: NodeView): void {
     this.stateIndexes.delete(node.id);
     this.#verdicts.forget(node);

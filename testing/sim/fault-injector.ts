@@ -30,8 +30,8 @@ function drawDelay(random: Random): number {
 
 /**
  * Injects faults until it is told to stop. Some strike at a random time. Others wait for something
- * to happen, once or twice, and strike those to whom it happens: bugs live in the milliseconds
- * after an election, a transfer, a truncation or a restart, which random times rarely meet.
+ * to happen, once or twice, and strike those to whom it happens: many bugs show only just after an
+ * election, a transfer, a truncation or a restart, which random times rarely hit.
  */
 export class FaultInjector {
   readonly #cluster: SimCluster;

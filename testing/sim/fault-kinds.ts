@@ -29,7 +29,7 @@ const networkFaults = [
 /** What may happen to the names of servers. */
 export const addressFaults = ['recycled-address', 'swapped-addresses', 'wrong-name'] as const;
 
-/** What waits for something to happen by its nature: one message that is held back until then. */
+/** Faults that always wait for an event: one message is delayed until then. */
 export const waitingFaults = ['late-message'] as const;
 
 /** What may happen to a disk. */
@@ -52,9 +52,9 @@ export const damageFaults = ['rot-entry', 'rot-snapshot', 'rot-snapshot'] as con
 /** What may happen to the service that is built on a node. */
 export const serviceFaults = ['unreadable-snapshots'] as const;
 
-/** What may go wrong whatever else does. */
+/** Faults that can be combined with any others. */
 export const swarmFaults = [...processFaults, ...networkFaults, ...diskFaults] as const;
-/** What clients may do to a cluster that has other trouble. */
+/** What clients may do to a cluster that has other faults. */
 export const clientFaults = ['orphaned-burst'] as const;
 
 /** Everything that may go wrong in a run. */

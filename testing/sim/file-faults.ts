@@ -12,13 +12,13 @@ export class FileFaults {
     return this.#count;
   }
 
-  /** A change meets `fault` when `after` others like it have gone well; `null` takes it back. */
+  /** Injects `fault` into a change after `after` of its kind have succeeded; `null` cancels. */
   plan(fault: FileFault | null, after = 0): void {
     this.#next = fault;
     this.#goodChanges = after;
   }
 
-  /** True when a change that happens now meets `fault`. */
+  /** True when `fault` is injected into the current change. */
   meets(fault: FileFault): boolean {
     if (this.#next !== fault) return false;
     this.#goodChanges -= 1;

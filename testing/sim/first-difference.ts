@@ -3,7 +3,7 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 
 /** Longest text that is shown of a value. */
 const MAX_TEXT = 60;
-/** How much is shown before the place where two texts part. */
+/** How much is shown before the first difference of two texts. */
 const CONTEXT = 12;
 const FRAME_HEADER_BYTES = 4;
 
@@ -118,7 +118,7 @@ function between(a: unknown, b: unknown, path: string): Difference | null {
   return { path, a: keysOfA, b: keysOfB, note: 'the same keys in another order' };
 }
 
-/** Where two byte strings part, with what stands around it. */
+/** The first difference of two byte strings, with the bytes around it. */
 function betweenBytes(a: Uint8Array, b: Uint8Array, asText: boolean): Difference {
   let at = 0;
   while (at < a.length && a[at] === b[at]) at += 1;

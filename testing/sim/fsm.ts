@@ -19,7 +19,7 @@ export interface FSMState {
   readonly contentHash: number;
 }
 
-/** What a state machine tells those who watch it. */
+/** The events that a state machine reports to its observers. */
 export interface FSMWatcher {
   /** An entry was applied; `state` is the state after it. */
   applied(log: Log, state: FSMState): void;

@@ -21,9 +21,9 @@ interface Entry {
   denied: boolean;
 }
 
-/** What the checker makes of a history. */
+/** The result of checking a history. */
 export interface Judgement {
-  /** Why no single store that ran alone can have given these answers; `null` when one can. */
+  /** Why the history is not linearizable; `null` when it is. */
   readonly complaint: string | null;
   /** False when the search was given up: nothing is known. */
   readonly isDecided: boolean;
@@ -57,7 +57,7 @@ export class ClientHistory {
     );
   }
 
-  /** Asks whether a single store that ran alone can have given these answers. */
+  /** Checks whether the history is linearizable. */
   judge(): Judgement {
     const { result, message } = checkLinearizable(this.operations, keyValueModel);
     return { complaint: result === 'broken' ? message : null, isDecided: result !== 'undecided' };

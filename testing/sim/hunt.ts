@@ -66,7 +66,7 @@ interface PlannedCommand {
 }
 
 interface Failure {
-  /** The rule that was broken; empty when the cluster did not come to rest. */
+  /** The rule that was broken; empty when the cluster did not converge. */
   readonly rule: string;
   readonly message: string;
   readonly atMs: number;
@@ -75,7 +75,7 @@ interface Failure {
 }
 
 const DEFAULTS = { runs: 100, seed: 1, commandsPerRun: 30 };
-/** What brings state machines into situations that differ; of damage they never hear. */
+/** Faults that give replicas different histories. No damage: it never reaches an FSM. */
 const FAULTS: readonly FaultKind[] = [
   'kill',
   'power-loss',
@@ -154,7 +154,7 @@ function planCommands<F extends FSM>(
     checkStateMachine(encoder);
     return Array.from({ length: commandsPerRun }, (_, at) => {
       atMs += randomInteger(random, 1, random.next() < 0.1 ? 400 : 40);
-      // As often a second as a minute or an hour: what has a time to live may have any.
+      // Log-uniform up to a day, because a time to live may be seconds, minutes or hours.
       const skipMs = random.next() < 0.1 ? Math.round(DAY_MS ** random.next()) : 0;
       return { number: at + 1, atMs, skipMs, bytes: encodeCommand(encoder, command()) };
     });

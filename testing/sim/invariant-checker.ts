@@ -34,7 +34,7 @@ export interface NodeView {
   readonly heardAtMs: number | null;
   /** When its process last went on after it was stopped, in virtual time; 0 for never. */
   readonly resumedMs: number;
-  /** True while its state machine takes over a snapshot. */
+  /** True while its state machine restores a snapshot. */
   readonly isRestoring: boolean;
   /** How it is tuned. */
   readonly profile: Tuning;
@@ -56,9 +56,9 @@ export interface Question {
 
 /** Everything that can be watched; an invariant takes what it needs. */
 export interface Watcher {
-  /** A node's process has begun a new life. */
+  /** A node has started a new process. */
   started?(node: NodeView): void;
-  /** A node has run, and nothing of it is half-way. Called after every event of its process. */
+  /** A node has finished a step. Called after every event of its process. */
   stepped?(node: NodeView, nowMs: number): void;
   /** The first sign that a node leads in `term`. */
   elected?(node: NodeView, term: number): void;
@@ -145,7 +145,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   #violation: Violation | null = null;
   /** What each node's FSM has last restored. */
   readonly #restored = new Map<NodeView, number>();
-  /** What a node's commit index may have from its snapshots, in the life that it has now. */
+  /** What a node's commit index may have from its snapshots, in its current process. */
   readonly #claimed = new Map<NodeView, number>();
 
   /** @param recorder only watches, and sees everything before it is judged */
@@ -210,10 +210,10 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
     this.facts.answers.requestSent(request, this.facts.nowMs);
     const leads =
       request.kind === 'AppendEntriesRequest' || request.kind === 'InstallSnapshotRequest';
-    // Term 0 only asks a server who it is: no leader and no candidate speaks in it.
+    // Term 0 only asks a server who it is: no leader or candidate uses that term.
     if ('term' in request && request.term === 0) return;
     if (leads) this.#leads(node, request.term);
-    // Followers are told before the leader's disk lets it say so itself.
+    // Followers get the commit index before the leader publishes it, which waits for its disk.
     if (request.kind === 'AppendEntriesRequest') {
       this.#knowsCommitted(node, request.leaderCommitIndex, request.term);
     }

@@ -38,9 +38,9 @@ function describe({ first, last, lastTerm }: LogEnds): string {
 export class LogInFiles {
   readonly #disk: SimDisk;
   readonly #watcher: DiskWatcher;
-  /** Writes without an answer. They are performed in this order, so a crash meets the first. */
+  /** Unanswered writes. They are performed in this order, so a crash interrupts the first. */
   #asked: DiskWrite[] = [];
-  /** The write that a crash has met. */
+  /** The write that a crash has interrupted. */
   #interrupted: DiskWrite | null = null;
 
   constructor(disk: SimDisk, watcher: DiskWatcher) {

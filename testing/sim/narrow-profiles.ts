@@ -83,7 +83,7 @@ export const PROMOTIONS: Partial<Profile> = {
   trailingLogs: 1000,
 };
 
-/** Clusters for `returnToManyWrites`: a snapshot is old when a follower has taken it over. */
+/** Clusters for `returnToManyWrites`: a snapshot is old when a follower has installed it. */
 export const SLOW_RESTORES: Partial<Profile> = {
   nodes: 3,
   spares: 0,
@@ -97,7 +97,7 @@ export const SLOW_RESTORES: Partial<Profile> = {
   proposalsPerSecond: 200,
 };
 
-/** Clusters for `returnBriefly`: the log of a leader begins behind its newest snapshot. */
+/** Clusters for `returnBriefly`: the log of a leader begins after its newest snapshot. */
 export const BARE_LOGS: Partial<Profile> = {
   ...SLOW_RESTORES,
   neighbours: 0,

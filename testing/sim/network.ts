@@ -19,11 +19,11 @@ export interface Endpoint {
   receive(rpc: RPC): void;
   /** A connection was opened to it. Without this it takes messages only. */
   connected?(connection: StreamConnection): void;
-  /** The connections of the server at an address are closed. Only for who takes messages. */
+  /** The connections of the server at an address are closed. Only for message-level listeners. */
   disconnected?(address: ServerAddress): void;
 }
 
-/** Sees every message at the moment at which a node lets it go. Names are addresses. */
+/** Observes every message when a node sends it. Names are addresses. */
 export interface NetworkWatcher {
   /** A request left `from`. It is meant for `to`, even where a wrong route leads elsewhere. */
   requestSent(from: ServerAddress, to: ServerAddress, request: RPCRequest): void;
@@ -39,9 +39,9 @@ export interface NetworkWatcher {
 
 /** The faults of a network: probabilities from 0 to 1, times in milliseconds. */
 export interface NetworkWeather {
-  /** The shortest way of a message, in milliseconds. */
+  /** The shortest delay of a message, in milliseconds. */
   readonly minDelayMs: number;
-  /** The longest way of a message, in milliseconds. */
+  /** The longest delay of a message, in milliseconds. */
   readonly maxDelayMs: number;
   /** Probability that a message is lost. */
   readonly drop: number;
@@ -86,9 +86,9 @@ export const CALM: NetworkWeather = Object.freeze({
   straggle: 0,
 });
 
-/** The wires between nodes: directed, each with its own cut and slowness. */
+/** The links between nodes: directed, and each can be cut or slowed separately. */
 export class SimNetwork {
-  /** What lets time pass. */
+  /** The scheduler of virtual time. */
   readonly scheduler: Scheduler;
   /** Who sees the messages of a site of its own, which is what an address begins with. */
   readonly watchers = new Map<string, NetworkWatcher>();
@@ -308,7 +308,7 @@ export class SimNetwork {
     return this.#chunksLeft === 0;
   }
 
-  /** Takes back every cut, slowness and stall, and every wrong address. */
+  /** Heals all cut, slow and stalled links, and corrects all wrong addresses. */
   heal(): void {
     this.#cuts.clear();
     this.#slow.clear();

@@ -40,7 +40,7 @@ export function putBackTheLeader(cluster: SimCluster, _random: Random): void {
 /**
  * Of five servers the leader and one other have new entries, for the disks of the rest are slow.
  * Then that other one comes back without them, and does not get them soon. When a third server has
- * them, they lie on two disks.
+ * them, they are on only two disks.
  */
 export function forgetAnAcknowledgement(cluster: SimCluster, random: Random): void {
   const { scheduler } = cluster.world;

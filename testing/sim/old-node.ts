@@ -7,7 +7,7 @@ import {
   type StableStore,
 } from '../../raft/stable.ts';
 
-/** What such a node takes for its cluster: it needs none then, and makes none when it leads. */
+/** A placeholder cluster ID: with it, such a node neither adopts one nor creates one. */
 const NO_CLUSTER = new TextEncoder().encode('old');
 
 /**

@@ -22,7 +22,7 @@ interface Pending extends Verdict {
 }
 
 /**
- * Verdicts that wait for a disk. A node goes by a new configuration before that is written, so the
+ * Verdicts that wait for a disk. A node uses a new configuration before that is written, so the
  * one that allows what it did may still be in its memory alone. The verdict is given when the disk
  * has got all entries that the node had.
  */
@@ -43,7 +43,7 @@ export class PendingVerdicts {
     this.#pending.push({ node, allows, complain, askedUpTo, term, lastIndex: undefined });
   }
 
-  /** The node has run, and nothing of it is half-way. */
+  /** The node has finished a step. */
   decide(node: NodeView): void {
     if (this.#pending.length === 0) return;
     this.#pending = this.#pending.filter((verdict) => {
@@ -59,7 +59,7 @@ export class PendingVerdicts {
     });
   }
 
-  /** A node has begun a new life: what it had in memory is never written. */
+  /** A node has started a new process: what it had in memory is never written. */
   forget(node: NodeView): void {
     this.#pending = this.#pending.filter((verdict) => verdict.node !== node);
   }

@@ -2,8 +2,8 @@ import type { Configuration, ServerID } from '../../raft/configuration.ts';
 import type { DiskImage } from './disk-image.ts';
 
 /**
- * What the invariants need of Raft, computed anew: a judge that asked the code under test how many
- * votes make a majority would find every number right.
+ * What the invariants need of Raft, implemented again: a checker that took the quorum size from the
+ * code under test could not find a bug in it.
  */
 
 /** The number by which logs and snapshots name a server that counts. */
@@ -53,7 +53,7 @@ export function reachedByMajority(
   return Math.max(...reached);
 }
 
-/** The servers of a configuration in words: equal ones have equal words. */
+/** The servers of a configuration as text: equal configurations give equal texts. */
 export function describeServers({ servers }: Configuration): string {
   return servers
     .map(

@@ -74,7 +74,7 @@ function randomUUID(): string {
   );
 }
 
-/** `setTimeout` and its kin on the clock of the process; `repeats` for an interval. */
+/** `setTimeout` or `setInterval` on the clock of the process; `repeats` for the latter. */
 function setter(name: 'setTimeout' | 'setInterval' | 'setImmediate') {
   const fallback: unknown = Reflect.get(globalThis, name);
   return (run: Callback, ...rest: unknown[]): unknown => {

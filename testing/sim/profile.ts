@@ -182,7 +182,7 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
   const onFiles = profile.segmentBytes > 0 && fixed.atomicStores !== false && !fixed.separateStores;
   const store = onFiles ? { atomicStores: true, separateStores: false } : { segmentBytes: 0 };
   Object.assign(profile, { realTransport, ...store });
-  // A server that knows of no cluster follows any: strangers are met by those that know theirs.
+  // A server without a cluster ID follows any leader, so with neighbours all must have an ID.
   if (profile.neighbours > 0) {
     const alone = { spares: 0, memberChanges: false, userRestores: false, oldNodes: false };
     return Object.assign(profile, alone);
@@ -230,18 +230,18 @@ export function configOf(profile: Profile): Config {
   };
 }
 
-/** Which kinds of trouble a run knows, and how often it comes. */
+/** The kinds of faults in a run, and how often they occur. */
 export interface Swarm<Kind> {
   /** Some of all kinds. */
   readonly kinds: readonly Kind[];
-  /** Milliseconds between two troubles, at most. */
+  /** Milliseconds between two faults, at most. */
   readonly everyMs: number;
 }
 
 /**
- * Draws what may go wrong in a run. A run that knows every fault finds less than many runs that
- * know a few each: one fault ends what another would have shown (Groce et al., "Swarm Testing",
- * ISSTA 2012).
+ * Draws what may go wrong in a run. A run with every kind of fault finds less than many runs with a
+ * few each: one fault hides what another would have shown (Groce et al., "Swarm Testing", ISSTA
+ * 2012).
  */
 export function drawSwarm<Kind>(random: Random, all: readonly Kind[]): Swarm<Kind> {
   const share = oneOf(random, [0.15, 0.3, 0.5, 1]);

@@ -25,7 +25,7 @@ const MAX_BUSY_MS = 3;
 /** Bytes that the system takes before a writer has to wait; drawn for each end. */
 const ROOM_BYTES = [1, 300, 2_000, 65_536] as const;
 
-/** Bytes, or a sign of the system: `end` is TCP's FIN, `reset` its RST. */
+/** Bytes, or a control segment: `end` is TCP's FIN, `reset` its RST. */
 type Segment = Uint8Array | 'end' | 'reset';
 
 /** What a process learns of its end of a connection. */
@@ -37,7 +37,7 @@ interface SentSegment {
   readonly atMs: number;
 }
 
-/** From where to where a connection leads, and what decides how its bytes fare. */
+/** From where to where a connection leads, and the source of its faults. */
 export interface SimRoute {
   readonly network: SimNetwork;
   readonly random: Random;

@@ -134,7 +134,7 @@ export class SimFileSystem implements EditableFileSystem {
     this.#disk.namesSynced();
   }
 
-  /** What stands at a path, if anything does; throws ENOTDIR when the path leads through a file. */
+  /** The file or directory at a path, if any; throws ENOTDIR when the path leads through a file. */
   #entryAt(path: string): SimEntry | undefined {
     try {
       return this.#files.place(path).entry;
@@ -177,7 +177,7 @@ export class SimFileSystem implements EditableFileSystem {
     file.write(bytes.subarray(early), position + early);
   }
 
-  /** Writes and syncs, and meets the faults that a write of the log meets. */
+  /** Writes and syncs, with the same injected faults as a write of the log. */
   async #overwrite(file: SimFile, bytes: Uint8Array, position: number): Promise<void> {
     const disk = this.#disk;
     const fault = disk.takeFault();

@@ -38,8 +38,8 @@ export class SimFile {
   }
 
   /**
-   * Writes in place. It is durable once the answer is called, and `bytes` must not change before; a
-   * power failure leaves any sectors of it until then.
+   * Writes in place. It is durable once the returned function is called, and `bytes` must not
+   * change before; a power failure leaves any sectors of it until then.
    */
   overwrite(bytes: Uint8Array, position: number): () => void {
     this.write(bytes, position);
@@ -67,7 +67,7 @@ export class SimFile {
     this.#unfinished = 0;
   }
 
-  /** Begins a sync: what is in the file now is durable once the answer is called. */
+  /** Begins a sync: what is in the file now is durable once the returned function is called. */
   sync(): () => void {
     const bytes = this.visible;
     const version = this.#version;
@@ -140,10 +140,10 @@ export class SimFile {
   }
 }
 
-/** What a name stands for. */
+/** A file or a directory. */
 export type SimEntry = SimFile | SimDirectory;
 
-/** Names that change together, and what they stand for then; `null` for nothing. */
+/** Names that change together, and their new targets; `null` for nothing. */
 type Change = readonly (readonly [name: string, entry: SimEntry | null])[];
 
 function apply(names: Map<string, SimEntry>, change: Change): void {
@@ -155,7 +155,7 @@ function apply(names: Map<string, SimEntry>, change: Change): void {
 
 /** A directory: the names in it, and those that are left when the power fails. */
 export class SimDirectory {
-  /** What stands in it, by name. */
+  /** Its entries, by name. */
   readonly visible = new Map<string, SimEntry>();
   /** What is left in it when the power fails, at least. */
   readonly #durable = new Map<string, SimEntry>();
@@ -173,7 +173,7 @@ export class SimDirectory {
     return this.#durable.has(name) && this.#durable.get(name) === this.visible.get(name);
   }
 
-  /** Begins a sync: the names in it now are durable once the answer is called. */
+  /** Begins a sync: the names in it now are durable once the returned function is called. */
   sync(): () => void {
     const newest = this.#changes.at(-1);
     return () => {
@@ -221,7 +221,7 @@ export interface FilePlace {
   readonly parent: SimDirectory;
   /** Its name there. */
   readonly name: string;
-  /** What stands there, if anything does. */
+  /** The file or directory there, if any. */
   readonly entry: SimEntry | undefined;
 }
 
@@ -229,7 +229,7 @@ export interface FilePlace {
 export class SimFiles {
   readonly #root = new SimDirectory();
 
-  /** What stands at a path, if anything does. */
+  /** The file or directory at a path, if any. */
   find(path: string): SimEntry | undefined {
     let entry: SimEntry | undefined = this.#root;
     for (const name of path.split('/')) {
@@ -261,7 +261,7 @@ export class SimFiles {
     return { parent, name, entry: parent.visible.get(name) };
   }
 
-  /** Gives what stands at `from` another name; a file or an empty directory gives way to it. */
+  /** Renames `from`; an existing file or empty directory at the target is replaced. */
   rename(from: string, to: string): void {
     const source = this.place(from);
     const target = this.place(to);

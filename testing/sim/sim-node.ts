@@ -30,7 +30,7 @@ const MAX_CHUNK_BYTES = 8_192;
 
 /** What nodes share. */
 export interface World {
-  /** What lets time pass. */
+  /** The scheduler of virtual time. */
   readonly scheduler: Scheduler;
   /** How nodes talk. */
   readonly network: SimNetwork;
@@ -182,7 +182,7 @@ export class SimNode implements NodeView {
     return this.#isLost;
   }
 
-  /** Looks whether the damage has ended it. */
+  /** Checks whether the damage has stopped the node. */
   lookForDamage(): void {
     if (this.hasStopped && this.isDamaged) this.#isLost = true;
   }
@@ -216,7 +216,7 @@ export class SimNode implements NodeView {
     });
   }
 
-  /** Ends the process without a word. The power can also fail while there is none. */
+  /** Crashes the process. The power can also fail while there is none. */
   crash(kind: CrashKind): void {
     if (this.#process === null && kind === 'kill') return;
     this.#world.write?.(this.id, `crashes: ${kind}`);

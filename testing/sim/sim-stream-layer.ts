@@ -21,7 +21,7 @@ export class SimStreamLayer implements StreamLayer {
   readonly #accepted = new AcceptQueue();
 
   /**
-   * @param random draws where bytes are cut, and what else befalls single connections
+   * @param random draws where bytes are cut, and other faults of single connections
    * @param isSmooth bytes are not cut and no writer has to wait, which takes half of the events
    */
   constructor(

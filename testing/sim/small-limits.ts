@@ -7,7 +7,7 @@ import type { Profile } from './profile.ts';
 /** For each name, the lowest and the highest limit. */
 export type Ranges<Names extends string> = Readonly<Record<Names, readonly [number, number]>>;
 
-/** What limits are drawn from, lowest and highest: a run of two seconds comes to them. */
+/** What limits are drawn from, lowest and highest: a run of two seconds reaches them. */
 const ranges: Ranges<Exclude<keyof Limits, 'readAheadEntries'>> = {
   waitingRequests: [1, 12],
   waitingBytes: [1, 600],
@@ -61,7 +61,7 @@ export function drawLimits(random: Random): Limits {
   return drawSmall(random, LIMITS, ranges);
 }
 
-/** Most runs have the usual values of newer limits, so that most older seeds keep their course. */
+/** Most runs have the usual values of newer limits, so that most older seeds give the same run. */
 const USUAL_SHARE = 0.9;
 /** The same for the bytes of a transport, which half of the runs do not have. */
 const USUAL_BYTES_SHARE = 0.8;

@@ -201,7 +201,7 @@ export class Scheduler {
 }
 
 /**
- * One life of a node's process, and its clock. It can be stopped (SIGSTOP: timers fire late, data
+ * One run of a node's process, and its clock. It can be stopped (SIGSTOP: timers fire late, data
  * waits) and killed (nothing of it ever runs again).
  */
 export class SimProcess implements Clock {
@@ -281,7 +281,7 @@ export class SimProcess implements Clock {
     this.#wallJumpMs += ms;
   }
 
-  /** Stops it in its tracks, as SIGSTOP does. */
+  /** Suspends it, as SIGSTOP does. */
   pause(): void {
     this.#paused = true;
   }

@@ -81,7 +81,7 @@ class OpenSnapshot implements FSMSnapshot {
 }
 
 /**
- * Stands before the state machine of a user and looks at its state after every `apply` and
+ * Wraps the state machine of a user and checks its state after every `apply` and
  * `applyBatch`. A state machine has one open snapshot at a time, as in a real node: one that the
  * node has taken stays open while the next entry is applied, and is written then.
  */

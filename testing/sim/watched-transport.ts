@@ -30,7 +30,7 @@ import { drawTransportLimits } from './small-limits.ts';
 import type { SimProcess } from './virtual-clock.ts';
 
 /**
- * The last consequences of a fault are felt for so long: a late message, a connection that was cut.
+ * A fault can have effects for this long: a late message, a connection that was cut.
  */
 const RECOVERY_MS = 700;
 
@@ -39,7 +39,7 @@ export interface WatchedTransportOptions {
   readonly network: SimNetwork;
   readonly process: SimProcess;
   readonly address: ServerAddress;
-  /** Draws the config of the transport, and what befalls single connections. */
+  /** Draws the config of the transport, and the faults of single connections. */
   readonly random: Random;
   /** The limit of a call, in milliseconds of virtual time. */
   readonly timeoutMs: number;
@@ -48,7 +48,7 @@ export interface WatchedTransportOptions {
   readonly logger: Logger;
 }
 
-/** Requests on their way to the node, each with an answer that the judge sees. */
+/** Requests on their way to the node, each with an answer that the checker sees. */
 class WatchedInbox extends Channel<RPC> {
   readonly #inbox: Channel<RPC>;
   readonly #watch: (rpc: RPC) => RPC;
@@ -70,7 +70,7 @@ class WatchedInbox extends Channel<RPC> {
   }
 }
 
-/** The real transport on simulated streams; the judge sees what the node sends and answers. */
+/** The real transport on simulated streams; the checker sees what the node sends and answers. */
 export class WatchedTransport extends NetworkTransport implements Endpoint {
   readonly process: SimProcess;
   readonly address: ServerAddress;
@@ -229,7 +229,7 @@ export class WatchedTransport extends NetworkTransport implements Endpoint {
     data: AsyncIterable<Uint8Array>,
   ): Promise<InstallSnapshotResponse> {
     const request = new InstallSnapshotRequest(this.#named(args));
-    // Simulated snapshots are small, and taking one over is not faster for that.
+    // Simulated snapshots are small, but installing one is not faster for that.
     this.timeoutScale = Math.max(args.size, 1) / SNAPSHOT_TIMEOUT_FACTOR;
     const state = this.#tear(target, data);
     const sent = this.#sent(target, request);

@@ -23,8 +23,8 @@ import { newUserState } from './user-restore.ts';
 
 const KEYS = 12;
 /**
- * After so many questions the clients go on with keys that nobody used yet: what one key may be
- * grows with every operation of unknown outcome, and the checker has to follow all of it.
+ * After so many questions the clients go on with keys that nobody used yet: the possible values of
+ * a key grow with every operation of unknown outcome, and the checker has to follow all of it.
  */
 const QUESTIONS_A_GENERATION = 200;
 const MAX_BURST = 12;
@@ -38,7 +38,7 @@ const MAX_PROPOSALS = 64;
 const MAX_OPEN = 256;
 /** How often clients wait for an event before they ask, beside all that they ask anyway. */
 const ASKS_AT_EVENT = 0.1;
-/** How often the callers in one process hang up. */
+/** How often the callers in one process abort their signal. */
 const HANGS_UP = 0.05;
 /** One command of so many is larger than what a transport copies. */
 const LARGE_EVERY = 23;
@@ -92,7 +92,7 @@ export class Workload {
     return this.#calls.areAnswered;
   }
 
-  /** What the clients saw can have come from one store that ran alone. False when undecided. */
+  /** Checks that the history of the clients is linearizable. False when undecided. */
   judgeHistory(): boolean {
     const { checker, profile } = this.#cluster.world;
     // A user restore replaces what clients wrote: no history of writes alone explains it.
@@ -102,7 +102,7 @@ export class Workload {
     return isDecided;
   }
 
-  /** Asks every future once more how it ended: it must not have changed its mind. */
+  /** Reads the result of every future again: it must not have changed. */
   askAgain(): void {
     this.#calls.askAgain();
   }

@@ -23,7 +23,7 @@ function lastSentBy(request: RPCRequest): number {
 /**
  * A server keeps what it has acknowledged to the leader of its term: it deletes only entries that
  * contradict that leader. The leader may have committed an entry because of that reply alone. The
- * server also never says that its log is shorter: the leader would take its disk for lost.
+ * server also never says that its log is shorter: the leader would assume a lost disk.
  */
 export const acknowledgedIsKept: Invariant = {
   name: 'acknowledged-is-kept',

@@ -1,7 +1,7 @@
 import type { Invariant } from '../invariant-checker.ts';
 
 /**
- * The entry at a server's commit index is the committed one. A follower that took over its leader's
+ * The entry at a server's commit index is the committed one. A follower that adopted its leader's
  * commit index beyond the last entry that they share would commit whatever it has there.
  */
 export const commitIndexMatches: Invariant = {

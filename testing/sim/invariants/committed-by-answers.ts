@@ -13,7 +13,7 @@ export const committedByAnswers: Invariant = {
     'server always uses the latest configuration in its log")',
   watch(facts, violated) {
     let newest: { readonly node: NodeView; readonly index: number } | null = null;
-    /** Who has written a configuration in its present event, and may have committed before. */
+    /** The node that wrote a configuration in this event, and may have committed before that. */
     let changing: NodeView | null = null;
     return {
       writeIssued(node, write) {

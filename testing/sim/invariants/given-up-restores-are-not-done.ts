@@ -1,7 +1,7 @@
 import type { FSMState } from '../fsm.ts';
 import type { Invariant } from '../invariant-checker.ts';
 
-/** A restore that has waited too long fails, and no server takes over its state later. */
+/** A restore that has waited too long fails, and no server installs its state later. */
 export const givenUpRestoresAreNotDone: Invariant = {
   name: 'given-up-restores-are-not-done',
   source: 'hashicorp/raft v1.7.3, Raft.Restore (ErrEnqueueTimeout before the restore begins)',

@@ -4,7 +4,7 @@ import type { Invariant } from '../invariant-checker.ts';
 /** `Config.diskTimeout` of the simulated nodes is 10 s; the rest is for those who stop the node. */
 const LIMIT_MS = 11_000;
 
-/** A node whose disk has not answered for the limit stops, whatever it is. */
+/** A node whose disk has not answered for the limit stops, in any role. */
 export const hungDiskEndsTheNode: Invariant = {
   name: 'hung-disk-ends-the-node',
   source: 'hashicorp/raft issue 503: a leader whose disk hangs stays leader for ever',

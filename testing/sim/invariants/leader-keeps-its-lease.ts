@@ -3,7 +3,7 @@ import type { Facts } from '../facts.ts';
 import type { Invariant, NodeView } from '../invariant-checker.ts';
 import { reachedByMajority } from '../plain-rules.ts';
 
-/** A leader looks at its lease when it may end, and again this much later. */
+/** A leader checks its lease when it may expire, and again this much later. */
 const LOOK_AGAIN_MS = 10;
 /** A process may be suspended for this long. */
 const STUTTER_MS = 25;
@@ -22,7 +22,7 @@ interface Writes {
 
 const NO_WRITES: Writes = { count: 0, sinceMs: 0 };
 
-/** When a majority had last been asked what it has answered by now; the leader answers itself. */
+/** The latest send time of requests that a majority has answered; the leader counts itself. */
 function majorityAskedMs(facts: Facts, node: NodeView, term: number): number {
   const [newest] = facts.configurationsOf(node);
   if (newest === undefined) return facts.nowMs;
@@ -45,8 +45,8 @@ interface Lease {
 }
 
 /**
- * A leader steps down when no majority has answered anything that it sent within the lease. An
- * answer that was long on its way is as old as its question.
+ * A leader steps down when no majority has answered anything that it sent within the lease. A
+ * delayed reply counts from the send time of its request.
  */
 export const leaderKeepsItsLease: Invariant = {
   name: 'leader-keeps-its-lease',
@@ -102,7 +102,7 @@ export const leaderKeepsItsLease: Invariant = {
         const isNew = before?.term !== term || before.configurationIndex !== configurationIndex;
         const askedMs = isNew ? now : majorityAskedMs(facts, node, term);
         const isOver = askedMs + leaseTimeoutMs < now;
-        // A process that was stopped may look, ask, and look again.
+        // A suspended leader may check its lease, send heartbeats, and check again.
         if (isOver && before?.isOver && node.resumedMs <= before.sinceMs) {
           const silentMs = (now - askedMs).toFixed();
           violated(`${id} leads ${silentMs} ms after it asked what a majority has answered`);

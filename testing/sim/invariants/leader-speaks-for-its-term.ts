@@ -1,8 +1,9 @@
 import type { Invariant } from '../invariant-checker.ts';
 
 /**
- * Who sends entries or a snapshot in a term is still in that term, and the entries are its own:
- * each one, and the one before them, is in its log. A log read while it was being cut is not sent.
+ * A server that sends entries or a snapshot in a term is still in that term, and the entries are
+ * its own: each one, and the one before them, is in its log. Entries read during a truncation are
+ * not sent.
  */
 export const leaderSpeaksForItsTerm: Invariant = {
   name: 'leader-speaks-for-its-term',

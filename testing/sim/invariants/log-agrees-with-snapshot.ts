@@ -1,7 +1,7 @@
 import type { Invariant } from '../invariant-checker.ts';
 
 /**
- * A follower that has installed a snapshot keeps entries behind it only when its log has the
+ * A follower that has installed a snapshot keeps entries after it only when its log has the
  * snapshot's last entry: all others may contradict it.
  */
 export const logAgreesWithSnapshot: Invariant = {

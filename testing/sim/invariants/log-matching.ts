@@ -2,7 +2,7 @@ import { hashOfLog } from '../facts.ts';
 import type { Invariant } from '../invariant-checker.ts';
 
 /**
- * Two entries with the same index and term say the same and stand behind entries of the same term.
+ * Two entries with the same index and term are equal and follow entries of the same term.
  * By induction their logs are equal up to there, so each entry is compared once, when it is
  * written.
  */

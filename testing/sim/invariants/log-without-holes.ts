@@ -1,6 +1,6 @@
 import type { Invariant } from '../invariant-checker.ts';
 
-/** Snapshot and log of a disk touch: no index between them, or within the log, is missing. */
+/** No index is missing between the snapshot and the log of a disk, or within the log. */
 export const logWithoutHoles: Invariant = {
   name: 'log-without-holes',
   source: 'Raft paper, §5.3 (the log is a sequence) and §7 (it begins where the snapshot ends)',

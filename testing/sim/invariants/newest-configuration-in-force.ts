@@ -7,7 +7,7 @@ function isLeader({ raft }: NodeView): boolean {
 }
 
 /**
- * A server goes by the latest configuration in its log, committed or not, and by no other, such as
+ * A server uses the latest configuration in its log, committed or not, and no other, such as
  * that of a truncated entry. Leaders are checked after every event, other nodes when they
  * start or campaign, and after each truncation, as soon as the disk is idle.
  */

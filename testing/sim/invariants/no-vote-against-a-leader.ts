@@ -50,7 +50,7 @@ export const noVoteAgainstALeader: Invariant = {
               refusedMs: -1,
             });
         }
-        // A new leader whose entries do not fit yet: the one before it leads no more.
+        // A new leader whose entries do not match yet: the previous leader is deposed.
         if (request.kind === 'AppendEntriesRequest' && 'success' in reply && !reply.success) {
           const isNew = request.term > (heard.get(id)?.term ?? 0);
           if (isNew && reply.term === request.term) heard.delete(id);

@@ -8,12 +8,12 @@ import type { Invariant, NodeView } from '../invariant-checker.ts';
 const MAX_IN_A_ROW = 3;
 /** Each restore by a user is a snapshot that all followers need. */
 const MAX_WITH_RESTORES = 6;
-/** A leader that keeps fewer of the entries behind a snapshot may need any number. */
+/** A leader that keeps fewer of the entries after a snapshot may need any number. */
 const MIN_ROOM_BYTES = 1024 * 1024;
 
 /**
- * Behind a snapshot come the entries that follow it: a leader that has forgotten them by then sends
- * the next snapshot, and its follower never catches up. A server that is added again may need
+ * After a snapshot, a follower needs the later entries: a leader that has compacted them by then
+ * sends the next snapshot, and its follower never catches up. A server that is added again may need
  * another one: it was removed during a transfer, has a new address, or had not joined because the
  * caller gave up.
  */
@@ -21,7 +21,7 @@ export const oneSnapshotIsEnough: Invariant = {
   name: 'one-snapshot-is-enough',
   source: 'Raft paper, §7 (snapshots are for followers that lag far behind)',
   watch(facts, violated) {
-    /** Snapshots that each server has installed in one term without an entry behind them. */
+    /** Snapshots that each server has installed in one term without an entry after them. */
     const installed = new Map<NodeView, { term: number; index: number; count: number }>();
     /** When a leader last gave each server up: a transfer that began before may still end. */
     const forgottenMs = new Map<NodeView, number>();

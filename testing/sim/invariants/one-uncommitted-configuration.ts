@@ -1,7 +1,7 @@
 import { LogType } from '../../../raft/log.ts';
 import type { Invariant, NodeView } from '../invariant-checker.ts';
 
-/** No log takes a change of the membership while the change before it is not committed. */
+/** No log gets a membership change while the change before it is not committed. */
 export const oneUncommittedConfiguration: Invariant = {
   name: 'one-uncommitted-configuration',
   source: "Ongaro's thesis, §4.1 (one server at a time), and its correction of July 2015",

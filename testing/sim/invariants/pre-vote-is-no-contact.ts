@@ -1,12 +1,12 @@
 import { RaftState } from '../../../raft/state.ts';
 import type { Invariant } from '../invariant-checker.ts';
 
-/** What a node says of a moment is right to the millisecond. */
+/** The times that a node reports are exact to one millisecond. */
 const ROUNDING_MS = 1;
 
 /**
- * Silence ends when a leader is heard, when a vote is given, and with an own leadership. A question
- * whether a vote would be given ends it not: else those who cannot win keep others from standing.
+ * Silence ends when a leader is heard, when a vote is given, and with an own leadership. A pre-vote
+ * request does not end it: otherwise servers that cannot win would keep others from campaigning.
  */
 export const preVoteIsNoContact: Invariant = {
   name: 'pre-vote-is-no-contact',
@@ -24,7 +24,7 @@ export const preVoteIsNoContact: Invariant = {
         if (raft?.state() === RaftState.Leader) leading.add(id);
         else {
           leading.delete(id);
-          // Strangers may have spoken to it, too: a pre-vote is judged by what it changes within
+          // Non-members may have contacted it, too: a pre-vote is judged by what it changes within
           // its own event.
           if (raft !== null) heardAtMs.set(id, node.heardAtMs ?? 0);
         }

@@ -1,7 +1,7 @@
 import type { Facts } from '../facts.ts';
 import type { Invariant, NodeView, Question } from '../invariant-checker.ts';
 
-/** What a leader answers only when it has learnt that it still leads. */
+/** The calls that a leader answers only after a quorum has confirmed its leadership. */
 const CONFIRMED: ReadonlySet<string> = new Set(['read', 'verify']);
 
 /** When a node was asked, and in which term it was. */

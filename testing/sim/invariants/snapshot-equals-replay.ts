@@ -20,7 +20,7 @@ export const snapshotEqualsReplay: Invariant = {
       offered: add,
       applied: (_node, _log, state) => add(state),
       writeSynced({ id, disk }, write) {
-        // A bit may turn before the snapshot is durable.
+        // A bit may flip before the snapshot is durable.
         if (write.kind !== 'snapshot' || disk.isDamaged) return;
         const state = stateIn(write.snapshot.bytes);
         const states = known.get(state.index);

@@ -3,14 +3,14 @@ import { IN_SNAPSHOT } from '../facts.ts';
 import type { Invariant } from '../invariant-checker.ts';
 
 /**
- * The index and the term of a snapshot are those of one committed entry. Votes and the check of the
- * entry before new ones go by them once the log is deleted.
+ * The index and the term of a snapshot are those of one committed entry. Votes and the
+ * AppendEntries consistency check use them once the log is compacted.
  */
 export const snapshotNamesItsLastEntry: Invariant = {
   name: 'snapshot-names-its-last-entry',
   source: 'Raft paper, Figure 13 (lastIncludedTerm: term of lastIncludedIndex)',
   watch(facts, violated) {
-    /** Where the states stand that users have restored: the leader has no entry there. */
+    /** The indexes of user restores: the leader has no entry there. */
     const restored = new Set<number>();
     return {
       offered: ({ index }) => void restored.add(index),

@@ -10,7 +10,7 @@ interface Applied {
 
 /**
  * If a server has applied an entry at an index, no other server applies a different one there; and
- * the state behind equal histories is equal.
+ * equal histories give equal states.
  */
 export const stateMachineSafety: Invariant = {
   name: 'state-machine-safety',

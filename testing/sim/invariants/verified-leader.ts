@@ -1,6 +1,6 @@
 import type { Invariant } from '../invariant-checker.ts';
 
-/** Who is confirmed as leader was not deposed by a newer leader before the question was asked. */
+/** A server that is confirmed as leader was not deposed by a newer leader before the call. */
 export const verifiedLeader: Invariant = {
   name: 'verified-leader',
   source: 'Raft paper, §8; thesis, §6.4',

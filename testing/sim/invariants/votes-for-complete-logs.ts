@@ -9,7 +9,7 @@ interface Claim {
 const describe = (index: number, term: number): string => `entry ${index} of term ${term}`;
 
 /**
- * A server gives its vote, or the promise of one, only to a candidate whose log is at least as up
+ * A server grants a vote or a pre-vote only to a candidate whose log is at least as up
  * to date as what is on its own disk; and a candidate claims no longer log than it has.
  */
 export const votesForCompleteLogs: Invariant = {

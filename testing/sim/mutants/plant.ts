@@ -6,7 +6,7 @@ import { hasMethod } from '../../../internal/has-method.ts';
 import type { runSimulation } from '../simulator.ts';
 import type { Edit } from './mutant.ts';
 
-/** The sources lie one folder higher for who runs from `dist`. */
+/** When this runs from `dist`, the sources are one folder higher. */
 const UP = import.meta.url.includes('/dist/') ? '../../../../' : '../../../';
 const ROOT = fileURLToPath(new URL(UP, import.meta.url));
 

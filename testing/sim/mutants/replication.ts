@@ -16,7 +16,7 @@ import {
 } from '../scripts.ts';
 import type { Mutant } from './mutant.ts';
 
-/** Bugs in how entries spread and commit. */
+/** Bugs in how entries are replicated and committed. */
 export const brokenReplication: readonly Mutant[] = [
   {
     name: 'commit-by-counting',

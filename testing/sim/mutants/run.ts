@@ -11,30 +11,30 @@ export const caughtAt: Readonly<Record<string, number>> = JSON.parse(
   readFileSync(CAUGHT_AT, 'utf8'),
 );
 
-/** What an engine of JavaScript says of a name that the code does not have. */
+/** The error of a JavaScript engine for an undefined name. */
 const NO_SUCH_NAME = /is not (?:defined|a function|a constructor)/;
 
 /** What became of a planted bug. */
 export interface Hunted {
-  /** How many runs it took until a rule named it; `null` when none did. */
+  /** How many runs it took until an invariant caught it; `null` when none did. */
   readonly runs: number | null;
   /** The seed that caught it; `null` when none did. */
   readonly seed: number | null;
-  /** What the rule that did says. */
+  /** The violation that this invariant reported. */
   readonly found: string;
   /** What the unplanted code did wrong with a seed that caught the bug; `null` for nothing. */
   readonly unplanted: string | null;
 }
 
 /**
- * Runs a planted bug on seed after seed, from `first` on and then from 1, until a rule names it.
+ * Runs a planted bug on seed after seed, from `first` on and then from 1, until an invariant fails.
  * The code as it is must be clean on that seed.
  */
 export async function hunt(mutant: Mutant, first = caughtAt[mutant.name] ?? 1): Promise<Hunted> {
   const planted = await plant(editsOf(mutant));
   for (let runs = 1; runs <= mutant.seeds; runs += 1) {
     const seed = ((first + runs - 2) % mutant.seeds) + 1;
-    // Late and doubled messages, which most of them need, are those of whole messages.
+    // Most of them need late or duplicated messages, which the real transport does not give.
     const quiet = { realTransport: false, noticesDeadLeaders: false, segmentBytes: 0 };
     const own = mutant.run?.profile;
     const profile = own === undefined ? {} : { ...quiet, ...own };

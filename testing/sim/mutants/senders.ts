@@ -7,7 +7,7 @@ import {
 } from '../old-disks.ts';
 import type { Mutant } from './mutant.ts';
 
-/** Bugs in who is taken for whom. */
+/** Bugs in identifying the sender of a message. */
 export const brokenSenders: readonly Mutant[] = [
   {
     name: 'anybody-answers',
