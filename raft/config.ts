@@ -109,8 +109,8 @@ export interface Config {
   electionTimeoutMax?: number;
   /**
    * Beyond Go: a leader logs a warning for commands that take longer than this, in milliseconds,
-   * and says how long they waited for what. For faster ones it logs a debug line, at most once a
-   * second. With 0, each batch of commands gets a warning. Default 100.
+   * and says how long they waited for what, at most once in this time. For faster ones it logs a
+   * debug line, at most once a second. With 0, each batch of commands gets a warning. Default 100.
    */
   slowApplyThreshold?: number;
   /**
