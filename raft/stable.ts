@@ -62,6 +62,9 @@ export const KEY_CLUSTER_ID = encoder.encode('ClusterID');
  */
 export const KEY_CATCH_UP_INDEX = encoder.encode('CatchUpIndex');
 
+/** Key of the index of a snapshot that is known to be committed. Beyond Go. */
+export const KEY_CONFIRMED_SNAPSHOT = encoder.encode('ConfirmedSnapshot');
+
 /** Reads a number; a missing key is 0. */
 export async function readUint64(store: StableStore, key: Uint8Array): Promise<number> {
   try {

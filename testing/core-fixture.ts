@@ -170,6 +170,7 @@ export function newNode(options: NodeOptions = {}): NodeState {
       clusterID: '',
       proposedClusterID: null,
       catchUpIndex: 0,
+      confirmedSnapshot: 0,
       commitIndex: Math.max(options.commitIndex ?? 0, snapshot.index),
       configurations: { committed: latest, committedIndex: index, latest, latestIndex: index },
     },

@@ -46,6 +46,7 @@ function newNode(): NodeState {
     clusterID: '',
     proposedClusterID: null,
     catchUpIndex: 0,
+    confirmedSnapshot: 0,
     commitIndex: 0,
     configurations: { committed, committedIndex: 1, latest: committed, latestIndex: 1 },
   });

@@ -18,6 +18,7 @@ import {
   ErrRaftShutdown,
 } from '../errors.ts';
 import type { OpenSnapshot, SnapshotMeta, SnapshotSink, SnapshotStore } from '../snapshot.ts';
+import { KEY_CONFIRMED_SNAPSHOT } from '../stable.ts';
 
 /** A store that takes no entry behind a gap unless it is empty. */
 class MonotonicStore extends InmemStore {
@@ -147,6 +148,17 @@ describe('a restore that goes well', () => {
     for (const node of cluster.nodes) await node.start();
     await cluster.leader();
     expect(leader.applied).toEqual(NEW);
+    await cluster.close();
+  });
+
+  it('is saved as committed by every server', async () => {
+    const { cluster, time, raft } = await started();
+    await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
+    await cluster.agree(2);
+    await time.pass(50);
+    for (const { store } of cluster.nodes) {
+      expect(await store.getUint64(KEY_CONFIRMED_SNAPSHOT)).toBe(6);
+    }
     await cluster.close();
   });
 

@@ -1,6 +1,7 @@
 import { settleClusterID } from './cluster-id.ts';
 import { settleConfiguration } from './configurations.ts';
 import type { Effects } from './effect.ts';
+import { confirmSnapshot } from './interrupted-restore.ts';
 import type { NodeState } from './node.ts';
 
 /**
@@ -10,6 +11,7 @@ import type { NodeState } from './node.ts';
  */
 export function applyCommitted(node: NodeState, commitIndex: number, out: Effects): void {
   node.confirmedIndex = Math.max(node.confirmedIndex, commitIndex);
+  if (node.confirmedSnapshot < node.snapshotIndex) confirmSnapshot(node, out);
   if (commitIndex <= node.commitIndex) return;
   node.commitIndex = commitIndex;
   settleConfiguration(node);

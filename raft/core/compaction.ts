@@ -1,4 +1,5 @@
 import type { Now } from './input.ts';
+import { confirmSnapshot } from './interrupted-restore.ts';
 import { lastIndexOf, type NodeState } from './node.ts';
 import type { Rule } from './rule.ts';
 
@@ -50,6 +51,7 @@ export const onSnapshotTaken: Rule<'snapshotTaken'> = (node, taken, now, out) =>
   }
   node.log.info({ from: firstIndex, to: upTo }, 'compacting logs');
   node.terms.forgetUpTo(upTo);
+  confirmSnapshot(node, out);
   out.push({ kind: 'compactLog', upTo });
 };
 

@@ -39,7 +39,8 @@ export function validateHistory(
 /**
  * Detects a leader that has an entry of a newer term at or before the index of this server's
  * snapshot. Terms never decrease in a log, so the snapshot does not belong to the leader's log.
- * Mostly it is a user restore that was interrupted before a quorum had it.
+ * Mostly it is a user restore that was interrupted before a quorum had it. The leader may also have
+ * an entry of an older term at the index of such a restore.
  *
  * Until a snapshot replaces its own, this server also rejects the heartbeats of that leader. If a
  * majority does, the leader steps down, and a server with a restore can be elected and complete it.
@@ -52,8 +53,10 @@ function restoreConflict(node: NodeState, request: AppendEntriesRequest): RaftEr
   if (previous > index) return null;
   const inside = Math.min(request.entries?.length ?? 0, index - previous);
   const newest = request.entries?.[inside - 1]?.term ?? prevLogTerm;
-  if (newest <= snapshotTerm) return null;
-  const error = mayBeInterruptedRestore(node)
+  const isRestore = mayBeInterruptedRestore(node);
+  const differsAtEnd = inside > 0 && previous + inside === index && newest !== snapshotTerm;
+  if (newest <= snapshotTerm && !(isRestore && differsAtEnd)) return null;
+  const error = isRestore
     ? interruptedRestoreError(node, request.term)
     : new RaftError(
         'ERR_COMMITTED_CONFLICT',

@@ -17,7 +17,7 @@ import {
 } from '../../testing/core-fixture.ts';
 import { encodeConfiguration } from '../configuration-codec.ts';
 import { RaftError } from '../errors.ts';
-import { InstallSnapshotRequest } from '../messages.ts';
+import { InstallSnapshotRequest, InstallSnapshotResponse } from '../messages.ts';
 import type { Effects } from './effect.ts';
 import type { NodeState } from './node.ts';
 
@@ -83,6 +83,36 @@ describe('a follower with an interrupted restore', () => {
     expect(kindsOf(receive(leader(), errorOf(follower())))).toEqual([]);
   });
 
+  it('is noticed if the leader has an entry of an older term at the index of the restore', () => {
+    const out = append(follower(), {
+      prevLogEntry: 50,
+      prevLogTerm: 1,
+      entries: entries(51, 1, 3),
+    });
+    expect(theOnly(out, 'fail').error).toMatchObject({ code: 'ERR_SNAPSHOT_CONTRADICTED' });
+  });
+
+  it('gets nothing from a leader that wanted to reach another server', () => {
+    const node = leader();
+    commitWith(node, 'b', 3);
+    snapshotAt(node, 3, 3);
+    expect(kindsOf(receive(node, errorOf(follower({ id: 'x' }))))).toEqual([]);
+  });
+
+  it('gets a snapshot that did not help again only after a pause', () => {
+    const node = leader();
+    commitWith(node, 'b', 3);
+    snapshotAt(node, 3, 3);
+    const pausesAfterSnapshot = (): boolean => {
+      const { peer, epoch, round } = theOnly(receive(node, errorOf(follower())), 'sendSnapshot');
+      const outcome = { reply: new InstallSnapshotResponse({ term: 3, success: true }) };
+      const sent = { peer, epoch, round, index: 3, sentAtMs: 0 };
+      stepOfPeer(node, { kind: 'snapshotReply', ...sent, outcome });
+      return peer.backingOff;
+    };
+    expect([pausesAfterSnapshot(), pausesAfterSnapshot()]).toEqual([false, true]);
+  });
+
   it('answers heartbeats again while the snapshot arrives', () => {
     const node = follower();
     append(node);
@@ -102,10 +132,20 @@ describe('a follower with an interrupted restore', () => {
   });
 });
 
+it('a follower saves once that a leader has committed its snapshot', () => {
+  const node = follower();
+  const saved = (leaderCommitIndex: number) =>
+    only(
+      append(node, { prevLogEntry: 51, prevLogTerm: 2, leaderCommitIndex }),
+      'persistConfirmedSnapshot',
+    );
+  expect([saved(50), saved(51), saved(51)]).toMatchObject([[], [{ index: 51 }], []]);
+});
+
 describe('a follower whose snapshot is committed does not ask for another', () => {
   it.each<[string, () => NodeState]>([
     ['its log has the last entry of the snapshot', () => follower({ first: 50, log: [2, 2] })],
-    ['a leader has said so', () => Object.assign(follower(), { confirmedIndex: 51 })],
+    ['it has saved that', () => Object.assign(follower(), { confirmedSnapshot: 51 })],
     [
       'a later entry is committed',
       () => Object.assign(follower({ first: 52, log: [2] }), { commitIndex: 52, lastApplied: 52 }),

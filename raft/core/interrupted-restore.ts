@@ -4,8 +4,8 @@ import { type NodeState, termOf } from './node.ts';
 import { sendSnapshot } from './replication.ts';
 import type { Progress } from './state.ts';
 
-/** Only the text of an error reaches the leader, so it reads the term of the restore from there. */
-const TERM_OF_RESTORE = /an interrupted restore of term (\d+) /;
+/** Only the text of an error reaches the leader, so it reads server and term from there. */
+const RESTORE_IN_ERROR = /server "(.*)" has an interrupted restore of term (\d+) /s;
 
 /**
  * False if the snapshot of this server is known to be committed. A user restore has no entry at its
@@ -13,8 +13,20 @@ const TERM_OF_RESTORE = /an interrupted restore of term (\d+) /;
  */
 export function mayBeInterruptedRestore(node: NodeState): boolean {
   const { snapshotIndex: index } = node;
-  if (node.commitIndex > index || node.confirmedIndex >= index) return false;
+  if (node.commitIndex > index || node.confirmedSnapshot >= index) return false;
   return node.terms.termAt(index) === undefined;
+}
+
+/**
+ * Saves that the snapshot is committed, if the log cannot show that after a restart. Otherwise a
+ * majority that was started from old disks would at once replace the only good data.
+ */
+export function confirmSnapshot(node: NodeState, out: Effects): void {
+  const { snapshotIndex: index } = node;
+  if (node.confirmedSnapshot >= index || node.confirmedIndex < index) return;
+  if (node.terms.termAt(index) !== undefined) return;
+  node.confirmedSnapshot = index;
+  out.push({ kind: 'persistConfirmedSnapshot', index });
 }
 
 /** The error with which a follower asks the leader for a snapshot: see {@link replaceRestore}. */
@@ -38,14 +50,16 @@ export function replaceRestore(
   error: Error,
   out: Effects,
 ): boolean {
-  const found = TERM_OF_RESTORE.exec(error.message);
-  if (found === null) return false;
-  const restoreTerm = Number(found[1]);
+  const [, id, termText] = RESTORE_IN_ERROR.exec(error.message) ?? [];
+  // A wrong address may lead to a server of another cluster.
+  if (id !== peer.server.id) return false;
+  const restoreTerm = Number(termText);
   if (node.snapshotTerm > restoreTerm) {
     // Fault: a snapshot replaces an interrupted restore
     sendSnapshot(node, peer, out);
     return true;
   }
-  if ((termOf(node, node.lastApplied) ?? 0) > restoreTerm) out.push({ kind: 'takeSnapshot' });
+  const term = termOf(node, node.lastApplied) ?? 0;
+  if (term > restoreTerm) out.push({ kind: 'takeSnapshot', index: node.lastApplied, term });
   return false;
 }

@@ -70,6 +70,7 @@ export interface InitialState {
   readonly clusterID: ClusterID;
   readonly proposedClusterID: ProposedClusterID | null;
   readonly catchUpIndex: number;
+  readonly confirmedSnapshot: number;
   /** Entries up to here are known to be committed. */
   readonly commitIndex: number;
   readonly configurations: Configurations;
@@ -96,6 +97,8 @@ export class NodeState {
   proposedClusterID: ProposedClusterID | null;
   /** The commit index when this server joined with an empty log; see `follower.ts`. */
   catchUpIndex: number;
+  /** The index of a snapshot that is known to be committed; see `interrupted-restore.ts`. */
+  confirmedSnapshot: number;
 
   // Volatile state on all servers.
   role: RaftState = RaftState.Follower;
@@ -152,6 +155,7 @@ export class NodeState {
     this.snapshotTerm = initial.snapshotTerm;
     this.proposedClusterID = initial.proposedClusterID;
     this.catchUpIndex = initial.catchUpIndex;
+    this.confirmedSnapshot = initial.confirmedSnapshot;
     this.commitIndex = initial.commitIndex;
     this.lastApplied = initial.commitIndex;
     this.configurations = { ...initial.configurations };

@@ -195,14 +195,14 @@ export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
   }
   noteContact(peer, sent.sentAtMs);
   if (endsLeadership(node, peer, reply.term, out)) return;
-  if (reply.success) {
-    peer.failures = 0;
-    confirmRound(node, peer, sent.round, out);
-    advance(peer, sent.index, out);
-    sendNow(node, peer, out);
-  } else {
-    backOff(peer, out);
-  }
+  if (!reply.success) return backOff(peer, out);
+  const isNew = sent.index > peer.matchIndex;
+  confirmRound(node, peer, sent.round, out);
+  advance(peer, sent.index, out);
+  // A snapshot that the follower had already has not helped, and must not be repeated at once.
+  if (!isNew) return backOff(peer, out);
+  peer.failures = 0;
+  sendNow(node, peer, out);
 };
 
 /** Records that the peer is alive, as of the time when the request was sent. */

@@ -6,6 +6,7 @@ import { setUp, snapshotsOf } from '../../testing/startup-fixture.ts';
 import { type Log, LogType } from '../log.ts';
 import { hasExistingState } from '../recover.ts';
 import {
+  KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
@@ -48,6 +49,12 @@ describe('a node that starts', () => {
     expect([configurations.committedIndex, configurations.latestIndex]).toEqual([1, 3]);
     expect(configurations.latest).toEqual(voters('a'));
     expect(configurations.committed).toEqual(voters('a', 'b'));
+  });
+
+  it('knows which snapshot was committed, so that no leader replaces it', async () => {
+    const { read, inner } = setUp({ logs: [first], term: 1 });
+    inner.setUint64(KEY_CONFIRMED_SNAPSHOT, 51);
+    expect(await read()).toMatchObject({ confirmedSnapshot: 51 });
   });
 
   it('finds every configuration of a long log, whichever way the store reads (S12)', async () => {

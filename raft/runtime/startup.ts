@@ -32,6 +32,7 @@ import { newestSnapshot, type SnapshotMeta } from '../snapshot.ts';
 import {
   type Identity,
   KEY_CATCH_UP_INDEX,
+  KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
@@ -119,6 +120,7 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     clusterID,
     proposedClusterID,
     catchUpIndex: await readUint64(stable, KEY_CATCH_UP_INDEX),
+    confirmedSnapshot: await readUint64(stable, KEY_CONFIRMED_SNAPSHOT),
   };
 }
 

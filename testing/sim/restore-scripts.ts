@@ -135,7 +135,7 @@ export function restoresNeedOperator({ nodes, world }: SimCluster): boolean {
   const restores = nodes
     .filter(({ id }) => voters.includes(id))
     .map(({ disk }) => endOfSnapshot(disk.issued))
-    .filter(({ index, term }) => (log.termAt(Math.min(index, endOf(log).index)) ?? 0) > term);
+    .filter(({ index, term }) => (log.termAt(Math.min(index, endOf(log).index)) ?? term) !== term);
   const committedTerm = log.termAt(leader.raft?.commitIndex() ?? 0) ?? 0;
   if (restores.some(({ term }) => term < committedTerm)) return false;
   const surplus = 2 * restores.length - voters.length;

@@ -1,4 +1,5 @@
 import type { TimerHandle } from '../../../internal/clock.ts';
+import type { EffectOf } from '../../core/effect.ts';
 import { lastIndexOf } from '../../core/node.ts';
 import type { NewSnapshot } from '../../core/state.ts';
 import { randomTimeoutMs } from '../../core/timeouts.ts';
@@ -72,26 +73,26 @@ export class SnapshotLoop {
   }
 
   /** Takes a snapshot after those in progress. */
-  take(): TakenSnapshot {
+  take(upTo?: EffectOf<'takeSnapshot'>): TakenSnapshot {
     const future = new TakenSnapshot();
     if (this.#stopped) {
       future.fail(ErrRaftShutdown);
       return future;
     }
     this.#asked.add(future);
-    this.#tail = this.#tail.then(() => this.#answer(future));
+    this.#tail = this.#tail.then(() => this.#answer(future, upTo));
     return future;
   }
 
-  /** Takes a snapshot, unless one is in progress. */
-  takeIfIdle(): void {
-    if (this.#asked.size === 0) this.take();
+  /** Takes a snapshot that includes an entry, unless one is in progress. */
+  takeIfIdle(upTo: EffectOf<'takeSnapshot'>): void {
+    if (this.#asked.size === 0) this.take(upTo);
   }
 
-  async #answer(future: TakenSnapshot): Promise<void> {
+  async #answer(future: TakenSnapshot, upTo?: EffectOf<'takeSnapshot'>): Promise<void> {
     const { node, parts } = this.#context;
     try {
-      const id = await this.#takeSnapshot();
+      const id = await this.#takeSnapshot(upTo);
       future.taken(async () => parts.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
@@ -131,11 +132,11 @@ export class SnapshotLoop {
     });
   }
 
-  async #takeSnapshot(): Promise<string> {
+  async #takeSnapshot(upTo?: EffectOf<'takeSnapshot'>): Promise<string> {
     if (this.#stopped) throw ErrRaftShutdown;
     const startMs = this.#context.telemetry.nowMs();
     try {
-      const taken = await this.#fsm.takeSnapshot();
+      const taken = await this.#fsm.takeSnapshot(upTo);
       try {
         return await this.#persist(taken);
       } finally {

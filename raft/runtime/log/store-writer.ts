@@ -8,6 +8,7 @@ import { isTailReplacing, type Log, type MaybePromise } from '../../log.ts';
 import {
   isAtomicStable,
   KEY_CATCH_UP_INDEX,
+  KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
@@ -145,6 +146,13 @@ export class StoreWriter {
   persistCatchUpIndex(index: number): Promise<void> {
     const { stable } = this.#context.parts;
     return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CATCH_UP_INDEX, index));
+  }
+
+  /** Saves that a snapshot is committed. Nothing waits for it; a failure stops the node. */
+  confirmSnapshot(index: number): void {
+    const { stable } = this.#context.parts;
+    const write = () => stable.setUint64(KEY_CONFIRMED_SNAPSHOT, index);
+    this.#run('persistConfirmedSnapshot', write).catch(() => {});
   }
 
   /** Deletes the whole log. */

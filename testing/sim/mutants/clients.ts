@@ -100,8 +100,16 @@ export const brokenAnswers: readonly Mutant[] = [
     name: 'interrupted-restore-stays',
     title: 'a leader takes no snapshot for a follower with an interrupted restore',
     file: 'raft/core/interrupted-restore.ts',
-    find: "out.push({ kind: 'takeSnapshot' });",
-    replace: '{}',
+    find: 'if (term > restoreTerm) out.push(',
+    replace: 'if (term < 0) out.push(',
+    seeds: 500,
+  },
+  {
+    name: 'no-op-replaces-no-restore',
+    title: 'the snapshot for a follower with an interrupted restore ends at the last command',
+    file: 'raft/runtime/fsm/snapshot-loop.ts',
+    find: 'this.#fsm.takeSnapshot(upTo)',
+    replace: 'this.#fsm.takeSnapshot()',
     seeds: 500,
   },
   {

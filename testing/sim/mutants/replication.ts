@@ -168,11 +168,11 @@ export const brokenReplication: readonly Mutant[] = [
       {
         file: 'raft/core/peer-replies.ts',
         find:
-          "'failed to appendEntries to');\n" +
+          'replaceRestore(node, peer, error, out)) return;\n' +
           '    returnToProbe(peer, out);\n' +
           '    backOff(peer, out);',
         replace:
-          "'failed to appendEntries to');\n" +
+          'replaceRestore(node, peer, error, out)) return;\n' +
           "    if (peer.state !== 'pipeline') {\n" +
           '      returnToProbe(peer, out);\n' +
           '      backOff(peer, out);\n' +
