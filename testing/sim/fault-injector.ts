@@ -103,6 +103,7 @@ export class FaultInjector {
     const { network, write, profile } = this.#cluster.world;
     write?.('--', 'all trouble ends');
     network.heal();
+    network.breakSnapshotAfter(0, false);
     network.weather = CALM;
     for (const node of this.#cluster.nodes) {
       for (const disk of node.disks) {

@@ -43,8 +43,12 @@ type NarrowRun = Pick<SimulationOptions, 'durationMs' | 'faults' | 'profile' | '
 
 /** Snapshots that fail, again and again. */
 const FAILING_FILES: readonly FaultKind[] = ['snapshot-write-fails', 'snapshot-sync-fails'];
-/** Followers that need a snapshot, some of which break off. */
-const AWAY: readonly FaultKind[] = ['isolate', 'kill', 'reset-in-snapshot'];
+/** Followers that need a snapshot. A proxy closes the connection within the first one. */
+const away: NarrowRun = {
+  faults: ['isolate', 'kill', 'reset-in-snapshot'],
+  profile: { ...SNAPSHOTS, proposalsPerSecond: 200 },
+  script: ({ world }) => world.network.breakSnapshotAfter(1, true),
+};
 
 /** Scripts decide which whole messages are late, and put back disks without files. */
 const PLAIN: Partial<Profile> = {
@@ -81,8 +85,8 @@ export const narrowRuns: readonly NarrowRun[] = [
   scripted(LONG_LEASES, replaceLeaderUnnoticed),
   scripted(LONG_LEASES, replacePausedLeader),
   { faults: DIVIDED, profile: CHANGES },
-  { faults: AWAY, profile: { ...SNAPSHOTS, proposalsPerSecond: 200 } },
-  { faults: AWAY, profile: { ...SNAPSHOTS, proposalsPerSecond: 200 } },
+  away,
+  away,
   { durationMs: 6000, faults: FAILING_FILES, profile: { ...SNAPSHOTS, snapshotIntervalMs: 100 } },
 ];
 
@@ -122,6 +126,7 @@ const laterRuns: readonly NarrowRun[] = [
   lostSnapshotNames,
   scripted(RESTORES_ONLY, restoreTwiceAlone),
   scripted({ ...RESTORES_ONLY, nodes: 4 }, restoreTwiceAlone),
+  scripted({ ...RESTORES_ONLY, nodes: 4, proposalsPerSecond: 0 }, restoreTwiceAlone),
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -294,9 +294,12 @@ export class SimNetwork {
 
   /**
    * One of the next chunks of a snapshot, the `count`th, breaks its connection: it is reset, or
-   * closed by a proxy, and then the receiver sees an orderly end.
+   * closed by a proxy, and then the receiver sees an orderly end. {@link heal} does not take this
+   * back, because most snapshots are sent after a partition; a `count` of 0 does. One break is
+   * planned at a time.
    */
   breakSnapshotAfter(count: number, proxyCloses: boolean): void {
+    if (count > 0 && this.#chunksLeft > 0) return;
     this.#chunksLeft = count;
     this.#proxyCloses = proxyCloses;
   }
@@ -316,7 +319,6 @@ export class SimNetwork {
     this.#stalledUntilMs.clear();
     this.#routes.clear();
     this.#names.clear();
-    this.#chunksLeft = 0;
   }
 
   /** True when no message gets from `from` to `to`. */

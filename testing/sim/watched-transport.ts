@@ -315,16 +315,22 @@ export class WatchedTransport extends NetworkTransport implements Endpoint {
     });
   }
 
-  /** The chunks of a snapshot, under one of which the connection may break. */
+  /** The chunks of a snapshot, within one of which the connection may break. */
   async *#tear(
     target: ServerAddress,
     data: AsyncIterable<Uint8Array>,
   ): AsyncGenerator<Uint8Array, void> {
     for await (const chunk of data) {
-      if (this.#network.chunkBreaks()) {
-        this.#network.scheduler.schedule(1, () => this.#network.breakSnapshot(target));
+      if (!this.#network.chunkBreaks()) {
+        yield chunk;
+        continue;
       }
-      yield chunk;
+      // The first half arrives before the connection ends.
+      const half = chunk.length >> 1;
+      yield chunk.subarray(0, half);
+      await this.process.sleep(2 * this.#network.weather.maxDelayMs);
+      this.#network.breakSnapshot(target);
+      yield chunk.subarray(half);
     }
   }
 }

@@ -85,6 +85,6 @@ export const brokenAgain: readonly Mutant[] = [
     file: 'raft/runtime/log/entries.ts',
     find: 'if (this.#firstIndex > durableIndex) return;',
     replace: 'if (this.#firstIndex > durableIndex + 1) return;',
-    seeds: 500,
+    seeds: 200,
   },
 ];

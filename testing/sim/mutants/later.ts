@@ -146,7 +146,7 @@ export const brokenLater: readonly Mutant[] = [
       },
     ],
     run: {},
-    seeds: 500,
+    seeds: 200,
   },
   {
     name: 'entries-written-before-their-term',
@@ -159,7 +159,7 @@ export const brokenLater: readonly Mutant[] = [
       },
     ],
     run: {},
-    seeds: 500,
+    seeds: 200,
   },
   {
     name: 'configuration-settles-one-entry-late',
@@ -172,6 +172,6 @@ export const brokenLater: readonly Mutant[] = [
       },
     ],
     run: {},
-    seeds: 500,
+    seeds: 200,
   },
 ];

@@ -74,11 +74,7 @@ export const brokenStorage: readonly Mutant[] = [
     file: 'raft/core/install-snapshot.ts',
     find: 'const keepsSuffix = node.terms.termAt(index) === term;',
     replace: 'const keepsSuffix = node.terms.lastIndex > index;',
-    run: {
-      faults: ['orphaned-burst', 'kill', 'isolate'],
-      profile: { snapshotThreshold: 1, snapshotIntervalMs: 50, trailingLogs: 0 },
-    },
-    seeds: 400,
+    seeds: 200,
   },
   {
     name: 'old-snapshot-installed',

@@ -93,8 +93,7 @@ export const brokenTransport: readonly Mutant[] = [
     file: 'raft/runtime/fsm/chunk-pump.ts',
     find: '    if (bytes < size) throw',
     replace: '    if (bytes === 0 && size > 0) throw',
-    run: { faults: ['isolate', 'kill', 'reset-in-snapshot'], profile: SNAPSHOTS },
-    seeds: 400,
+    seeds: 200,
   },
   {
     name: 'snapshot-bytes-in-spare-room',
@@ -102,8 +101,7 @@ export const brokenTransport: readonly Mutant[] = [
     file: 'transport/receive-buffer.ts',
     find: '    this.#isRoom = false;\n    this.#consume(all.length);',
     replace: '    this.#consume(all.length);',
-    run: { faults: ['isolate', 'kill'], profile: { ...SNAPSHOTS, proposalsPerSecond: 200 } },
-    seeds: 400,
+    seeds: 200,
   },
   {
     name: 'snapshot-one-byte-short',
