@@ -137,7 +137,9 @@ describe('a restore that goes well', () => {
     const { cluster, time, leader, raft } = await started();
     await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
     await cluster.agree(2);
-    for (const { snaps } of cluster.nodes) {
+    await time.pass(50);
+    for (const { snaps, store } of cluster.nodes) {
+      expect(await store.getUint64(KEY_CONFIRMED_SNAPSHOT)).toBe(6);
       const [meta] = await snaps.list();
       expect(meta).toMatchObject({ version: 1, index: 6, term: 1 + 1, configurationIndex: 1 });
       expect(meta?.configuration).toEqual(voters('a', 'b', 'c'));
@@ -148,17 +150,6 @@ describe('a restore that goes well', () => {
     for (const node of cluster.nodes) await node.start();
     await cluster.leader();
     expect(leader.applied).toEqual(NEW);
-    await cluster.close();
-  });
-
-  it('is saved as committed by every server', async () => {
-    const { cluster, time, raft } = await started();
-    await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
-    await cluster.agree(2);
-    await time.pass(50);
-    for (const { store } of cluster.nodes) {
-      expect(await store.getUint64(KEY_CONFIRMED_SNAPSHOT)).toBe(6);
-    }
     await cluster.close();
   });
 

@@ -11,6 +11,7 @@ import {
   LONELY_RESTORES,
   LONG_LEASES,
   OLD_DISKS,
+  ORPHANS,
   PROMOTIONS,
   RESTORES_ONLY,
   SIBLINGS,
@@ -28,6 +29,7 @@ import {
   joinTogether,
   loseSnapshotNames,
   muteTransferTarget,
+  orphanChanges,
   promoteAfterLoss,
   replaceLeaderUnnoticed,
   replacePausedLeader,
@@ -101,6 +103,7 @@ const lostSnapshotNames: NarrowRun = {
   ...scripted({ ...SNAPSHOTS, realTransport: false, workEveryMs: 10 }, loseSnapshotNames),
   faults: ['isolate', 'pause'],
 };
+const orphanedChanges = scripted({ ...ORPHANS, nodes: 5, proposalsPerSecond: 0 }, orphanChanges);
 const siblings: NarrowRun = { ...scripted(SIBLINGS, writeToNeighbours), profile: SIBLINGS };
 
 /** More of them. What is added at its end leaves the other narrow runs to their seeds. */
@@ -127,6 +130,9 @@ const laterRuns: readonly NarrowRun[] = [
   scripted(RESTORES_ONLY, restoreTwiceAlone),
   scripted({ ...RESTORES_ONLY, nodes: 4 }, restoreTwiceAlone),
   scripted({ ...RESTORES_ONLY, nodes: 4, proposalsPerSecond: 0 }, restoreTwiceAlone),
+  orphanedChanges,
+  orphanedChanges,
+  orphanedChanges,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -143,6 +143,20 @@ export function joinTogether(cluster: SimCluster, random: Random): void {
   }
 }
 
+/** Three times a leader that is cut off changes the members, and the next one deletes that. */
+export function orphanChanges(cluster: SimCluster, random: Random): void {
+  const { scheduler, network } = cluster.world;
+  const cutOff = (): void => {
+    const leader = cluster.someLeader(random);
+    const other = cluster.nodes.find((node) => node !== leader);
+    if (leader === undefined || other === undefined) return;
+    isolate(cluster, leader);
+    leader.process?.deliver(0, () => void leader.raft?.demoteVoter(other.id));
+    scheduler.schedule(400, () => network.heal());
+  };
+  for (const atMs of [500, 1000, 1500]) scheduler.schedule(atMs, cutOff);
+}
+
 /** Cuts the leader off for good. */
 export function isolateTheLeader(cluster: SimCluster, random: Random): void {
   cluster.world.scheduler.schedule(600, () => {
