@@ -9,6 +9,7 @@ import { contenders } from './contenders.ts';
 import { newRunner, type Runner } from './measure.ts';
 import { planOf } from './plan.ts';
 import { ACTIVITIES, sharesOf } from './profile-shares.ts';
+import { rivalOf } from './results.ts';
 
 const MAX_REPORT_BYTES = 2 ** 28;
 
@@ -36,14 +37,19 @@ async function main(): Promise<void> {
   const { rows, length } = planOf(process.argv.slice(2));
   const directory = await mkdtemp(path.join(tmpdir(), 'quorate-profile-'));
   console.log(`| | ${ACTIVITIES.join(' | ')} |\n|${' --- |'.repeat(1 + ACTIVITIES.length)}`);
-  for (const [at, row] of rows.entries()) {
-    const runner = await newRunner(row, contenders[row.contenders[0] ?? 'ours'], length);
+  const runs = rows.flatMap((row) => {
+    const ours = new Set(row.contenders.map((name) => rivalOf(row, name)));
+    return [...ours].map((name) => ({ row, name }));
+  });
+  for (const [at, { row, name }] of runs.entries()) {
+    const runner = await newRunner(row, contenders[name], length);
     try {
       // In the first round, V8 still optimizes the code.
       await runner.round();
       const report = await profileRound(runner, path.join(directory, `${at + 1}.data`));
       const cells = sharesOf(report).map((share) => `${Math.round(100 * share)} %`);
-      console.log(`| ${row.name} | ${cells.join(' | ')} |`);
+      const title = name === 'ours' ? row.name : `${row.name} (${contenders[name].name})`;
+      console.log(`| ${title} | ${cells.join(' | ')} |`);
     } finally {
       await runner.close();
     }

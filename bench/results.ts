@@ -40,7 +40,7 @@ function p99Of({ samples }: RowResult, name: ContenderName): number[] {
 }
 
 /** Which of ours another one is compared with: best settings with best settings. */
-function rivalOf({ contenders: all }: Row, name: ContenderName): ContenderName {
+export function rivalOf({ contenders: all }: Row, name: ContenderName): ContenderName {
   return name === 'walBest' && all.includes('oursBest') ? 'oursBest' : (all[0] ?? name);
 }
 
