@@ -94,7 +94,7 @@ export class Channel<T> implements AsyncIterable<T> {
   tryReceive(): IteratorYieldResult<T> | undefined {
     if (this.#items.length > 0) {
       const value = this.#items.shift() as T;
-      this.#admitSender();
+      this.#dequeueSender();
       return { value };
     }
     const sender = this.#senders.shift();
@@ -116,7 +116,7 @@ export class Channel<T> implements AsyncIterable<T> {
     return { next: () => this.receive() };
   }
 
-  #admitSender(): void {
+  #dequeueSender(): void {
     const sender = this.#senders.shift();
     if (sender === undefined) return;
     this.#items.push(sender.value);

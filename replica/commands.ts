@@ -14,7 +14,7 @@ import type {
 import { type Entry, encodeEntry } from './entry.ts';
 
 /** A command that the leader refuses for good. */
-export interface Refusal {
+export interface Rejection {
   /** Its place among those that were sent together. */
   readonly place: number;
   readonly error: Error;
@@ -30,7 +30,7 @@ export interface CommandsOptions {
    * Asks the leader to append entries in this order. Resolves when they are applied, or with the
    * first one that is refused for good. Rejects if that is not known, or if there is no leader.
    */
-  readonly propose: (entries: readonly Uint8Array[]) => Promise<Refusal | null>;
+  readonly propose: (entries: readonly Uint8Array[]) => Promise<Rejection | null>;
 }
 
 /** How a command ended, and why its caller had stopped waiting, if it had. */

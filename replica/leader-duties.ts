@@ -9,7 +9,7 @@ import { ErrNotLeader, RaftError } from '../raft/errors.ts';
 import { type ApplyFuture, type IndexFuture, SettableFuture } from '../raft/future.ts';
 import type { Raft } from '../raft/raft.ts';
 import { RaftState } from '../raft/state.ts';
-import type { Refusal } from './commands.ts';
+import type { Rejection } from './commands.ts';
 import { openedFor } from './entry.ts';
 import type { Introduction } from './founding.ts';
 
@@ -50,7 +50,7 @@ export class LeaderDuties {
   }
 
   /** Proposes entries in this order. See `CommandsOptions.propose`. */
-  async propose(entries: readonly Uint8Array[]): Promise<Refusal | null> {
+  async propose(entries: readonly Uint8Array[]): Promise<Rejection | null> {
     for (const entry of entries) this.#checkSession(entry);
     const futures: ApplyFuture[] = [];
     for (const entry of entries) {

@@ -6,7 +6,7 @@ import type { Logger } from '../raft/logger.ts';
 import type { Raft } from '../raft/raft.ts';
 import { RaftState } from '../raft/state.ts';
 import type { StreamLayer } from '../transport/stream-layer.ts';
-import type { Refusal } from './commands.ts';
+import type { Rejection } from './commands.ts';
 import type { Introduction } from './founding.ts';
 import { RequestKind } from './frames.ts';
 import type { Applicant, LeaderDuties } from './leader-duties.ts';
@@ -129,13 +129,13 @@ export class Replicas {
   }
 
   /** Asks the leader to propose entries. See `CommandsOptions.propose`. */
-  async propose(entries: readonly Uint8Array[]): Promise<Refusal | null> {
+  async propose(entries: readonly Uint8Array[]): Promise<Rejection | null> {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
     if (duties !== null) return duties.propose(entries);
     const body = [this.#ownCluster(), ...entries];
     const answer = this.#client.call(leader, RequestKind.Propose, body, PROPOSE_TIMEOUT_MS);
-    return decodeRefusal(await answer);
+    return decodeRejection(await answer);
   }
 
   /** The index at which a linearizable read may take place; all calls of a tick share a request. */
@@ -301,7 +301,7 @@ function introductionOf(answer: unknown): Introduction {
   throw malformed('an introduction', answer);
 }
 
-function decodeRefusal(answer: unknown): Refusal | null {
+function decodeRejection(answer: unknown): Rejection | null {
   if (answer === null) return null;
   if (!hasShape(answer, { place: 0, message: '' })) throw malformed('a refusal', answer);
   return { place: answer.place, error: new RaftError('ERR_INVALID_COMMAND', answer.message) };

@@ -35,13 +35,13 @@ export class Inbox extends Channel<RPC> {
 
   override receive(): Promise<IteratorResult<RPC, undefined>> {
     const received = super.receive();
-    this.#admit();
+    this.#dequeue();
     return received;
   }
 
   override tryReceive(): { readonly value: RPC } | undefined {
     const ready = super.tryReceive() ?? this.#takeFromSender();
-    if (ready !== undefined) this.#admit();
+    if (ready !== undefined) this.#dequeue();
     return ready;
   }
 
@@ -60,7 +60,7 @@ export class Inbox extends Channel<RPC> {
     return undefined;
   }
 
-  #admit(): void {
+  #dequeue(): void {
     for (const waiting of this.#waiting) {
       if (!this.trySend(waiting.rpc)) return;
       this.#waiting.delete(waiting);

@@ -252,9 +252,9 @@ export class TLSStreamLayer implements StreamLayer {
     const certificate = socket.getPeerCertificate();
     const name = this.#serverName;
     const wrongName = name === undefined ? undefined : tls.checkServerIdentity(name, certificate);
-    const refusal = wrongName ?? this.#checkMember(certificate);
-    if (refusal === undefined) this.#accepted.push(connection);
-    else this.#refuse(socket, refusal);
+    const rejection = wrongName ?? this.#checkMember(certificate);
+    if (rejection === undefined) this.#accepted.push(connection);
+    else this.#refuse(socket, rejection);
   }
 
   /** Why a valid certificate is not that of a member. */

@@ -203,18 +203,18 @@ const calls: Checks<TransportPair> = {
   },
 
   async 'a heartbeat is answered, with a handler and without (S185)'({ caller, server }) {
-    const beat = new AppendEntriesRequest({ rpcHeader, term: 10 });
+    const heartbeat = new AppendEntriesRequest({ rpcHeader, term: 10 });
     let handled = 0;
     for (const isSet of [true, false]) {
       const take = (rpc: RPC): void => {
         handled += 1;
         assert(isSet, 'the handler was called after it was taken back');
-        assertEqual('request', rpc.command, beat);
+        assertEqual('request', rpc.command, heartbeat);
         rpc.respond(appendResponse(7), null);
       };
       server.setHeartbeatHandler(take);
       if (!isSet) server.setHeartbeatHandler(null);
-      const calling = begun(caller.appendEntries('id', server.localAddr(), beat));
+      const calling = begun(caller.appendEntries('id', server.localAddr(), heartbeat));
       // A transport may leave the handler alone; then the request comes as all others do.
       const next = server.consumer().receive();
       const first = await Promise.race([calling, next]);

@@ -40,14 +40,14 @@ function acknowledgementOf(
 }
 
 /** A moment of a recording that leaves another disk, or at which something is acknowledged. */
-interface Moment {
+interface CutPoint {
   readonly disk: RecordedDisk;
   readonly acknowledged: Acknowledged;
   readonly isAcknowledgement: boolean;
 }
 
 /** Goes through a recording from the first request on. What it gives changes as it goes. */
-function* momentsOf({ trace, directory }: Recording, ignoresSyncs: boolean): Generator<Moment> {
+function* cutPointsOf({ trace, directory }: Recording, ignoresSyncs: boolean): Generator<CutPoint> {
   const disk = new RecordedDisk(directory, ignoresSyncs);
   const acknowledged = new Acknowledged();
   let hasBegun = false;
@@ -73,12 +73,12 @@ export async function cut(
   scratch: string,
   { points, seed, ignoresSyncs = false }: CutOptions,
 ): Promise<CutResult> {
-  const count = [...momentsOf(recording, ignoresSyncs)].length;
+  const count = [...cutPointsOf(recording, ignoresSyncs)].length;
   const every = Math.max(1, count / points);
   const random = seededRandom(seed);
   const failures: string[] = [];
   let [at, chosen, disks, acknowledgements] = [0, 0, 0, 0];
-  for (const { disk, acknowledged, isAcknowledgement } of momentsOf(recording, ignoresSyncs)) {
+  for (const { disk, acknowledged, isAcknowledgement } of cutPointsOf(recording, ignoresSyncs)) {
     const isPoint = Math.floor(at / every) !== Math.floor((at - 1) / every);
     at += 1;
     acknowledgements = acknowledged.count;

@@ -13,6 +13,8 @@ const OLD_NAMES: Readonly<Record<string, string>> = {
   'handOver|handedTo|handedOver|isHandingOverTo': 'applyCommitted, isTransferringTo',
   '\\w*([Pp]atience|PATIENCE)\\w*': 'a timeout or limit, with its unit',
   'Performer|PerformerOptions|newPerformer': 'EffectRunner',
+  'admitProposals|admitSender': 'dequeueProposals, dequeueSender',
+  Refusal: 'the name of what has failed, such as FailedRestore',
   Nemesis: 'FaultInjector',
   'poked|takeRing|Ring': 'mustSend, consumeFired, onFire',
   'MOST_\\w+': 'MAX_',

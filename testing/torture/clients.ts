@@ -44,7 +44,7 @@ export function mayHaveHappened({ op }: KeyValueInput, error: string): boolean {
 }
 
 /** An operation, and its answer once there is one. */
-interface Asked extends KeyValueOperation {
+interface RecordedOperation extends KeyValueOperation {
   answer: KeyValueOperation['answer'];
 }
 
@@ -63,7 +63,7 @@ export class Clients {
   longestPauseMs = 0;
   readonly #cluster: Cluster;
   readonly #random: Random;
-  readonly #history = new Set<Asked>();
+  readonly #history = new Set<RecordedOperation>();
   readonly #firstLife = lifeNow();
   readonly #running: Promise<void>[];
   #answeredMs = performance.now();
@@ -154,7 +154,7 @@ export class Clients {
   }
 
   async #ask(id: string, input: KeyValueInput, limitMs = ASK_LIMIT_MS): Promise<Outcome> {
-    const asked: Asked = { input, calledAt: performance.now(), answer: null };
+    const asked: RecordedOperation = { input, calledAt: performance.now(), answer: null };
     this.#history.add(asked);
     try {
       const output = outputOf(input, await this.#send(id, input, limitMs));

@@ -158,9 +158,9 @@ export class FsmLoop {
       const { clock, telemetry } = this.#context;
       const sources = { fsm: this.#fsm, log: this.#log, clock, telemetry };
       this.#isReplaced = true;
-      const refusal = await replaceState({ ...sources, snaps: snapshot.snaps }, snapshot);
+      const failed = await replaceState({ ...sources, snaps: snapshot.snaps }, snapshot);
       this.#isReplaced = false;
-      if (refusal === null) {
+      if (failed === null) {
         const { index, term } = snapshot;
         this.#enqueued = index;
         this.#lastIndex = index;
@@ -169,9 +169,9 @@ export class FsmLoop {
         return null;
       }
       // As after a restart, the entries after an older state are applied again.
-      if (refusal.index !== null) this.#lastIndex = 0;
-      this.#finish(refusal.index ?? this.#finished);
-      return refusal.error;
+      if (failed.index !== null) this.#lastIndex = 0;
+      this.#finish(failed.index ?? this.#finished);
+      return failed.error;
     });
   }
 

@@ -29,7 +29,7 @@ export interface Replacement {
 }
 
 /** Why the FSM has kept its old state. */
-export interface Refusal {
+export interface FailedRestore {
   readonly error: Error;
   /** The last index in that state; null if it includes every applied entry. */
   readonly index: number | null;
@@ -70,7 +70,7 @@ export function replacementIn(
 export async function replaceState(
   sources: RestoreSources,
   { open, keep }: Pick<Replacement, 'open' | 'keep'>,
-): Promise<Refusal | null> {
+): Promise<FailedRestore | null> {
   let opened: OpenSnapshot;
   try {
     opened = await open();
@@ -93,7 +93,7 @@ export async function replaceState(
 
 /** How to restore the FSM's old state. */
 interface OldState {
-  /** Restores it; resolves with {@link Refusal.index}. */
+  /** Restores it; resolves with {@link FailedRestore.index}. */
   readonly restore: () => Promise<number | null>;
   readonly release: () => void;
 }

@@ -133,20 +133,20 @@ export class Inbound {
     if (error !== null) return rpc.respond(null, error);
     const { command } = rpc;
     const { node, pendingReplies } = this.#context;
-    const respond = (reply: RPCReply | null, refusal: Error | null): void => {
+    const respond = (reply: RPCReply | null, failure: Error | null): void => {
       try {
         // The rest of the request is not needed.
         this.#receiver.release(requestID);
         this.#heartbeats.delete(requestID);
         this.#answered(command, this.#main.stepStartedMs);
-        rpc.respond(reply, refusal);
+        rpc.respond(reply, failure);
       } catch (thrown) {
         node.log.error({ error: asError(thrown) }, 'failed to respond');
       }
     };
     const requestID: RequestID = pendingReplies.open({
       settle: (value) => respond(value as RPCReply, null),
-      fail: (refusal) => respond(null, refusal),
+      fail: (failure) => respond(null, failure),
     });
     const input = inputOf(command, requestID);
     if (input === null) {

@@ -16,7 +16,7 @@ import { type QueuedRequest, RequestQueue } from './request-queue.ts';
 /** A configuration change that waits until the previous one is committed. */
 export interface ChangeRequest extends QueuedRequest {
   /** Creates the input, when the change may start. */
-  readonly admit: () => MainInput;
+  readonly toInput: () => MainInput;
 }
 
 /**
@@ -233,12 +233,12 @@ export class MainLane {
   #nextInput(): MainInput | undefined {
     if (this.#inbox.length + this.#proposals.length + this.#changes.length === 0) return undefined;
     // A node that is not the leader rejects requests at once, even if the network is busy.
-    const refused = this.#context.node.leadership === null ? this.#admitted() : undefined;
+    const refused = this.#context.node.leadership === null ? this.#dequeue() : undefined;
     if (refused !== undefined) return refused;
     for (let input = this.#take(); input !== undefined; input = this.#take()) {
       if (this.#isWanted(input)) return input;
     }
-    return this.#admitted();
+    return this.#dequeue();
   }
 
   /** Removes the oldest input; the network goes on when that makes room. */
@@ -251,10 +251,10 @@ export class MainLane {
   }
 
   /** The next requests in the queues that may start now. */
-  #admitted(): MainInput | undefined {
+  #dequeue(): MainInput | undefined {
     const { node } = this.#context;
     const mayChange = this.#changes.length > 0 && acceptsConfigurationChange(node);
-    return (mayChange ? this.#changes.dequeue()?.admit() : undefined) ?? this.#admitProposals();
+    return (mayChange ? this.#changes.dequeue()?.toInput() : undefined) ?? this.#dequeueProposals();
   }
 
   /**
@@ -276,7 +276,7 @@ export class MainLane {
     stepMain(node, input, now, out);
   }
 
-  #admitProposals(): MainInput | undefined {
+  #dequeueProposals(): MainInput | undefined {
     if (this.#proposals.length === 0 || !this.#hasRoom()) return undefined;
     if (!acceptsEntries(this.#context.node)) return undefined;
     if (this.#turnScheduled && !this.#flushing) return undefined;

@@ -108,7 +108,7 @@ export class Requests {
           return future.isSettled;
         },
         reject: (error) => future.rejected(error),
-        admit: () => {
+        toInput: () => {
           future.taken();
           requestID = pendingReplies.open(new EntryWaiter(future));
           return { kind: 'changeConfiguration', change, requestID };

@@ -5,7 +5,7 @@ import type { Invariant, NodeView, Question } from '../invariant-checker.ts';
 const CONFIRMED: ReadonlySet<string> = new Set(['read', 'verify']);
 
 /** When a node was asked, and in which term it was. */
-interface Asked {
+interface OpenRead {
   readonly atMs: number;
   readonly term: number;
 }
@@ -27,7 +27,7 @@ export const readsAreConfirmed: Invariant = {
   name: 'reads-are-confirmed',
   source: "Raft paper, §8; Ongaro's thesis, §6.4, step 3",
   watch(facts, violated) {
-    const open = new Map<Question, Asked>();
+    const open = new Map<Question, OpenRead>();
     return {
       asked(question) {
         if (!CONFIRMED.has(question.kind)) return;
