@@ -30,6 +30,14 @@ it('nor does one on another replica that has received the backup', async () => {
   }
 });
 
+it.each([7, 8, 9, 1000])('a snapshot replaces such a backup up to %s', async (backupIndex) => {
+  const { replicas, former, allowSnapshots } = await interruptRestore({ backupIndex });
+  allowSnapshots();
+  replicas.network.heal();
+  await replicas.call(former, (node) => node.sync(1000));
+  expect(former.machine?.commands).toEqual(['in the backup', 'later']);
+});
+
 it('a backup of other replicas does not block a new state machine', async () => {
   const { leader: old, replicas: others } = await running(['a']);
   await others.call(old, (node) => node.apply('', 'in the backup', 10_000));

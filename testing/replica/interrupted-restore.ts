@@ -38,7 +38,22 @@ interface Interruption {
   readonly reached?: number;
 }
 
-/** A leader is cut off while it restores a backup, and the others elect another one. */
+/** Makes the snapshots of a state machine fail, until the result is called. */
+function failSnapshots(machine: Register | null): () => void {
+  if (machine === null) throw new Error('expected a replica that runs');
+  const { snapshot } = machine;
+  machine.snapshot = () => {
+    throw new Error('expected no snapshot yet');
+  };
+  return () => {
+    machine.snapshot = snapshot;
+  };
+}
+
+/**
+ * A leader is cut off while it restores a backup, and the others elect another one. That one cannot
+ * replace the backup by a snapshot before `allowSnapshots` is called.
+ */
 export async function interruptRestore(interruption: Interruption) {
   const { seed, ids = ['a', 'b', 'c'], backupIndex, reached = 0 } = interruption;
   const { replicas, leader, findLeader } = await running(ids, undefined, seed);
@@ -54,6 +69,10 @@ export async function interruptRestore(interruption: Interruption) {
   await replicas.until('the backup', () => leader.machine?.commands.length === 1);
   const others = replicas.replicas.filter((replica) => replica !== leader);
   const minority = [leader, ...others.splice(0, reached)];
+  const failing = others.map(({ machine }) => failSnapshots(machine));
+  const allowSnapshots = (): void => {
+    for (const allow of failing) allow();
+  };
   for (const { address: one } of minority) {
     for (const { address: other } of others) {
       replicas.network.cut(one, other);
@@ -63,7 +82,7 @@ export async function interruptRestore(interruption: Interruption) {
   const hasBackup = () => minority.every(({ machine }) => machine?.commands.length === 1);
   await replicas.until('the copies', hasBackup);
   await replicas.until('another leader', () => (findLeader() ?? leader) !== leader);
-  return { replicas, former: leader, minority };
+  return { replicas, former: leader, minority, allowSnapshots };
 }
 
 /**
