@@ -30,6 +30,8 @@ describe.each(BROWSERS)('a page in %s', (browser) => {
     await using profile = await newProfile(browser);
     const tab = await profile.openTab<Ground>(path);
     await tab.call('failLater');
+    // Firefox may report the error after the answer to the call.
+    await expect.poll(() => tab.errors, { timeout: 10_000 }).not.toEqual([]);
     await expect(tab.close()).rejects.toThrow('as asked');
   });
 });
