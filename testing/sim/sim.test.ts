@@ -226,6 +226,12 @@ describe('a seed that found a bug', () => {
 });
 
 describe('a seed on which an invariant was wrong', () => {
+  it('lets an older leader replace a committed entry on a server outside of the quorum', () =>
+    runCleanly({
+      seed: 2031987345,
+      strikes: [1, 3, 4, 5, 6, 9, 10, 15, 18, 20, 21, 25, 30, 31, 32, 40, 41, 45],
+    }));
+
   it('has no limit so small that a heartbeat waits as a large request', () =>
     runCleanly({ seed: 34326066, strikes: [] }));
 

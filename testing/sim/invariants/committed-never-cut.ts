@@ -21,7 +21,8 @@ function isNeeded(facts: Facts, node: NodeView, index: number): boolean {
 
 /**
  * A committed entry that was on a disk stays there until a snapshot on that disk covers it, whether
- * the log is truncated, compacted or overwritten.
+ * the log is truncated, compacted or overwritten. A server that does not know the term of the
+ * commit was not in its quorum: an older leader may still replace its copy (figure 8).
  */
 export const committedNeverCut: Invariant = {
   name: 'committed-never-cut',
@@ -29,7 +30,12 @@ export const committedNeverCut: Invariant = {
   watch(facts, violated) {
     return {
       writeSynced(node, write) {
-        const index = Math.min(highestTaken(node, write), facts.committedUpTo);
+        const known = facts.committedBefore(node.stableDisk.durable.number('CurrentTerm') + 1);
+        const isCompaction = write.kind === 'delete' && write.max < node.disk.durable.lastIndex;
+        const index = Math.min(
+          highestTaken(node, write),
+          isCompaction ? facts.committedUpTo : known,
+        );
         const kept =
           write.kind === 'replace' &&
           write.logs.some(
@@ -42,7 +48,7 @@ export const committedNeverCut: Invariant = {
         if (write.kind !== 'store') return;
         for (const log of write.logs) {
           const overwrites = log.term !== facts.committedAt(log.index)?.term;
-          if (overwrites && log.index <= facts.committedUpTo && isNeeded(facts, node, log.index)) {
+          if (overwrites && log.index <= known && isNeeded(facts, node, log.index)) {
             violated(`${node.id} overwrites entry ${log.index}, which is committed`);
           }
         }
