@@ -226,6 +226,15 @@ describe('a seed that found a bug', () => {
 });
 
 describe('a seed on which an invariant was wrong', () => {
+  it('lets entries wait in memory behind a slow write to a separate stable store', () =>
+    runCleanly({
+      seed: 1007,
+      nodes: 5,
+      durationMs: 20_000,
+      profile: { workEveryMs: 200, proposalsPerSecond: 130 },
+      traceLines: 0,
+    }));
+
   it('lets an older leader replace a committed entry on a server outside of the quorum', () =>
     runCleanly({
       seed: 2031987345,

@@ -1,9 +1,23 @@
+import type { Configuration, Server } from '../../../raft/configuration.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { Invariant, NodeView } from '../invariant-checker.ts';
 import { describeServers } from '../plain-rules.ts';
 
 function isLeader({ raft }: NodeView): boolean {
   return raft?.state() === RaftState.Leader;
+}
+
+/** Entries may wait in memory behind a write to either disk. */
+function hasWrittenAll({ disk, stableDisk }: NodeView): boolean {
+  return disk.isIdle && stableDisk.isIdle;
+}
+
+function isSame({ servers: ones }: Configuration, { servers: others }: Configuration): boolean {
+  const isThere = ({ id, address, suffrage }: Server, at: number): boolean => {
+    const other = others[at];
+    return other?.id === id && other.address === address && other.suffrage === suffrage;
+  };
+  return ones.length === others.length && ones.every(isThere);
 }
 
 /**
@@ -25,6 +39,7 @@ export const newestConfigurationInForce: Invariant = {
       const { lastIndex, snapshotIndex } = node.disk.issued;
       // The newest entries of a leader may still wait for its disk.
       if (isLeader(node) && latest.index() > Math.max(lastIndex, snapshotIndex)) return;
+      if (isSame(latest.configuration(), written.configuration)) return;
       const [found, expected] = [latest.configuration(), written.configuration].map(
         describeServers,
       );
@@ -45,7 +60,7 @@ export const newestConfigurationInForce: Invariant = {
       writeFailed: (node) => void truncated.delete(node),
       requestSent(node, { kind }) {
         if (kind !== 'RequestVoteRequest' && kind !== 'RequestPreVoteRequest') return;
-        if (node.disk.isIdle) judge(node);
+        if (hasWrittenAll(node)) judge(node);
       },
       writeIssued(node, write) {
         const isCut = write.kind === 'replace' && write.from <= node.disk.issued.lastIndex;
@@ -53,7 +68,7 @@ export const newestConfigurationInForce: Invariant = {
       },
       stepped(node) {
         if (node.raft !== null && starting.delete(node)) judge(node);
-        if (!isLeader(node) && !(truncated.has(node) && node.disk.isIdle)) return;
+        if (!isLeader(node) && !(truncated.has(node) && hasWrittenAll(node))) return;
         truncated.delete(node);
         judge(node);
       },

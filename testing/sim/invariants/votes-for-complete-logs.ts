@@ -26,13 +26,13 @@ export const votesForCompleteLogs: Invariant = {
       );
     };
     return {
-      requestSent({ id, disk }, request) {
+      requestSent({ id, disk, stableDisk }, request) {
         const { kind } = request;
         if (kind !== 'RequestVoteRequest' && kind !== 'RequestPreVoteRequest') return;
         const own = endOf(disk.issued);
         const { lastLogIndex: index, lastLogTerm: term } = request;
         // Behind a slow disk the newest entries wait in memory.
-        if (isUpToDate(own, { index, term }) || !disk.isIdle) return;
+        if (isUpToDate(own, { index, term }) || !disk.isIdle || !stableDisk.isIdle) return;
         violated(
           `${id} sends ${kind} for a log that ends with ${describe(index, term)}, ` +
             `it ends with ${describe(own.index, own.term)}`,
