@@ -63,7 +63,8 @@ export class Facts {
   /** The term in which each index was first known to be committed. */
   readonly #commitTerms: number[] = [];
   readonly #configurations: ConfigurationEntry[] = [];
-  readonly #verdicts = new PendingVerdicts((node) => this.configurationsOf(node));
+  /** One write of a slow disk may have many configurations. */
+  readonly #verdicts = new PendingVerdicts((node) => this.configurationsOf(node, Infinity));
   #newestTermLed = 0;
   #acknowledgedUpTo = 0;
 
@@ -150,19 +151,19 @@ export class Facts {
   }
 
   /**
-   * The newest two configurations in the log and the snapshot of a node, the newest first. The
+   * The newest `count` configurations in the log and the snapshot of a node, the newest first. The
    * latter is in force, and the one before it was a moment ago.
    */
-  configurationsOf({ disk }: NodeView): ConfigurationFact[] {
+  configurationsOf({ disk }: NodeView, count = 2): ConfigurationFact[] {
     const { issued } = disk;
     const meta = issued.snapshots[0]?.meta;
     const found: ConfigurationFact[] = [];
-    for (let i = this.#configurations.length - 1; i >= 0 && found.length < 2; i -= 1) {
+    for (let i = this.#configurations.length - 1; i >= 0 && found.length < count; i -= 1) {
       const fact = this.#configurations[i];
       if (fact === undefined || fact.index <= issued.snapshotIndex) continue;
       if (issued.entry(fact.index)?.term === fact.term) found.push(fact);
     }
-    if (meta !== undefined && found.length < 2) {
+    if (meta !== undefined && found.length < count) {
       found.push({ index: meta.configurationIndex, configuration: meta.configuration });
     }
     return found;

@@ -226,6 +226,9 @@ describe('a seed that found a bug', () => {
 });
 
 describe('a seed on which an invariant was wrong', () => {
+  it('counts by any of three configurations that a slow leader writes at once', () =>
+    runCleanly({ seed: 1274127903, strikes: [1] }));
+
   it('lets entries wait in memory behind a slow write to a separate stable store', () =>
     runCleanly({
       seed: 1007,
