@@ -11,7 +11,7 @@ import type { NodeState } from './node.ts';
  */
 export function applyCommitted(node: NodeState, commitIndex: number, out: Effects): void {
   node.confirmedIndex = Math.max(node.confirmedIndex, commitIndex);
-  if (node.confirmedSnapshot < node.snapshotIndex) confirmSnapshot(node, out);
+  confirmSnapshot(node, out);
   if (commitIndex <= node.commitIndex) return;
   node.commitIndex = commitIndex;
   settleConfiguration(node);

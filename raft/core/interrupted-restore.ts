@@ -1,11 +1,14 @@
+import type { ServerID } from '../configuration.ts';
 import { RaftError } from '../errors.ts';
 import type { Effects } from './effect.ts';
 import { type NodeState, termOf } from './node.ts';
 import { sendSnapshot } from './replication.ts';
 import type { Progress } from './state.ts';
 
-/** Only the text of an error reaches the leader, so it reads server and term from there. */
-const RESTORE_IN_ERROR = /server "(.*)" has an interrupted restore of term (\d+) /s;
+/** Only the text of an error reaches the leader, which reads the term that follows these words. */
+function wordsBeforeTerm(id: ServerID): string {
+  return `server "${id}" has an interrupted restore of term `;
+}
 
 /**
  * False if the snapshot of this server is known to be committed. A user restore has no entry at its
@@ -33,7 +36,7 @@ export function confirmSnapshot(node: NodeState, out: Effects): void {
 export function interruptedRestoreError(node: NodeState, leaderTerm: number): RaftError {
   return new RaftError(
     'ERR_SNAPSHOT_CONTRADICTED',
-    `server "${node.self.id}" has an interrupted restore of term ${node.snapshotTerm} at index ` +
+    `${wordsBeforeTerm(node.self.id)}${node.snapshotTerm} at index ` +
       `${node.snapshotIndex}, which the leader of term ${leaderTerm} lacks: it needs a snapshot`,
   );
 }
@@ -50,10 +53,10 @@ export function replaceRestore(
   error: Error,
   out: Effects,
 ): boolean {
-  const [, id, termText] = RESTORE_IN_ERROR.exec(error.message) ?? [];
-  // A wrong address may lead to a server of another cluster.
-  if (id !== peer.server.id) return false;
-  const restoreTerm = Number(termText);
+  // With the peer's id: a wrong address may lead to a server of another cluster.
+  const [, rest] = error.message.split(wordsBeforeTerm(peer.server.id), 2);
+  if (rest === undefined) return false;
+  const restoreTerm = Number.parseInt(rest, 10);
   if (node.snapshotTerm > restoreTerm) {
     // Fault: a snapshot replaces an interrupted restore
     sendSnapshot(node, peer, out);

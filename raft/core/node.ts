@@ -97,7 +97,7 @@ export class NodeState {
   proposedClusterID: ProposedClusterID | null;
   /** The commit index when this server joined with an empty log; see `follower.ts`. */
   catchUpIndex: number;
-  /** The index of a snapshot that is known to be committed; see `interrupted-restore.ts`. */
+  /** A snapshot index known to be committed. No effect waits for its write. */
   confirmedSnapshot: number;
 
   // Volatile state on all servers.

@@ -151,8 +151,8 @@ export class Facts {
   }
 
   /**
-   * The newest `count` configurations in the log and the snapshot of a node, the newest first. The
-   * latter is in force, and the one before it was a moment ago.
+   * The newest `count` configurations in the log and the snapshot of a node, the newest first.
+   * The newest is in force, and the one before it was a moment ago.
    */
   configurationsOf({ disk }: NodeView, count = 2): ConfigurationFact[] {
     const { issued } = disk;
