@@ -142,6 +142,15 @@ it('a follower saves once that a leader has committed its snapshot', () => {
   expect([saved(50), saved(51), saved(51)]).toMatchObject([[], [{ index: 51 }], []]);
 });
 
+it('a server saves that its snapshot is committed when it deletes the last entry of it', () => {
+  const node = leader();
+  commitWith(node, 'b', 3);
+  node.config.trailingLogs = 0;
+  const taken = { index: 3, term: 3, durableIndex: 3, retainableFrom: 4 };
+  const out = step(node, { kind: 'snapshotTaken', ...taken });
+  expect(kindsOf(out)).toEqual(['persistConfirmedSnapshot', 'compactLog']);
+});
+
 describe('a follower whose snapshot is committed does not ask for another', () => {
   it.each<[string, () => NodeState]>([
     ['its log has the last entry of the snapshot', () => follower({ first: 50, log: [2, 2] })],
