@@ -151,8 +151,8 @@ export interface SegmentContents {
 
 /**
  * Reads a segment from its beginning. There is one write at a time, so a crash can damage only the
- * last frame. A valid frame after a damaged one means that acknowledged entries are damaged: throws
- * `ERR_STORE_CORRUPT`.
+ * last frame. The head of a later frame proves that a damaged one was acknowledged, even if the
+ * later one is damaged, too: throws `ERR_STORE_CORRUPT`.
  */
 export function readSegment(path: string, bytes: Uint8Array, seed: number): SegmentContents {
   const frames: [number, number][] = [];
@@ -181,8 +181,7 @@ export function readSegment(path: string, bytes: Uint8Array, seed: number): Segm
     end = frame.end;
   }
   for (let start = end + SECTOR_BYTES; start < bytes.length; start += SECTOR_BYTES) {
-    const frame = frameAt(bytes, start, seed);
-    if (frame === null || entriesBeforeDamage(frame, seed) !== null) continue;
+    if (frameAt(bytes, start, seed) === null) continue;
     throw corrupt(path, `log ${damaged} at byte ${end} does not read, and more entries follow`);
   }
   return { last, commitIndex, tracked, frames, end };

@@ -250,6 +250,22 @@ describe('SegmentLog', () => {
     }
   });
 
+  it('takes the head of a damaged frame as proof that the one before was acknowledged', async () => {
+    const random = seededRandom(3);
+    for (let from = 0; from < 4; from += 1) {
+      const disk = new Disk(random);
+      disk.start(1000);
+      const log = await open(disk, 'first');
+      for (let index = 1; index <= 5; index += 1) {
+        await log.append(entries(random, index, 1, 1).map((one) => ({ ...one, data: null })));
+      }
+      for (let frame = from; frame < 5; frame += 1) {
+        disk.rot('segment-1-first', frame * SECTOR_BYTES + 48);
+      }
+      await expect(open(disk, 'second')).rejects.toThrow(`log ${from + 1} at byte `);
+    }
+  });
+
   it('finds damage to the last entry, too, when the log was closed', async () => {
     const disk = new Disk(seededRandom(1));
     disk.start(1000);

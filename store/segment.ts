@@ -175,7 +175,7 @@ export class Segment {
     const window = new FileWindow(file, atOnce);
     const load = async (offset: number, length: number): Promise<void> => {
       if (await window.load(offset, length)) return;
-      throw corrupt(first + logs.length, 'the file ends before it');
+      throw corrupt(first + logs.length, 'it or an earlier entry reaches past the end of the file');
     };
     const logs: Log[] = [];
     let sizeBytes = 0;

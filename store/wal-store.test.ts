@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../testing/machine-fixture.ts';
@@ -47,4 +47,20 @@ it('calls an entry damaged that seems to have gigabytes', async () => {
   const store = await newWALStore({ path });
   await expect(store.getLog(1)).rejects.toMatchObject({ code: 'ERR_STORE_CORRUPT' });
   await store.close();
+});
+
+it('gives space back: what is left has its own files, and one is kept for new entries', async () => {
+  const [segmentBytes, last] = [1 << 20, 400];
+  const store = await newWALStore({ path, segmentBytes });
+  const logBytes = async (): Promise<number> => {
+    const names = await readdir(join(path, 'log'));
+    const all = await Promise.all(names.map((name) => stat(join(path, 'log', name))));
+    return all.reduce((sum, { size }) => sum + size, 0);
+  };
+  for (let index = 4; index <= last; index += 1) await store.storeLog(logOf(index, 1, 60_000));
+  expect(await logBytes()).toBeGreaterThan(20 * segmentBytes);
+  await store.deleteRange(1, last - 1);
+  await store.close();
+  expect(await readdir(join(path, 'log'))).toHaveLength(2);
+  expect(await logBytes()).toBeLessThan(2.2 * segmentBytes);
 });
