@@ -32,6 +32,7 @@ import { Observers } from './observers.ts';
 import { type Published, published, steppedDown } from './published.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
+import { SnapshotSender } from './replication/snapshot-sender.ts';
 import { coreConfigOf, diskLimitMs, type Parts, selfOf } from './self.ts';
 import { checkReleased, holdUntil, untilEnded } from './shutdown.ts';
 import { readInitialState } from './startup.ts';
@@ -91,11 +92,13 @@ export class NodeRunner implements NodeContext {
     this.#receiver = new SnapshotReceiver(this, this.fsm, watchdog);
     this.#restores = new UserRestores(this, this.#receiver);
     this.#peers = new PeerSenders(this);
+    const snapshotSender = new SnapshotSender(this);
     this.#effectRunner = new EffectRunner(this, {
       writer: this.#writer,
       inFlight: this.#inFlight,
       fsm: this.fsm,
       peers: this.#peers,
+      snapshotSender,
       outbound: new Outbound(this),
       receiver: this.#receiver,
       restores: this.#restores,
@@ -114,7 +117,7 @@ export class NodeRunner implements NodeContext {
     this.#inbound = new Inbound(this, this.#receiver, this.#main, this.#writer);
     this.snapshots = new SnapshotLoop(this, this.fsm, (index, term) => {
       const { durableIndex } = this.#writer;
-      const retainableFrom = this.entries.size.retainableFrom(this.#peers.sentSnapshotBytes);
+      const retainableFrom = this.entries.size.retainableFrom(snapshotSender.sentBytes);
       this.post({ kind: 'snapshotTaken', index, term, durableIndex, retainableFrom });
     });
   }

@@ -23,6 +23,7 @@ import { sizeOf } from '../log/entries.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { Outbound } from '../replication/outbound.ts';
 import type { PeerSenders } from '../replication/peer-sender.ts';
+import type { SnapshotSender } from '../replication/snapshot-sender.ts';
 import { EntryProposal, reject } from './entry-proposal.ts';
 import type { NodeTimers } from './node-timers.ts';
 import { EntryWaiter, type InFlightEntries } from './pending-replies.ts';
@@ -33,6 +34,7 @@ export interface Performers {
   readonly inFlight: InFlightEntries;
   readonly fsm: FsmLoop;
   readonly peers: PeerSenders;
+  readonly snapshotSender: SnapshotSender;
   readonly outbound: Outbound;
   readonly receiver: SnapshotReceiver;
   readonly restores: UserRestores;
@@ -224,7 +226,7 @@ export class EffectRunner {
     dialLeader: (effect) => void this.#performers.outbound.dialLeader(effect),
     sendHeartbeat: (effect) => void this.#performers.peers.heartbeat(effect),
     sendAppend: (effect) => void this.#performers.peers.append(effect),
-    sendSnapshot: (effect) => void this.#performers.peers.snapshot(effect),
+    sendSnapshot: (effect) => void this.#performers.snapshotSender.send(effect),
     closePipeline: ({ peer }) => void this.#performers.peers.closePipeline(peer),
     observe: ({ data }) => this.#performers.observe(dated(data, new LazyNow(this.#context.clock))),
     leadership: ({ isLeader }) => void this.#performers.leadershipChanged(isLeader),

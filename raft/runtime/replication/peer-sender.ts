@@ -1,14 +1,11 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
-import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { Outcome } from '../../core/input.ts';
 import type { Progress } from '../../core/state.ts';
 import {
   asError,
-  DAMAGE_ADVICE,
   ErrLogNotFound,
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
@@ -16,13 +13,7 @@ import {
   RaftError,
 } from '../../errors.ts';
 import type { Log } from '../../log.ts';
-import {
-  AppendEntriesRequest,
-  type AppendEntriesResponse,
-  InstallSnapshotRequest,
-  type InstallSnapshotResponse,
-} from '../../messages.ts';
-import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../snapshot.ts';
+import { AppendEntriesRequest, type AppendEntriesResponse } from '../../messages.ts';
 import type { AppendPipeline } from '../../transport.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
@@ -30,7 +21,6 @@ import { outcomeOf } from './outcome.ts';
 import { Pace } from './pace.ts';
 
 type SendAppend = EffectOf<'sendAppend'>;
-type SendSnapshot = EffectOf<'sendSnapshot'>;
 
 /** Handles the reply to one request. */
 type TakeAnswer = (outcome: Outcome<AppendEntriesResponse>) => void;
@@ -44,14 +34,12 @@ interface OpenPipeline {
 }
 
 /**
- * Sends RPCs to followers. After an asynchronous read of the log, checks again that the node still
- * leads, in the same tick as the send (rule 6). Go: `replicate`.
+ * Sends entries and heartbeats to followers. After an asynchronous read of the log, checks again
+ * that the node still leads, in the same tick as the send (rule 6). Go: `replicate`.
  */
 export class PeerSenders {
   readonly #context: NodeContext;
   readonly #pipelines = new Map<Progress, OpenPipeline>();
-  /** Size of the last snapshot sent, 0 before the first. */
-  sentSnapshotBytes = 0;
 
   constructor(context: NodeContext) {
     this.#context = context;
@@ -95,54 +83,6 @@ export class PeerSenders {
     }
   }
 
-  /** Sends the newest snapshot to a follower that needs deleted entries. */
-  async snapshot(effect: SendSnapshot): Promise<void> {
-    const { peer, epoch, round } = effect;
-    const { parts, node, clock } = this.#context;
-    const sentAtMs = clock.monotonicMs();
-    let index = 0;
-    const answered = (outcome: Outcome<InstallSnapshotResponse>): void =>
-      this.#context.stepPeer({
-        kind: 'snapshotReply',
-        peer,
-        epoch,
-        index,
-        round,
-        sentAtMs,
-        outcome,
-      });
-    let reader: HeldReader | null = null;
-    try {
-      const newest = await newestSnapshot(parts.snaps);
-      if (newest === null) throw new RaftError('ERR_NO_SNAPSHOT', 'no snapshots found');
-      node.log.info({ id: newest.id }, 'opening snapshot');
-      const opened = await this.#open(newest.id);
-      reader = new HeldReader(opened.reader);
-      const { meta } = opened;
-      index = meta.index;
-      this.sentSnapshotBytes = meta.size;
-      if (!this.#isCurrent(effect)) return;
-      const { self } = node;
-      const request = new InstallSnapshotRequest({
-        rpcHeader: self.header,
-        snapshotVersion: meta.version,
-        term: peer.leadership.term,
-        leader: self.encodePeer(self.id, self.address),
-        lastLogIndex: meta.index,
-        lastLogTerm: meta.term,
-        peers: encodePeers(meta.configuration, self),
-        configuration: encodeConfiguration(meta.configuration),
-        configurationIndex: meta.configurationIndex,
-        size: meta.size,
-      });
-      answered({ reply: await this.#install(peer, meta, request, reader) });
-    } catch (error) {
-      answered({ error: asError(error) });
-    } finally {
-      void reader?.release();
-    }
-  }
-
   closePipeline(peer: Progress): void {
     const pipeline = this.#pipelines.get(peer);
     if (pipeline === undefined) return;
@@ -165,18 +105,8 @@ export class PeerSenders {
     return this.#context.node.addresses.of(peer.server);
   }
 
-  /** True while the request may still be sent. */
-  #isCurrent({ peer, epoch }: SendAppend | SendSnapshot): boolean {
-    return (
-      !this.#context.isStopped &&
-      !peer.removed &&
-      this.#context.node.leadership === peer.leadership &&
-      peer.epoch === epoch
-    );
-  }
-
   #unreadable(effect: SendAppend, error: Error): void {
-    if (!this.#isCurrent(effect)) return;
+    if (!isCurrent(this.#context, effect)) return;
     const { peer, epoch, first } = effect;
     const { node } = this.#context;
     if (isDamage(error)) {
@@ -198,7 +128,7 @@ export class PeerSenders {
   }
 
   #send(effect: SendAppend, logs: readonly Log[]): void {
-    if (!this.#isCurrent(effect)) return;
+    if (!isCurrent(this.#context, effect)) return;
     const { peer, prevIndex, prevTerm, commitIndex } = effect;
     const { self } = this.#context.node;
     const request = new AppendEntriesRequest({
@@ -240,7 +170,7 @@ export class PeerSenders {
     const ready = (): void => this.#context.stepPeer({ kind: 'senderReady', peer, epoch });
     const failed = (thrown: unknown): void => {
       const error = asError(thrown);
-      if (this.#isCurrent(effect)) {
+      if (isCurrent(this.#context, effect)) {
         const fields = { peer: formatPeer(peer.server), error };
         this.#context.node.log.error(fields, 'failed to pipeline appendEntries');
       }
@@ -278,7 +208,7 @@ export class PeerSenders {
     try {
       transport = await this.#context.parts.trans.appendEntriesPipeline(id, address);
     } catch (thrown) {
-      if (!this.#isCurrent(effect)) return;
+      if (!isCurrent(this.#context, effect)) return;
       const error = asError(thrown);
       if (error === ErrPipelineReplicationNotSupported) {
         this.#context.stepPeer({ kind: 'pipelineUnsupported', peer });
@@ -292,7 +222,7 @@ export class PeerSenders {
       this.#context.stepPeer({ kind: 'sendFailed', peer, epoch, error });
       return;
     }
-    if (!this.#isCurrent(effect)) {
+    if (!isCurrent(this.#context, effect)) {
       closeQuietly(transport);
       return;
     }
@@ -332,44 +262,14 @@ export class PeerSenders {
       });
     };
   }
+}
 
-  /** Opens a snapshot. A damaged one is never sent: the node stops and names it. */
-  async #open(id: string): Promise<OpenSnapshot> {
-    try {
-      return await this.#context.parts.snaps.open(id);
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      const text = `snapshot ${id} is damaged on disk: ${error.message}; ${DAMAGE_ADVICE}`;
-      const fatal = new RaftError(error.code, text, { cause: error });
-      this.#context.fail(fatal);
-      throw fatal;
-    }
-  }
-
-  /** Sends a snapshot and logs the result with its id. */
-  async #install(
-    to: Progress,
-    { id, size }: SnapshotMeta,
-    request: InstallSnapshotRequest,
-    reader: HeldReader,
-  ): Promise<InstallSnapshotResponse> {
-    const { parts, node, clock, telemetry } = this.#context;
-    const { id: peer } = to.server;
-    const address = this.#addressOf(to);
-    node.log.info({ peer, id, size }, 'installing snapshot on');
-    const startMs = clock.monotonicMs();
-    try {
-      const reply = await parts.trans.installSnapshot(peer, address, request, reader);
-      telemetry.peer(peer)?.snapshotInstalled(clock.monotonicMs() - startMs);
-      if (!reply.success && reply.term <= request.term) {
-        node.log.warn({ peer, id }, 'installSnapshot rejected to');
-      }
-      return reply;
-    } catch (error) {
-      node.log.error({ peer, id, error: asError(error) }, 'failed to install snapshot');
-      throw error;
-    }
-  }
+/** True while a request that was decided in `epoch` may still be sent. */
+export function isCurrent(
+  { isStopped, node }: NodeContext,
+  { peer, epoch }: { readonly peer: Progress; readonly epoch: number },
+): boolean {
+  return !isStopped && !peer.removed && node.leadership === peer.leadership && peer.epoch === epoch;
 }
 
 /** Closes a pipeline. Its requests fail by themselves, so errors of closing are ignored. */

@@ -78,7 +78,7 @@ export const brokenRules: readonly Mutant[] = [
     rule: 6,
     title: 'entries that were read before leadership was lost are sent after it',
     file: 'raft/runtime/replication/peer-sender.ts',
-    find: '    if (!this.#isCurrent(effect)) return;\n    const { peer, prevIndex',
+    find: '    if (!isCurrent(this.#context, effect)) return;\n    const { peer, prevIndex',
     replace: '    const { peer, prevIndex',
     run: {
       faults: [],

@@ -9,7 +9,7 @@ import { RaftError } from '../../errors.ts';
 import { InstallSnapshotResponse } from '../../messages.ts';
 import type { SnapshotMeta, SnapshotStore } from '../../snapshot.ts';
 import type { Transport } from '../../transport.ts';
-import { PeerSenders } from './peer-sender.ts';
+import { SnapshotSender } from './snapshot-sender.ts';
 
 function snapshotStore(reader: AsyncIterable<Uint8Array> | null): SnapshotStore {
   const meta: SnapshotMeta = {
@@ -49,8 +49,8 @@ function setUp(reader: AsyncIterable<Uint8Array> | null = null) {
     stepPeer: (input) => void inputs.push(input),
     fail: (error) => void fatal.push(error),
   });
-  const senders = new PeerSenders(context);
-  return { node, leadership, peer, senders, trans, inputs, snaps, fatal };
+  const sender = new SnapshotSender(context);
+  return { node, leadership, peer, sender, trans, inputs, snaps, fatal };
 }
 
 describe('a snapshot for a follower', () => {
@@ -69,7 +69,7 @@ describe('a snapshot for a follower', () => {
   it('is sent with its metadata, and its reader is released, read or not (S79)', async () => {
     for (const reads of [true, false]) {
       const { state, reader } = readerOf();
-      const { senders, trans, peer, inputs } = setUp(reader);
+      const { sender, trans, peer, inputs } = setUp(reader);
       let request: unknown;
       trans.installSnapshot = async (_id, _address, args, data) => {
         request = args;
@@ -79,7 +79,7 @@ describe('a snapshot for a follower', () => {
         }
         return new InstallSnapshotResponse({ term: 1, success: true });
       };
-      senders.snapshot({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+      sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
       await turn();
       expect(request).toMatchObject({
         lastLogIndex: 7,
@@ -98,7 +98,7 @@ describe('a snapshot for a follower', () => {
   it('that is not there, or cannot be sent, is reported as a failure (S79)', async () => {
     const none = setUp();
     const { peer } = none;
-    none.senders.snapshot({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+    none.sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
     await turn();
     expect(none.inputs).toMatchObject([
       { kind: 'snapshotReply', outcome: { error: { message: 'no snapshots found' } } },
@@ -109,7 +109,7 @@ describe('a snapshot for a follower', () => {
     failing.trans.installSnapshot = () => {
       throw new Error('refused');
     };
-    failing.senders.snapshot({
+    failing.sender.send({
       kind: 'sendSnapshot',
       peer: failing.peer,
       epoch: failing.peer.epoch,
@@ -124,14 +124,14 @@ describe('a snapshot for a follower', () => {
   });
 
   it('stops the node if it is damaged: it is never sent, and the error has advice', async () => {
-    const { senders, snaps, trans, fatal, peer } = setUp(readerOf().reader);
+    const { sender, snaps, trans, fatal, peer } = setUp(readerOf().reader);
     let calls = 0;
     trans.installSnapshot = async () => {
       calls += 1;
       return new InstallSnapshotResponse({});
     };
     snaps.open = () => Promise.reject(new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch'));
-    senders.snapshot({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+    sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
     await turn();
     expect(calls).toBe(0);
     expect(fatal.map(String)).toEqual([
@@ -141,13 +141,13 @@ describe('a snapshot for a follower', () => {
 
   it('is not sent after the leadership has ended, and its reader is released', async () => {
     const { reader } = readerOf();
-    const { senders, node, trans, peer, inputs } = setUp(reader);
+    const { sender, node, trans, peer, inputs } = setUp(reader);
     let calls = 0;
     trans.installSnapshot = async () => {
       calls += 1;
       return new InstallSnapshotResponse({});
     };
-    senders.snapshot({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+    sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
     node.leadership = null;
     await turn();
     expect([calls, inputs]).toEqual([0, []]);

@@ -1,0 +1,107 @@
+import { HeldReader } from '../../../internal/held-reader.ts';
+import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
+import type { EffectOf } from '../../core/effect.ts';
+import type { Outcome } from '../../core/input.ts';
+import type { Progress } from '../../core/state.ts';
+import { asError, DAMAGE_ADVICE, isDamage, RaftError } from '../../errors.ts';
+import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../messages.ts';
+import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../snapshot.ts';
+import type { NodeContext } from '../context.ts';
+import { isCurrent } from './peer-sender.ts';
+
+/** Sends snapshots to followers that need deleted entries (§7). Go: `sendLatestSnapshot`. */
+export class SnapshotSender {
+  readonly #context: NodeContext;
+  /** Size of the last snapshot sent, 0 before the first. */
+  sentBytes = 0;
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  /** Sends the newest snapshot. The reply or the error becomes an input of the peer's lane. */
+  async send(effect: EffectOf<'sendSnapshot'>): Promise<void> {
+    const { peer, epoch, round } = effect;
+    const { parts, node, clock } = this.#context;
+    const sentAtMs = clock.monotonicMs();
+    let index = 0;
+    const answered = (outcome: Outcome<InstallSnapshotResponse>): void =>
+      this.#context.stepPeer({
+        kind: 'snapshotReply',
+        peer,
+        epoch,
+        index,
+        round,
+        sentAtMs,
+        outcome,
+      });
+    let reader: HeldReader | null = null;
+    try {
+      const newest = await newestSnapshot(parts.snaps);
+      if (newest === null) throw new RaftError('ERR_NO_SNAPSHOT', 'no snapshots found');
+      node.log.info({ id: newest.id }, 'opening snapshot');
+      const opened = await this.#open(newest.id);
+      reader = new HeldReader(opened.reader);
+      const { meta } = opened;
+      index = meta.index;
+      this.sentBytes = meta.size;
+      if (!isCurrent(this.#context, effect)) return;
+      const { self } = node;
+      const request = new InstallSnapshotRequest({
+        rpcHeader: self.header,
+        snapshotVersion: meta.version,
+        term: peer.leadership.term,
+        leader: self.encodePeer(self.id, self.address),
+        lastLogIndex: meta.index,
+        lastLogTerm: meta.term,
+        peers: encodePeers(meta.configuration, self),
+        configuration: encodeConfiguration(meta.configuration),
+        configurationIndex: meta.configurationIndex,
+        size: meta.size,
+      });
+      answered({ reply: await this.#install(peer, meta, request, reader) });
+    } catch (error) {
+      answered({ error: asError(error) });
+    } finally {
+      void reader?.release();
+    }
+  }
+
+  /** Opens a snapshot. A damaged one is never sent: the node stops and names it. */
+  async #open(id: string): Promise<OpenSnapshot> {
+    try {
+      return await this.#context.parts.snaps.open(id);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      const text = `snapshot ${id} is damaged on disk: ${error.message}; ${DAMAGE_ADVICE}`;
+      const fatal = new RaftError(error.code, text, { cause: error });
+      this.#context.fail(fatal);
+      throw fatal;
+    }
+  }
+
+  /** Sends a snapshot and logs the result with its id. */
+  async #install(
+    to: Progress,
+    { id, size }: SnapshotMeta,
+    request: InstallSnapshotRequest,
+    reader: HeldReader,
+  ): Promise<InstallSnapshotResponse> {
+    const { parts, node, clock, telemetry } = this.#context;
+    const { id: peer } = to.server;
+    const address = node.addresses.of(to.server);
+    node.log.info({ peer, id, size }, 'installing snapshot on');
+    const startMs = clock.monotonicMs();
+    try {
+      const reply = await parts.trans.installSnapshot(peer, address, request, reader);
+      telemetry.peer(peer)?.snapshotInstalled(clock.monotonicMs() - startMs);
+      if (!reply.success && reply.term <= request.term) {
+        node.log.warn({ peer, id }, 'installSnapshot rejected to');
+      }
+      return reply;
+    } catch (error) {
+      node.log.error({ peer, id, error: asError(error) }, 'failed to install snapshot');
+      throw error;
+    }
+  }
+}
