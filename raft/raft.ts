@@ -36,6 +36,7 @@ import type { ObservationSink } from './observation.ts';
 import { LIMITS } from './runtime/limits.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
 import { NodeRunner } from './runtime/node-runner.ts';
+import type { Parts } from './runtime/self.ts';
 import type { SnapshotMeta, SnapshotStore } from './snapshot.ts';
 import type { StableStore } from './stable.ts';
 import type { RaftState } from './state.ts';
@@ -51,17 +52,8 @@ export class Raft implements RaftNode {
   }
 
   /** @internal Use {@link newRaft}. */
-  static async start(
-    config: Config,
-    fsm: FSM,
-    logs: LogStore,
-    stable: StableStore,
-    snaps: SnapshotStore,
-    trans: Transport,
-    limits = LIMITS,
-  ): Promise<Raft> {
+  static async start(parts: Parts): Promise<Raft> {
     let raft: Raft | undefined;
-    const parts = { config, fsm, logs, stable, snaps, trans, limits };
     const runner = await NodeRunner.start(parts, () => raft);
     raft = new Raft(runner);
     return raft;
@@ -319,5 +311,5 @@ export async function newRaft(
 ): Promise<Raft> {
   validateConfig(conf);
   guardTimers(conf);
-  return Raft.start({ ...conf }, fsm, logs, stable, snaps, trans);
+  return Raft.start({ config: { ...conf }, fsm, logs, stable, snaps, trans, limits: LIMITS });
 }

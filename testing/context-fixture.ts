@@ -4,7 +4,8 @@ import type { LogStore } from '../raft/log.ts';
 import type { NodeContext } from '../raft/runtime/context.ts';
 import { LIMITS } from '../raft/runtime/limits.ts';
 import { Entries } from '../raft/runtime/log/entries.ts';
-import { PendingReplies } from '../raft/runtime/main-lane/pending-replies.ts';
+import { Watchdog } from '../raft/runtime/log/watchdog.ts';
+import { InFlightEntries, PendingReplies } from '../raft/runtime/main-lane/pending-replies.ts';
 import { silentTelemetry } from '../raft/runtime/metrics/telemetry.ts';
 import { published } from '../raft/runtime/published.ts';
 import type { SnapshotStore } from '../raft/snapshot.ts';
@@ -46,6 +47,8 @@ export function newContext(options: ContextOptions = {}): Writable<NodeContext> 
     telemetry: silentTelemetry(),
     entries: new Entries(store),
     pendingReplies: new PendingReplies(),
+    inFlight: new InFlightEntries(),
+    watchdog: new Watchdog(clock, 1000, () => {}),
     published: published(node),
     untilPublished: () => new Promise(() => {}),
     isStopped: false,

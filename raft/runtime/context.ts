@@ -2,7 +2,8 @@ import type { Clock } from '../../internal/clock.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
 import type { NodeState } from '../core/node.ts';
 import type { Entries } from './log/entries.ts';
-import type { PendingReplies } from './main-lane/pending-replies.ts';
+import type { Watchdog } from './log/watchdog.ts';
+import type { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
 import type { Telemetry } from './metrics/telemetry.ts';
 import type { Published } from './published.ts';
 import type { Parts } from './self.ts';
@@ -16,6 +17,9 @@ export interface NodeContext {
   readonly telemetry: Telemetry;
   readonly entries: Entries;
   readonly pendingReplies: PendingReplies;
+  readonly inFlight: InFlightEntries;
+  /** Stops the node when one of its stores does not respond. */
+  readonly watchdog: Watchdog;
   readonly published: Published;
   /** Resolves when the state is published next, at the latest when the node stops. */
   untilPublished(): Promise<void>;

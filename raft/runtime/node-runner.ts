@@ -20,6 +20,7 @@ import { LeadershipNotifier } from './leadership-notifier.ts';
 import { CheckedLogs, withTimeLimit } from './log/checked-stores.ts';
 import { Entries } from './log/entries.ts';
 import { StoreWriter } from './log/store-writer.ts';
+import type { Watchdog } from './log/watchdog.ts';
 import { EffectRunner, LazyNow } from './main-lane/effect-runner.ts';
 import { Inbound } from './main-lane/inbound.ts';
 import { LinearReader } from './main-lane/linear-reader.ts';
@@ -49,6 +50,8 @@ export class NodeRunner implements NodeContext {
   readonly node: NodeState;
   readonly telemetry: Telemetry;
   readonly pendingReplies: PendingReplies;
+  readonly inFlight = new InFlightEntries();
+  readonly watchdog: Watchdog;
   readonly entries: Entries;
   readonly observers = new Observers();
   readonly fsm: FsmLoop;
@@ -57,7 +60,6 @@ export class NodeRunner implements NodeContext {
   readonly reader: LinearReader;
   readonly #main: MainLane;
   readonly #restores: UserRestores;
-  readonly #inFlight = new InFlightEntries();
   readonly #writer: StoreWriter;
   readonly #peers: PeerSenders;
   readonly #receiver: SnapshotReceiver;
@@ -86,16 +88,15 @@ export class NodeRunner implements NodeContext {
     this.#leadershipNotifier = new LeadershipNotifier(this);
     this.#timers = new NodeTimers(this);
     this.#writer = new StoreWriter(this);
-    const { watchdog } = this.#writer;
-    this.entries = new Entries(this.parts.logs, watchdog, given.limits);
-    this.fsm = new FsmLoop(this, this.#inFlight, () => this.#main.wake());
-    this.#receiver = new SnapshotReceiver(this, this.fsm, watchdog);
+    this.watchdog = this.#writer.watchdog;
+    this.entries = new Entries(this.parts.logs, this.watchdog, given.limits);
+    this.fsm = new FsmLoop(this, () => this.#main.wake());
+    this.#receiver = new SnapshotReceiver(this, this.fsm);
     this.#restores = new UserRestores(this, this.#receiver);
     this.#peers = new PeerSenders(this);
     const snapshotSender = new SnapshotSender(this);
     this.#effectRunner = new EffectRunner(this, {
       writer: this.#writer,
-      inFlight: this.#inFlight,
       fsm: this.fsm,
       peers: this.#peers,
       snapshotSender,
@@ -252,8 +253,8 @@ export class NodeRunner implements NodeContext {
   #hasRoom(): boolean {
     if (this.node.leadership === null) return true;
     const { inFlightEntries, inFlightBytes } = this.parts.limits;
-    if (this.#inFlight.size >= inFlightEntries) return false; // Limit: entries in flight
-    if (this.#inFlight.bytes >= inFlightBytes) return false; // Limit: bytes in flight
+    if (this.inFlight.size >= inFlightEntries) return false; // Limit: entries in flight
+    if (this.inFlight.bytes >= inFlightBytes) return false; // Limit: bytes in flight
     return this.#writer.pendingBytes < inFlightBytes;
   }
 
@@ -311,7 +312,7 @@ export class NodeRunner implements NodeContext {
     const reason = this.#fatal ?? ErrRaftShutdown;
     this.#writer.close(reason);
     this.#timers.close();
-    if (this.#fatal !== null) this.#inFlight.failAfter(0, this.#fatal);
+    if (this.#fatal !== null) this.inFlight.failAfter(0, this.#fatal);
     this.#restores.stop(reason);
     this.#attempt(() => this.#stepShutdown());
     this.#leadershipNotifier.close();
@@ -328,7 +329,7 @@ export class NodeRunner implements NodeContext {
       ['a snapshot', this.snapshots.stop()],
     ]);
     this.#attempt(() => this.pendingReplies.failAll(reason));
-    this.#inFlight.failAfter(0, reason);
+    this.inFlight.failAfter(0, reason);
     if (supportsClose(trans)) ends.set('the transport', (async () => trans.close())());
     await untilEnded(this.clock, ends, SHUTDOWN_LIMIT_MS);
   }

@@ -275,7 +275,8 @@ export class SimNode implements NodeView {
     }
     this.#userFSM = this.#world.newFSM?.(this.id, process) ?? null;
     const fsm = this.#userFSM ?? this.#fsm;
-    return Raft.start(config, fsm, logs, stable, snapshots, transport, profile.limits);
+    const { limits } = profile;
+    return Raft.start({ config, fsm, logs, stable, snaps: snapshots, trans: transport, limits });
   }
 
   #newTransport(process: SimProcess): SimTransport | WatchedTransport {

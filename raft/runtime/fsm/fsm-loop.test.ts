@@ -38,12 +38,13 @@ function setUp(options: Options = {}) {
   const context = newContext({
     fsm,
     store,
+    inFlight,
     clock: time.clock,
     config: { maxAppendEntries: maxBatch },
     node: newNode({ log: [], commitIndex: appliedIndex }),
     fail: (error) => void fatal.push(error),
   });
-  const loop = new FsmLoop(context, inFlight, () => {});
+  const loop = new FsmLoop(context, () => {});
   return { loop, fsm, inFlight, fatal, store, time };
 }
 

@@ -24,7 +24,6 @@ import type { Logger } from '../../logger.ts';
 import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
-import type { InFlightEntries } from '../main-lane/pending-replies.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import { type Replacement, replaceState } from './replace-state.ts';
 
@@ -61,7 +60,6 @@ interface IndexWaiter {
 export class FsmLoop {
   readonly #context: NodeContext;
   readonly #ahead: ReadAhead;
-  readonly #inFlight: InFlightEntries;
   readonly #onProgress: () => void;
   readonly #fsm: FSM;
   readonly #maxBatch: number;
@@ -87,11 +85,10 @@ export class FsmLoop {
   #stopped: Error | null = null;
 
   /** @param onProgress called when a batch is finished: there may be room for more */
-  constructor(context: NodeContext, inFlight: InFlightEntries, onProgress: () => void) {
+  constructor(context: NodeContext, onProgress: () => void) {
     const { node, parts, telemetry } = context;
     this.#context = context;
     this.#ahead = new ReadAhead(context.entries, parts.limits);
-    this.#inFlight = inFlight;
     this.#onProgress = onProgress;
     this.#fsm = parts.fsm;
     this.#maxBatch = parts.config.maxAppendEntries;
@@ -383,7 +380,7 @@ export class FsmLoop {
       this.#lastIndex = index;
       this.#lastTerm = term;
     }
-    this.#inFlight.take(index)?.applied(response);
+    this.#context.inFlight.take(index)?.applied(response);
   }
 
   #finish(index: number): void {

@@ -7,7 +7,6 @@ import { Configuration } from '../../configuration.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
 import { type Log, LogType } from '../../log.ts';
 import type { OpenSnapshot } from '../../snapshot.ts';
-import { InFlightEntries } from '../main-lane/pending-replies.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import type { Replacement } from './replace-state.ts';
 
@@ -24,7 +23,7 @@ function setUp({ logs = [] as readonly Log[], count = 0, maxBatch = 64, appliedI
     node: newNode({ log: [], commitIndex: appliedIndex }),
     fail: (error) => void fatal.push(error),
   });
-  const loop = new FsmLoop(context, new InFlightEntries(), () => {});
+  const loop = new FsmLoop(context, () => {});
   return { loop, fsm, fatal, store };
 }
 

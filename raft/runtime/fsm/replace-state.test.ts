@@ -13,7 +13,6 @@ import {
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import type { SnapshotSink } from '../../snapshot.ts';
 import { Watchdog } from '../log/watchdog.ts';
-import { InFlightEntries } from '../main-lane/pending-replies.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import { replacementIn } from './replace-state.ts';
 
@@ -33,7 +32,7 @@ async function setUp({ snapshotAt = 0 } = {}) {
   const node = newNode({ log: [], logger: log });
   const fail = (error: Error): void => void fatal.push(error);
   const context = newContext({ fsm, store, clock, node, fail });
-  const loop = new FsmLoop(context, new InFlightEntries(), () => {});
+  const loop = new FsmLoop(context, () => {});
   const write = async (state: string, index: number): Promise<SnapshotSink> => {
     const sink = snaps.create(1, index, 1, voters('a'), 1, trans);
     await sink.write(new TextEncoder().encode(state));

@@ -9,7 +9,6 @@ import { codeOf, ErrRaftShutdown } from '../../errors.ts';
 import type { MaybePromise } from '../../log.ts';
 import type { OpenSnapshot, ReadableSnapshotSink, SnapshotSink } from '../../snapshot.ts';
 import { Watchdog } from '../log/watchdog.ts';
-import { InFlightEntries } from '../main-lane/pending-replies.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 
@@ -92,9 +91,9 @@ function setUp() {
       },
     },
   });
-  const fsm = new FsmLoop(context, new InFlightEntries(), () => {});
-  const watchdog = new Watchdog(time.clock, DISK_LIMIT_MS, ({ what }) => gaveUp.push(what));
-  const receiver = new SnapshotReceiver(context, fsm, watchdog);
+  const fsm = new FsmLoop(context, () => {});
+  context.watchdog = new Watchdog(time.clock, DISK_LIMIT_MS, ({ what }) => gaveUp.push(what));
+  const receiver = new SnapshotReceiver(context, fsm);
   const receive = (size: number, requestID = 1) =>
     receiver.receive({
       kind: 'receiveSnapshot',

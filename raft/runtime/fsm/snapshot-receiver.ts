@@ -4,7 +4,6 @@ import type { RequestID } from '../../core/request-id.ts';
 import { asError, codeOf, RaftError, wrapError } from '../../errors.ts';
 import type { SnapshotSink } from '../../snapshot.ts';
 import type { NodeContext } from '../context.ts';
-import type { Watchdog } from '../log/watchdog.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
 import type { FsmLoop } from './fsm-loop.ts';
 import { replacementIn } from './replace-state.ts';
@@ -20,18 +19,15 @@ const CONTACT_ELECTION_TIMEOUTS = 2;
 export class SnapshotReceiver {
   readonly #context: NodeContext;
   readonly #fsm: FsmLoop;
-  readonly #watchdog: Watchdog;
   readonly #readers = new Map<RequestID, HeldReader>();
   /** One stream at a time: the main lane waits meanwhile. */
   readonly #pump: ChunkPump;
   /** True if a leader has sent entries or another snapshot since the present one began. */
   #isOvertaken = false;
 
-  /** @param watchdog stops the node when its snapshot store does not respond */
-  constructor(context: NodeContext, fsm: FsmLoop, watchdog: Watchdog) {
+  constructor(context: NodeContext, fsm: FsmLoop) {
     this.#context = context;
     this.#fsm = fsm;
-    this.#watchdog = watchdog;
     const { node } = context;
     this.#pump = new ChunkPump(context, {
       // After a newer request, the snapshot may be abandoned: only its bytes count as contact.
@@ -88,7 +84,7 @@ export class SnapshotReceiver {
   ): Promise<Error | null> => {
     let isKept = false;
     try {
-      const stores = { snaps: this.#context.parts.snaps, watchdog: this.#watchdog };
+      const stores = { snaps: this.#context.parts.snaps, watchdog: this.#context.watchdog };
       const error = await this.#fsm.restore(replacementIn(sink, last, stores));
       isKept = error === null;
       return error;
@@ -146,13 +142,13 @@ export class SnapshotReceiver {
 
   #cancel(sink: SnapshotSink): Promise<void> {
     const cancelling = cancelSink(sink, this.#context.node.log);
-    return this.#watchdog.whileSnapshot('cancel of a snapshot', cancelling);
+    return this.#context.watchdog.whileSnapshot('cancel of a snapshot', cancelling);
   }
 
   async #create(effect: EffectOf<'receiveSnapshot'>): Promise<SnapshotSink> {
     try {
       const creating = createSink(this.#context, effect);
-      return await this.#watchdog.whileSnapshot('create of a snapshot', creating);
+      return await this.#context.watchdog.whileSnapshot('create of a snapshot', creating);
     } catch (thrown) {
       const { log } = this.#context.node;
       log.error({ error: asError(thrown) }, 'failed to create snapshot to install');

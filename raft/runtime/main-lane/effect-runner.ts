@@ -26,12 +26,11 @@ import type { PeerSenders } from '../replication/peer-sender.ts';
 import type { SnapshotSender } from '../replication/snapshot-sender.ts';
 import { EntryProposal, reject } from './entry-proposal.ts';
 import type { NodeTimers } from './node-timers.ts';
-import { EntryWaiter, type InFlightEntries } from './pending-replies.ts';
+import { EntryWaiter } from './pending-replies.ts';
 
-/** The components that effects use. */
+/** The components that perform effects. They import `NodeContext`, so it cannot name them. */
 export interface Performers {
   readonly writer: StoreWriter;
-  readonly inFlight: InFlightEntries;
   readonly fsm: FsmLoop;
   readonly peers: PeerSenders;
   readonly snapshotSender: SnapshotSender;
@@ -211,7 +210,7 @@ export class EffectRunner {
     apply: ({ upTo }) => this.#applyUpTo(upTo),
     failInFlight: ({ after, error }) => {
       this.#context.telemetry.forgetDispatched(after);
-      return void this.#performers.inFlight.failAfter(after, error);
+      return void this.#context.inFlight.failAfter(after, error);
     },
     sendVote: (effect) => void this.#performers.outbound.requestVote(effect),
     sendPreVote: (effect) => {
@@ -245,8 +244,8 @@ export class EffectRunner {
    */
   #startAppend(effect: EffectOf<'startAppend'>): void {
     const { leadership, entries: batch, proposals } = effect;
-    const { telemetry } = this.#context;
-    const { writer, inFlight } = this.#performers;
+    const { telemetry, inFlight } = this.#context;
+    const { writer } = this.#performers;
     const startMs = telemetry.nowMs();
     this.#remember(batch);
     for (let at = 0; at < batch.length; at += 1) {
@@ -315,7 +314,7 @@ export class EffectRunner {
     const waiter = this.#context.pendingReplies.take(requestID);
     if (waiter === undefined) return;
     assert(waiter instanceof EntryWaiter, `request ${requestID} cannot be bound to an entry`);
-    this.#performers.inFlight.bind(index, waiter.future);
+    this.#context.inFlight.bind(index, waiter.future);
   }
 }
 

@@ -27,9 +27,7 @@ import { RaftState } from '../../state.ts';
 import { RPC, type RPCResponse } from '../../transport.ts';
 import { FsmLoop } from '../fsm/fsm-loop.ts';
 import { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
-import { Watchdog } from '../log/watchdog.ts';
 import { Inbound } from './inbound.ts';
-import { InFlightEntries } from './pending-replies.ts';
 
 const TERM = 5;
 const REFUSED = new RaftError('ERR_SNAPSHOT_CONTRADICTED', 'a restore that no quorum took');
@@ -46,8 +44,8 @@ function setUp() {
   const posted: string[] = [];
   const clock = Object.assign(new VirtualTime().clock, { monotonicMs: () => 777 });
   const context = newContext({ node, clock, post: ({ kind }) => void posted.push(kind) });
-  const fsm = new FsmLoop(context, new InFlightEntries(), () => {});
-  const receiver = new SnapshotReceiver(context, fsm, new Watchdog(clock, 1000, () => {}));
+  const fsm = new FsmLoop(context, () => {});
+  const receiver = new SnapshotReceiver(context, fsm);
   const crowd = { gate: new Gate(), isThere: false };
   const main = {
     untilRoom: () => (crowd.isThere ? Promise.resolve(crowd.gate.pass()) : undefined),
