@@ -1,8 +1,9 @@
 import { onAbort } from '../internal/abort.ts';
-import { type Clock, systemClock, type TimerHandle } from '../internal/clock.ts';
+import { type Clock, systemClock } from '../internal/clock.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
+import { isWithin } from '../internal/wait.ts';
 import {
   Configuration,
   inConfiguration,
@@ -351,7 +352,7 @@ export class ReplicaNode {
     this.#commands.close(reason);
     this.#closing.abort(reason);
     await this.#entering;
-    const error = (await this.#raft?.shutdown().error()) ?? null;
+    const error = (await this.#raft?.shutdown({ transferLeadership: false }).error()) ?? null;
     if (error !== null) this.#logger.error({ error }, 'the node did not shut down in order');
     await this.#replicas.close();
     try {
@@ -367,12 +368,8 @@ export class ReplicaNode {
   async #transferLeadership(): Promise<void> {
     const raft = this.#raft;
     if (raft?.state() !== RaftState.Leader) return;
-    let limit: TimerHandle | undefined;
-    const late = new Promise<void>((resolve) => {
-      limit = this.#clock.setTimer(this.#parts.config.electionTimeout, resolve);
-    });
-    await Promise.race([raft.leadershipTransfer().error(), late]);
-    limit?.cancel();
+    const transfer = raft.leadershipTransfer().error();
+    await isWithin(this.#clock, this.#parts.config.electionTimeout, transfer);
   }
 }
 

@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import type { Clock } from '../../internal/clock.ts';
+import { isWithin, sleep } from '../../internal/wait.ts';
 import { type Config, clockOf } from '../../raft/config.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { RaftError } from '../../raft/errors.ts';
@@ -13,7 +14,6 @@ import type { InmemStore } from '../../store/inmem-store.ts';
 import type { InmemTransport } from '../../transport/inmem-transport.ts';
 import { difference, mockFSMOf } from './differences.ts';
 import { Observations } from './observations.ts';
-import { isWithin, sleep } from './wait.ts';
 
 /** The parts of one node of a {@link Cluster}. */
 export interface ClusterParts {

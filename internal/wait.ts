@@ -1,11 +1,11 @@
-import type { Clock } from '../../internal/clock.ts';
+import type { Clock } from './clock.ts';
 
 /** Resolves after `delayMs` on a clock. */
 export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.setTimer(delayMs, resolve));
 }
 
-/** True when `promise` resolves within `limitMs`, false when the time is over first. */
+/** True if `promise` resolves within `limitMs`, false if the time is over first. Leaves no timer. */
 export async function isWithin(
   clock: Clock,
   limitMs: number,
