@@ -1,6 +1,8 @@
 import { onAbort } from '../internal/abort.ts';
 import type { Clock, TimerHandle } from '../internal/clock.ts';
+import { newDeferred } from '../internal/deferred.ts';
 import { runMicrotask } from '../internal/microtask.ts';
+import { isWithin } from '../internal/wait.ts';
 import { asError, RaftError } from '../raft/errors.ts';
 import { abortedBy, limitsOf, type Timeout } from '../raft/timeout.ts';
 import { validateCommandSize } from '../raft/validate-command.ts';
@@ -99,13 +101,9 @@ export class Commands {
   async drain(reason: Error, limitMs: number): Promise<void> {
     this.#refusal = reason;
     if (this.#callers.size === 0) return;
-    await new Promise<void>((resolve) => {
-      const limit = this.#options.clock.setTimer(limitMs, resolve);
-      this.#whenIdle = () => {
-        limit.cancel();
-        resolve();
-      };
-    });
+    const idle = newDeferred<void>();
+    this.#whenIdle = idle.resolve;
+    await isWithin(this.#options.clock, limitMs, idle.promise);
   }
 
   /** Rejects all callers, and ends everything. */

@@ -1,6 +1,7 @@
 import { onAbort } from '../internal/abort.ts';
 import type { Clock, TimerHandle } from '../internal/clock.ts';
 import { newDeferred } from '../internal/deferred.ts';
+import { isWithin } from '../internal/wait.ts';
 import { asError, RaftError } from '../raft/errors.ts';
 import { abortedBy, type Timeout } from '../raft/timeout.ts';
 import type { LockCommand, LockTable } from './lock-table.ts';
@@ -165,10 +166,8 @@ export class Locks {
   async close(): Promise<void> {
     this.#closing.abort(new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed'));
     const released = Array.from(this.#held, (lock) => lock.release());
-    const late = newDeferred<void>();
-    const limit = this.#options.clock.setTimer(RELEASE_TIMEOUT_MS, late.resolve);
-    await Promise.race([late.promise, Promise.all([...released, ...this.#asking])]);
-    limit.cancel();
+    const all = Promise.all([...released, ...this.#asking]);
+    await isWithin(this.#options.clock, RELEASE_TIMEOUT_MS, all);
   }
 
   /** Asks once; `null` when the lock must be asked for again. */

@@ -1,4 +1,5 @@
 import type { Clock, TimerHandle } from '../internal/clock.ts';
+import { DeadlineTimer } from '../internal/deadline-timer.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { ServerAddress } from '../raft/configuration.ts';
 import { asError, RaftError } from '../raft/errors.ts';
@@ -55,9 +56,8 @@ class PeerConnection implements StreamHandler {
     this.#lastID = (this.#lastID + 1) >>> 0;
     const answer = newDeferred<unknown>();
     const id = this.#lastID;
-    const late = (): void => this.#expired(id, timeoutMs);
-    // After a pause of this process, the answer may be there, unread.
-    const limit = this.#clock.setTimer(timeoutMs, () => this.#clock.afterIO(late));
+    const limit = new DeadlineTimer(this.#clock, () => this.#expired(id, timeoutMs));
+    limit.set(timeoutMs);
     this.#pending.set(id, { answer, limit, sentMs: this.#clock.monotonicMs() });
     this.#stream.write(encodeFrame({ id, kind, body }));
     return answer.promise;

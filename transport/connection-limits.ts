@@ -1,4 +1,5 @@
-import type { Clock, TimerHandle } from '../internal/clock.ts';
+import type { Clock } from '../internal/clock.ts';
+import { DeadlineTimer } from '../internal/deadline-timer.ts';
 import { runMicrotask } from '../internal/microtask.ts';
 import { RaftError } from '../raft/errors.ts';
 import type { Logger } from '../raft/logger.ts';
@@ -43,7 +44,8 @@ export class ConnectionLimits {
   readonly #logger: Logger;
   readonly #connections = new Set<LimitedConnection>();
   readonly #incomplete = new Set<LimitedConnection>();
-  #timer: TimerHandle | null = null;
+  /** Runs while there are incomplete messages. */
+  readonly #timer: DeadlineTimer;
   #now = 0;
   #heldBytes = 0;
   #queuedBytes = 0;
@@ -54,6 +56,7 @@ export class ConnectionLimits {
     this.#limits = limits;
     this.#clock = clock;
     this.#logger = logger;
+    this.#timer = new DeadlineTimer(clock, () => this.#check());
   }
 
   /** True when large messages must wait, because the node has too many requests. */
@@ -81,9 +84,7 @@ export class ConnectionLimits {
   remove(connection: LimitedConnection): void {
     this.#connections.delete(connection);
     this.#incomplete.delete(connection);
-    if (this.#incomplete.size > 0) return;
-    this.#timer?.cancel();
-    this.#timer = null;
+    if (this.#incomplete.size === 0) this.#timer.cancel();
   }
 
   /** Adds `bytes` to those in incomplete messages; may be negative. */
@@ -113,15 +114,11 @@ export class ConnectionLimits {
 
   /** Checks a connection regularly while a message is incomplete. */
   watch(connection: LimitedConnection): void {
+    if (this.#incomplete.size === 0) this.#timer.set(this.#limits.silenceMs);
     this.#incomplete.add(connection);
-    this.#timer ??= this.#clock.setTimer(this.#limits.silenceMs, () => {
-      // If this process was suspended, the rest of the message may be in the socket, unread.
-      this.#clock.afterIO(() => this.#check());
-    });
   }
 
   #check(): void {
-    this.#timer = null;
     const watched = [...this.#incomplete];
     this.#incomplete.clear();
     for (const connection of watched) {

@@ -28,7 +28,7 @@ import {
   type Transport,
   type WithDisconnectHandler,
 } from '../raft/transport.ts';
-import { atMost } from './exact-bytes.ts';
+import { atMost } from './at-most.ts';
 import { Inbox } from './inbox.ts';
 import { type AppendDone, BoundedPipeline } from './pipeline.ts';
 

@@ -3,8 +3,8 @@ import { RingBuffer } from '../internal/ring-buffer.ts';
 import { fillYoungHeap } from '../internal/young-heap.ts';
 import { asError, RaftError } from '../raft/errors.ts';
 import type { InstallSnapshotResponse } from '../raft/messages.ts';
+import { atMost } from './at-most.ts';
 import type { ClientConnection } from './client-connection.ts';
-import { atMost, shortSnapshot } from './exact-bytes.ts';
 import { readInstallSnapshotResponse } from './wire.ts';
 
 /** Approximate memory of a chunk in addition to its bytes: a peer may send one byte at a time. */
@@ -35,7 +35,10 @@ async function writeState(
     connection.write(chunk);
     await connection.writable();
   }
-  if (count < size) connection.endWriting(() => shortSnapshot(size, count));
+  if (count < size) {
+    const text = `expected a snapshot of ${size} bytes, got ${count}`;
+    connection.endWriting(() => new RaftError('ERR_SNAPSHOT_SIZE', text));
+  }
 }
 
 /**

@@ -2,6 +2,7 @@ import { assert } from '../../internal/assert.ts';
 import type { Channel } from '../../internal/channel.ts';
 import type { Clock } from '../../internal/clock.ts';
 import { newDeferred } from '../../internal/deferred.ts';
+import { isWithin } from '../../internal/wait.ts';
 import { clockOf, loggerOf, randomOf } from '../config.ts';
 import { formatServers } from '../configuration.ts';
 import { Effects } from '../core/effect.ts';
@@ -289,12 +290,8 @@ export class NodeRunner implements NodeContext {
   #stopWhenApplied(): void {
     const pending = this.fsm.untilFinished(this.node.lastApplied);
     if (pending === undefined) return this.#stopSoon();
-    const limit = this.clock.setTimer(SHUTDOWN_LIMIT_MS, () => this.#stopSoon());
-    const stop = (): void => {
-      limit.cancel();
-      this.#stopSoon();
-    };
-    pending.then(stop, stop);
+    const stop = (): void => this.#stopSoon();
+    isWithin(this.clock, SHUTDOWN_LIMIT_MS, pending).then(stop, stop);
   }
 
   /** Runs user code during a shutdown, and ignores its errors. */

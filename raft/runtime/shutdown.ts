@@ -1,4 +1,5 @@
 import type { Clock } from '../../internal/clock.ts';
+import { isWithin } from '../../internal/wait.ts';
 import { RaftError } from '../errors.ts';
 import type { Parts } from './self.ts';
 
@@ -38,20 +39,11 @@ export async function untilEnded(
   ends: Map<string, Promise<unknown>>,
   limitMs: number,
 ): Promise<void> {
-  let limit = { cancel(): void {} };
-  const late = new Promise<never>((_, reject) => {
-    limit = clock.setTimer(limitMs, () => {
-      const text = `${[...ends.keys()].join(', ')} did not end within ${limitMs} ms`;
-      reject(new RaftError('ERR_SHUTDOWN_INCOMPLETE', text));
-    });
-  });
   const all = [...ends].map(async ([what, end]) => {
     await end;
     ends.delete(what);
   });
-  try {
-    await Promise.race([Promise.all(all), late]);
-  } finally {
-    limit.cancel();
-  }
+  if (await isWithin(clock, limitMs, Promise.all(all))) return;
+  const text = `${[...ends.keys()].join(', ')} did not end within ${limitMs} ms`;
+  throw new RaftError('ERR_SHUTDOWN_INCOMPLETE', text);
 }

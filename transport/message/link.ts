@@ -1,5 +1,6 @@
 import { utf8ToString } from '../../internal/bytes.ts';
-import type { Clock, TimerHandle } from '../../internal/clock.ts';
+import type { Clock } from '../../internal/clock.ts';
+import { DeadlineTimer } from '../../internal/deadline-timer.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
 import { randomInteger, systemRandom } from '../../internal/random.ts';
@@ -78,7 +79,9 @@ export class Link implements MessageLink {
   readonly #peers = new Map<number, Peer>();
   readonly #opened = newDeferred<ServerAddress>();
   readonly #closed = newDeferred<Error>();
-  #silence: TimerHandle | null = null;
+  readonly #silence: DeadlineTimer;
+  /** How long the present check waits for an answer. */
+  #limitMs = 0;
   #hasHeard = false;
   #hasEnded = false;
 
@@ -87,6 +90,7 @@ export class Link implements MessageLink {
     this.#options = options;
     this.#owner = owner;
     this.#isShared = isBroadcast(channel);
+    this.#silence = new DeadlineTimer(options.clock, () => this.#endCheck());
     this.#opened.promise.catch(() => {}); // not everybody waits for it
     openChannel(channel, {
       opened: () => {
@@ -120,17 +124,16 @@ export class Link implements MessageLink {
   /** Asks the other side for an answer, and gives up the channel if nothing comes in time. */
   check(limitMs: number): void {
     if (this.#isShared) return; // others may answer
-    const { clock } = this.#options;
     this.#hasHeard = false;
     for (const peer of this.#peers.values()) peer.ping();
-    const expire = (): void => {
-      if (this.#hasEnded) return;
-      if (!this.#hasHeard) this.#end('fail', silentFor(limitMs));
-      else if (!isLocal(this.#channel)) this.check(MAX_SILENCE_MS);
-    };
-    // If this process was suspended, an answer may have arrived that was not read yet.
-    this.#silence?.cancel();
-    this.#silence = clock.setTimer(limitMs, () => clock.afterIO(expire));
+    this.#limitMs = limitMs;
+    this.#silence.set(limitMs);
+  }
+
+  #endCheck(): void {
+    if (this.#hasEnded) return;
+    if (!this.#hasHeard) this.#end('fail', silentFor(this.#limitMs));
+    else if (!isLocal(this.#channel)) this.check(MAX_SILENCE_MS);
   }
 
   #receive(data: unknown): void {
@@ -219,7 +222,7 @@ export class Link implements MessageLink {
   #end(how: 'fail' | 'lose', reason: Error): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#silence?.cancel();
+    this.#silence.cancel();
     for (const id of this.#peers.keys()) this.#forget(id, how, reason);
     closeChannel(this.#channel);
     this.#opened.reject(reason);

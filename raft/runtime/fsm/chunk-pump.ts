@@ -107,9 +107,10 @@ export class ChunkPump {
   within<T>(work: Promise<T>, who: string): Promise<T> {
     const limitMs = this.#silenceLimitMs;
     return new Promise((resolve, reject) => {
-      const limit = this.#clock.setTimer(limitMs, () => {
+      const limit = new DeadlineTimer(this.#clock, () => {
         end(() => reject(stalled(who, limitMs)));
       });
+      limit.set(limitMs);
       const end = (settle: () => void): void => {
         limit.cancel();
         this.#abort = null;

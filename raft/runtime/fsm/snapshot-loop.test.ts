@@ -5,7 +5,6 @@ import { newNode, recordingLogger, voters } from '../../../testing/core-fixture.
 import { Gate, ListFSM, turn, VirtualTime } from '../../../testing/runtime-fixture.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
 import type { NodeContext } from '../context.ts';
-import { InFlightEntries } from '../main-lane/pending-replies.ts';
 import { type CapturedState, FsmLoop } from './fsm-loop.ts';
 import { SnapshotLoop } from './snapshot-loop.ts';
 
@@ -14,7 +13,7 @@ class PicturedFsm extends FsmLoop {
   readonly #snapshot: () => CapturedState;
 
   constructor(context: NodeContext, snapshot: () => CapturedState) {
-    super(context, new InFlightEntries(), () => {});
+    super(context, () => {});
     this.#snapshot = snapshot;
   }
 

@@ -1,4 +1,5 @@
 import { sliceOf } from '../../../internal/slab.ts';
+import { isWithin } from '../../../internal/wait.ts';
 import { checkIndex, checkName, checkString, isUnchecked } from '../../arguments.ts';
 import { type ReloadableConfig, reloadableOf, validateConfig } from '../../config.ts';
 import {
@@ -175,18 +176,12 @@ export class Requests {
    * Transfers the leadership before this node shuts down. Resolves when another server leads, when
    * none can, or after an election timeout; undefined if there is nothing to transfer.
    */
-  transferBeforeShutdown(): Promise<void> | undefined {
+  transferBeforeShutdown(): Promise<unknown> | undefined {
     const { node, clock, parts, published } = this.#context;
     const hasOthers = votersOf(node.configurations.latest).some(({ id }) => id !== node.self.id);
     const isLeader = published.role === RaftState.Leader;
     if (!isLeader || !hasOthers || node.config.protocolVersion < 3) return undefined;
-    return new Promise((resolve) => {
-      const limit = clock.setTimer(parts.config.electionTimeout, resolve);
-      void this.#untilOtherLeads().then(() => {
-        limit.cancel();
-        resolve();
-      });
-    });
+    return isWithin(clock, parts.config.electionTimeout, this.#untilOtherLeads());
   }
 
   async #untilOtherLeads(): Promise<void> {

@@ -17,9 +17,3 @@ export async function* atMost(
     yield chunk;
   }
 }
-
-/** The error for a snapshot that ends too early. */
-export function shortSnapshot(size: number, count: number): RaftError {
-  const text = `expected a snapshot of ${size} bytes, got ${count}`;
-  return new RaftError('ERR_SNAPSHOT_SIZE', text);
-}
