@@ -1,5 +1,5 @@
-import { Cluster } from '../interop/suite/cluster.ts';
 import type { Line } from '../interop/suite/peer-process.ts';
+import { ProcessCluster } from '../interop/suite/process-cluster.ts';
 import { waitFor } from '../interop/suite/wait.ts';
 import type { Contender, LogLength } from './contenders.ts';
 import type { Runner } from './measure.ts';
@@ -31,16 +31,16 @@ export function startCluster(
   { kind, store, config: own }: Contender,
   nodes: number,
   config: object = {},
-): Promise<Cluster> {
+): Promise<ProcessCluster> {
   const snapshots = store === 'inmem' ? 'inmem' : 'file';
   const args = ['--store', store, '--snapshots', snapshots];
   const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...own, ...config };
   const specs = NODE_NAMES.slice(0, nodes).map((id) => ({ id, kind, args, config: all }));
-  return Cluster.started(specs);
+  return ProcessCluster.started(specs);
 }
 
 /** What a runner does with its cluster beside the rounds. */
-export function besideRounds(cluster: Cluster): Pick<Runner, 'logs' | 'close'> {
+export function besideRounds(cluster: ProcessCluster): Pick<Runner, 'logs' | 'close'> {
   const logOf = (id: string) => cluster.peer(id).log.trimEnd().split('\n').slice(-LOG_LINES);
   return {
     logs: () => cluster.running().flatMap(logOf).join('\n'),
@@ -49,7 +49,7 @@ export function besideRounds(cluster: Cluster): Pick<Runner, 'logs' | 'close'> {
 }
 
 /** Writes raw commands until the leader has applied as many. */
-export async function fill(cluster: Cluster, { entries, bytes }: LogLength): Promise<void> {
+export async function fill(cluster: ProcessCluster, { entries, bytes }: LogLength): Promise<void> {
   const concurrency = Math.min(MAX_FILLERS, BYTES_IN_FLIGHT / bytes);
   const load = { mode: 'write', size: bytes, concurrency, warmup: 0, seconds: FILL_SECONDS };
   const isFull = async (): Promise<boolean> => {
@@ -63,7 +63,7 @@ export async function fill(cluster: Cluster, { entries, bytes }: LogLength): Pro
 }
 
 /** Waits until a node has applied all that another one has. */
-export async function caughtUp(cluster: Cluster, id: string, leader: string): Promise<void> {
+export async function caughtUp(cluster: ProcessCluster, id: string, leader: string): Promise<void> {
   const wanted = numberIn(await cluster.ask(leader, 'state'), 'appliedIndex');
   const look = async () => numberIn(await cluster.ask(id, 'state'), 'appliedIndex') >= wanted;
   await waitFor(`${id} to catch up`, look, WAIT_MS);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '../interop/suite/cluster.ts';
+import type { ProcessCluster } from '../interop/suite/process-cluster.ts';
 import type { Contender } from './contenders.ts';
 import { besideRounds, startCluster } from './contest.ts';
 import type { Runner } from './measure.ts';
@@ -12,7 +12,7 @@ const AROUND_MS = 300;
 const MAX_WAIT_MS = 60_000;
 
 /** Writes all the time, at the next node after each error. Gives its longest wait for an answer. */
-async function longestWait(cluster: Cluster, leader: string, isOver: () => boolean) {
+async function longestWait(cluster: ProcessCluster, leader: string, isOver: () => boolean) {
   const ids = [...cluster.nodes.keys()];
   const cmd = { op: 'set', key: 'failover', value: 'x' };
   let at = ids.indexOf(leader);

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '../interop/suite/cluster.ts';
+import type { ProcessCluster } from '../interop/suite/process-cluster.ts';
 import { waitFor } from '../interop/suite/wait.ts';
 import type { Contender } from './contenders.ts';
 import { besideRounds, caughtUp, fill, numberIn, startCluster } from './contest.ts';
@@ -41,7 +41,7 @@ const IDLE_MS = 3000;
 const MIB = 2 ** 20;
 const MICROSECONDS = 1e6;
 
-function pidsOf(cluster: Cluster, leader: string): number[] {
+function pidsOf(cluster: ProcessCluster, leader: string): number[] {
   const others = cluster.running().filter((id) => id !== leader);
   return [leader, ...others].map((id) => cluster.peer(id).pid);
 }
@@ -51,8 +51,8 @@ async function readied(
   contender: Contender,
   nodes: number,
   config: object,
-  prepare: (cluster: Cluster) => Promise<unknown>,
-): Promise<Cluster> {
+  prepare: (cluster: ProcessCluster) => Promise<unknown>,
+): Promise<ProcessCluster> {
   const cluster = await startCluster(contender, nodes, config);
   try {
     await prepare(cluster);
@@ -63,14 +63,14 @@ async function readied(
   }
 }
 
-function otherThan(cluster: Cluster, leader: string): string {
+function otherThan(cluster: ProcessCluster, leader: string): string {
   const other = cluster.running().find((id) => id !== leader);
   if (other === undefined) throw new Error(`no node runs beside the leader ${leader}`);
   return other;
 }
 
 /** Starts a follower again on an empty disk. */
-async function loseDisk(cluster: Cluster, follower: string): Promise<void> {
+async function loseDisk(cluster: ProcessCluster, follower: string): Promise<void> {
   await cluster.stop(follower);
   await rm(cluster.node(follower).directory, { recursive: true });
   await cluster.start(follower);
@@ -78,7 +78,7 @@ async function loseDisk(cluster: Cluster, follower: string): Promise<void> {
 
 /** Lets clients in the process of the leader read or write. */
 async function measureClients(
-  cluster: Cluster,
+  cluster: ProcessCluster,
   { mode, clients, bytes }: LoadRow,
   warmUpSeconds: number,
   seconds: number,
@@ -104,7 +104,7 @@ async function measureClients(
   };
 }
 
-async function filled(row: LoadRow, contender: Contender): Promise<Cluster> {
+async function filled(row: LoadRow, contender: Contender): Promise<ProcessCluster> {
   const { log } = contender;
   return readied(contender, row.nodes, {}, async (made) => {
     if (log !== undefined) await fill(made, log);
@@ -158,7 +158,7 @@ async function cold(row: LoadRow, contender: Contender, seconds: number): Promis
 }
 
 /** Until a follower whose disk is lost has everything again. */
-async function timeToRefill(cluster: Cluster): Promise<number> {
+async function timeToRefill(cluster: ProcessCluster): Promise<number> {
   const leader = await cluster.leader();
   const follower = otherThan(cluster, leader);
   await loseDisk(cluster, follower);

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Cluster } from './suite/cluster.ts';
 import { isLong } from './suite/long.ts';
 import type { Kind } from './suite/peer-process.ts';
+import type { ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 import { waitFor } from './suite/wait.ts';
 
@@ -22,14 +22,14 @@ const WAYS: [Kind, Kind][] = [
 /** How a node that is replaced leaves. */
 type Leaving = 'RemoveServer, then a stop' | 'a transfer, then a stop' | 'just a stop';
 
-async function startAll(kind: Kind, size: number, config: object): Promise<Cluster> {
+async function startAll(kind: Kind, size: number, config: object): Promise<ProcessCluster> {
   const specs = Array.from({ length: size }, (_, at) => ({ id: `n${at + 1}`, kind, config }));
   const made = await startCluster(specs);
   await made.leader();
   return made;
 }
 
-async function write(of: Cluster): Promise<void> {
+async function write(of: ProcessCluster): Promise<void> {
   await waitFor('a write', async () => {
     const cmd = { op: 'append', key: 'log', value: '.' };
     await of.ask(await of.leader(), 'apply', { cmd });
@@ -37,11 +37,11 @@ async function write(of: Cluster): Promise<void> {
   });
 }
 
-async function removeFrom(of: Cluster, leader: string, id: string): Promise<void> {
+async function removeFrom(of: ProcessCluster, leader: string, id: string): Promise<void> {
   await of.ask(leader, 'removeServer', { server: id });
 }
 
-async function addTo(of: Cluster, id: string): Promise<void> {
+async function addTo(of: ProcessCluster, id: string): Promise<void> {
   const { address } = of.node(id);
   await waitFor(`${id} to be a voter`, async () => {
     await of.ask(await of.leader(), 'addVoter', { server: id, address });
@@ -51,7 +51,7 @@ async function addTo(of: Cluster, id: string): Promise<void> {
 
 /** Stops one node and starts one of another kind under its name. */
 async function replace(
-  of: Cluster,
+  of: ProcessCluster,
   id: string,
   next: { kind: Kind; config: object },
   leaving: Leaving,
@@ -72,7 +72,7 @@ async function replace(
 
 /** Every follower first, and the leader last, which leads until then. */
 async function replaceAll(
-  of: Cluster,
+  of: ProcessCluster,
   next: { kind: Kind; config: object },
   leaving: Leaving,
 ): Promise<void> {

@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { seededRandom } from '../internal/random.ts';
 import { Clients } from '../testing/torture/clients.ts';
 import { settle } from '../testing/torture/under-load.ts';
-import type { Cluster } from './suite/cluster.ts';
 import type { Kind } from './suite/peer-process.ts';
+import type { ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 import { waitFor } from './suite/wait.ts';
 
@@ -16,7 +16,7 @@ const PAIRS: [Kind, Kind][] = [
   ['ts', 'ts'],
 ];
 
-async function suffrages(of: Cluster, id: string): Promise<Record<string, string>> {
+async function suffrages(of: ProcessCluster, id: string): Promise<Record<string, string>> {
   const { servers } = await of.ask(id, 'configuration');
   if (!Array.isArray(servers)) throw new Error('expected servers');
   return Object.fromEntries(servers.map(({ id: server, suffrage }) => [server, suffrage]));

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Cluster, NodeSpec } from './suite/cluster.ts';
 import { rounds } from './suite/long.ts';
 import type { Kind } from './suite/peer-process.ts';
+import type { NodeSpec, ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 
 afterEach(closeClusters);
@@ -34,7 +34,7 @@ function specs(kinds: readonly Kind[], preVote: PreVote): NodeSpec[] {
 }
 
 /** Starts every node anew, with another config. */
-async function restart(of: Cluster, preVote: PreVote): Promise<void> {
+async function restart(of: ProcessCluster, preVote: PreVote): Promise<void> {
   const nodes = [...of.nodes.values()];
   await Promise.all(nodes.map(({ spec }) => of.stop(spec.id, 'shutdown')));
   await Promise.all(
@@ -45,14 +45,14 @@ async function restart(of: Cluster, preVote: PreVote): Promise<void> {
   );
 }
 
-function firstOf(of: Cluster, kind: Kind): string {
+function firstOf(of: ProcessCluster, kind: Kind): string {
   const found = [...of.nodes.values()].find(({ spec }) => spec.kind === kind);
   if (found === undefined) throw new Error(`there is no ${kind} node`);
   return found.spec.id;
 }
 
 /** Applies many commands through one node, several requests at a time. */
-async function applyAll(of: Cluster, leader: string, count: number): Promise<void> {
+async function applyAll(of: ProcessCluster, leader: string, count: number): Promise<void> {
   let next = 0;
   const send = async () => {
     while (next < count) {
@@ -73,7 +73,7 @@ async function applyAll(of: Cluster, leader: string, count: number): Promise<voi
 }
 
 /** Kills the leader, lets the others elect one, and starts it again. */
-async function electAnother(of: Cluster): Promise<void> {
+async function electAnother(of: ProcessCluster): Promise<void> {
   const old = await of.leader();
   await of.stop(old);
   const next = await of.leader();

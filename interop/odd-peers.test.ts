@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Cluster } from './suite/cluster.ts';
 import type { Kind } from './suite/peer-process.ts';
+import { ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster, watched } from './suite/test-cluster.ts';
 import { waitFor } from './suite/wait.ts';
 
@@ -8,14 +8,14 @@ afterEach(closeClusters);
 
 const SMALL_TRAIL = { trailingLogs: 5 };
 
-async function fill(of: Cluster, id: string, keys: number): Promise<void> {
+async function fill(of: ProcessCluster, id: string, keys: number): Promise<void> {
   const cmds = Array.from({ length: keys }, (_, at) => ({ op: 'set', key: `${at}`, value: 'v' }));
   const { results } = await of.ask(id, 'applyMany', { cmds });
   expect(JSON.stringify(results)).not.toContain('"ok":false');
 }
 
 /** Each node leads in turn, and everybody agrees on what it wrote. */
-async function eachLeads(of: Cluster): Promise<void> {
+async function eachLeads(of: ProcessCluster): Promise<void> {
   for (const id of of.running()) {
     await of.makeLead(id);
     await fill(of, id, 300);
@@ -69,7 +69,7 @@ describe('a Go node', () => {
 describe('protocol version 2', () => {
   it('is upgraded to 3 node by node, in a cluster of Go and ours', async () => {
     const made = watched(
-      await Cluster.make([
+      await ProcessCluster.make([
         { id: 'n1', kind: 'go' },
         { id: 'n2', kind: 'ts' },
         { id: 'n3', kind: 'go' },

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
-import { FAST } from './suite/cluster.ts';
 import type { Kind } from './suite/peer-process.ts';
+import { FAST } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 
 afterEach(closeClusters);

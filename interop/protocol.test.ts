@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Cluster } from './suite/cluster.ts';
 import { type Kind, PeerProcess } from './suite/peer-process.ts';
+import type { ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 import { waitFor } from './suite/wait.ts';
 
 afterEach(closeClusters);
 
-let cluster: Cluster | undefined;
+let cluster: ProcessCluster | undefined;
 
 async function startOne(kind: Kind, args: readonly string[] = []): Promise<PeerProcess> {
   cluster = await startCluster([{ id: 'n1', kind, args: ['--observe', ...args] }]);

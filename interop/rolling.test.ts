@@ -2,8 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { seededRandom } from '../internal/random.ts';
 import { Clients } from '../testing/torture/clients.ts';
 import { settle } from '../testing/torture/under-load.ts';
-import type { Cluster } from './suite/cluster.ts';
 import type { Kind } from './suite/peer-process.ts';
+import type { ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 import { waitFor } from './suite/wait.ts';
 
@@ -17,7 +17,7 @@ const CONFIG = {
 };
 
 /** Sees to it that another node leads; the time that this took, in milliseconds. */
-async function moveLeadership(of: Cluster, from: string): Promise<number> {
+async function moveLeadership(of: ProcessCluster, from: string): Promise<number> {
   const startMs = performance.now();
   await waitFor(`${from} to lead no more`, async () => {
     const leader = await of.leader();
@@ -29,14 +29,14 @@ async function moveLeadership(of: Cluster, from: string): Promise<number> {
 }
 
 /** Asks the current leader, and tries again if leadership changes. */
-async function onLeader(of: Cluster, op: string, fields: object): Promise<void> {
+async function onLeader(of: ProcessCluster, op: string, fields: object): Promise<void> {
   await waitFor(op, async () => {
     await of.ask(await of.leader(), op, fields);
     return true;
   });
 }
 
-async function join(of: Cluster, id: string): Promise<void> {
+async function join(of: ProcessCluster, id: string): Promise<void> {
   const { address } = of.node(id);
   await onLeader(of, 'addNonvoter', { server: id, address });
   await waitFor(`${id} to catch up`, async () => {
@@ -47,7 +47,7 @@ async function join(of: Cluster, id: string): Promise<void> {
   await onLeader(of, 'addVoter', { server: id, address });
 }
 
-async function leave(of: Cluster, id: string): Promise<number> {
+async function leave(of: ProcessCluster, id: string): Promise<number> {
   const ms = await moveLeadership(of, id);
   await onLeader(of, 'removeServer', { server: id });
   await of.stop(id, 'shutdown').catch(() => of.stop(id));
@@ -55,7 +55,7 @@ async function leave(of: Cluster, id: string): Promise<number> {
 }
 
 /** A new node under a new name comes, then the old one goes. */
-async function replaceByNewName(of: Cluster, old: string, kind: Kind): Promise<number> {
+async function replaceByNewName(of: ProcessCluster, old: string, kind: Kind): Promise<number> {
   const name = `${old}${kind === 'ts' ? 't' : 'g'}`;
   await of.add({ id: name, kind, config: CONFIG });
   await of.start(name);
@@ -64,7 +64,7 @@ async function replaceByNewName(of: Cluster, old: string, kind: Kind): Promise<n
 }
 
 /** The old node goes, and one of the other kind comes under its name, with an empty disk. */
-async function replaceInPlace(of: Cluster, id: string, kind: Kind): Promise<number> {
+async function replaceInPlace(of: ProcessCluster, id: string, kind: Kind): Promise<number> {
   const ms = await leave(of, id);
   of.replace(id, kind);
   await of.start(id);

@@ -3,8 +3,8 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { costOf } from '../bench/process-cost.ts';
-import type { Cluster } from './suite/cluster.ts';
 import type { Kind } from './suite/peer-process.ts';
+import type { ProcessCluster } from './suite/process-cluster.ts';
 import { closeClusters, startCluster } from './suite/test-cluster.ts';
 import { waitFor } from './suite/wait.ts';
 
@@ -25,7 +25,7 @@ const BOTH_WAYS: [Kind, Kind][] = [
 ];
 
 /** A leader of one kind, a voter of the same, and a follower of the other that fell behind. */
-async function withOneBehind(leader: Kind, follower: Kind): Promise<Cluster> {
+async function withOneBehind(leader: Kind, follower: Kind): Promise<ProcessCluster> {
   const made = await startCluster([
     { id: 'n1', kind: leader, config: SMALL_TRAIL },
     { id: 'n2', kind: leader, config: SMALL_TRAIL },
@@ -39,7 +39,7 @@ async function withOneBehind(leader: Kind, follower: Kind): Promise<Cluster> {
   return made;
 }
 
-async function fill(of: Cluster, id: string, keys: number): Promise<void> {
+async function fill(of: ProcessCluster, id: string, keys: number): Promise<void> {
   const cmds = Array.from({ length: keys }, (_, at) => ({
     op: 'set',
     key: `key ${at}`,
@@ -57,11 +57,11 @@ async function watchPeak(pid: number): Promise<() => Promise<number>> {
   return async () => (await costOf(pid)).peakBytes - rssBytes;
 }
 
-function snapshotsOf(of: Cluster, id: string): string {
+function snapshotsOf(of: ProcessCluster, id: string): string {
   return path.join(of.node(id).directory, 'snapshots');
 }
 
-async function newestSnapshot(of: Cluster, id: string): Promise<string> {
+async function newestSnapshot(of: ProcessCluster, id: string): Promise<string> {
   const directory = snapshotsOf(of, id);
   const names = (await readdir(directory)).filter((name) => !name.endsWith('.tmp')).sort();
   return path.join(directory, names.at(-1) ?? '');

@@ -18,7 +18,7 @@ export function invalidAnswer(call: string, expected: string, answer: unknown): 
   return new RaftError('ERR_STORE_ANSWER', text);
 }
 
-function reject(name: string, expected: string, value: unknown): never {
+function throwInvalid(name: string, expected: string, value: unknown): never {
   throw new RaftError(
     'ERR_INVALID_ARGUMENT',
     `${name} must be ${expected}, got ${describe(value)}`,
@@ -28,35 +28,37 @@ function reject(name: string, expected: string, value: unknown): never {
 /** Throws unless `timeout` is a valid number of milliseconds. */
 export function checkTimeout(timeout: unknown): void {
   if (typeof timeout === 'number' && timeout >= 0 && timeout < Number.POSITIVE_INFINITY) return;
-  reject('timeout', 'a number of milliseconds, 0 to wait for ever', timeout);
+  throwInvalid('timeout', 'a number of milliseconds, 0 to wait for ever', timeout);
 }
 
 /** Reads the option `unchecked`; throws unless it is a boolean. */
 export function isUnchecked(options: unknown): boolean {
   if (typeof options !== 'object' || options === null || !('unchecked' in options)) return false;
   const { unchecked = false } = options;
-  return typeof unchecked === 'boolean' ? unchecked : reject('unchecked', 'a boolean', unchecked);
+  return typeof unchecked === 'boolean'
+    ? unchecked
+    : throwInvalid('unchecked', 'a boolean', unchecked);
 }
 
 /** Throws unless `value` is bytes. */
 export function checkBytes(name: string, value: unknown): void {
-  if (!(value instanceof Uint8Array)) reject(name, 'a Uint8Array', value);
+  if (!(value instanceof Uint8Array)) throwInvalid(name, 'a Uint8Array', value);
 }
 
 /** Throws unless `value` is an object. */
 export function checkObject(name: string, expected: string, value: unknown): void {
-  if (typeof value !== 'object' || value === null) reject(name, expected, value);
+  if (typeof value !== 'object' || value === null) throwInvalid(name, expected, value);
 }
 
 /** Throws unless `value` is an array. */
 export function checkArray(name: string, value: unknown): void {
-  if (!Array.isArray(value)) reject(name, 'an array', value);
+  if (!Array.isArray(value)) throwInvalid(name, 'an array', value);
 }
 
 /** Throws unless `value` has these methods. */
 export function checkMethods(name: string, value: unknown, methods: readonly string[]): void {
   const missing = methods.find((method) => !hasMethod(value, method));
-  if (missing !== undefined) reject(name, `an object with ${missing}()`, value);
+  if (missing !== undefined) throwInvalid(name, `an object with ${missing}()`, value);
 }
 
 const stateMachine = ['apply', 'snapshot', 'restore'];
@@ -88,7 +90,7 @@ export function checkParts(parts: { readonly [Name in keyof typeof partMethods]?
 
 /** Throws unless `value` is a string. */
 export function checkString(name: string, value: unknown): void {
-  if (typeof value !== 'string') reject(name, 'a string', value);
+  if (typeof value !== 'string') throwInvalid(name, 'a string', value);
 }
 
 /** Longest id or address of a server, in bytes of UTF-8. */
@@ -104,9 +106,9 @@ export function nameFault(name: string): string | null {
 
 /** Throws unless `value` can be the id or address of a server; empty ones are checked elsewhere. */
 export function checkName(name: string, value: unknown): void {
-  if (typeof value !== 'string') return reject(name, 'a string', value);
+  if (typeof value !== 'string') return throwInvalid(name, 'a string', value);
   const expected = nameFault(value);
-  if (expected !== null) reject(name, expected, value);
+  if (expected !== null) throwInvalid(name, expected, value);
 }
 
 /** True for a whole number from 0 to 2^53 - 1. */
@@ -117,13 +119,13 @@ export function isIndex(value: unknown): boolean {
 /** Throws unless `value` can be an index of the log, 0 for none. */
 export function checkIndex(name: string, value: unknown): void {
   if (isIndex(value)) return;
-  reject(name, 'a whole number from 0 to 2^53 - 1', value);
+  throwInvalid(name, 'a whole number from 0 to 2^53 - 1', value);
 }
 
 /** Throws unless `value` looks like a stream of bytes. */
 export function checkStream(name: string, value: unknown): void {
   if (typeof value === 'object' && value !== null && Symbol.asyncIterator in value) return;
-  reject(name, 'an AsyncIterable of Uint8Array', value);
+  throwInvalid(name, 'an AsyncIterable of Uint8Array', value);
 }
 
 /** The metadata that a restore needs; throws if the numbers are invalid. */
@@ -138,7 +140,7 @@ export function checkedMeta(meta: unknown): {
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 && value <= limit) {
       return value;
     }
-    return reject(`meta.${name}`, `a whole number from 0 to ${limit}`, value);
+    return throwInvalid(`meta.${name}`, `a whole number from 0 to ${limit}`, value);
   };
   return {
     version: number('version', Number.MAX_SAFE_INTEGER),
@@ -151,24 +153,24 @@ export function checkedMeta(meta: unknown): {
 const suffrages: readonly unknown[] = Object.values(ServerSuffrage);
 
 function checkServer(name: string, server: unknown): void {
-  if (typeof server !== 'object' || server === null) return reject(name, 'a Server', server);
+  if (typeof server !== 'object' || server === null) return throwInvalid(name, 'a Server', server);
   const { id, address, suffrage = ServerSuffrage.Voter } = server as Partial<Server>;
   checkName(`${name}.id`, id);
   checkName(`${name}.address`, address);
-  if (!suffrages.includes(suffrage)) reject(`${name}.suffrage`, 'a ServerSuffrage', suffrage);
+  if (!suffrages.includes(suffrage)) throwInvalid(`${name}.suffrage`, 'a ServerSuffrage', suffrage);
 }
 
 /** The servers of a configuration; throws if it has no list of them. */
 export function serversOf(value: unknown): readonly Server[] {
   const { servers }: Partial<Configuration> = Object(value);
-  return Array.isArray(servers) ? servers : reject('configuration', 'a Configuration', value);
+  return Array.isArray(servers) ? servers : throwInvalid('configuration', 'a Configuration', value);
 }
 
 /** Copies a caller's configuration; throws if its form is invalid. */
 export function copyConfiguration(value: unknown): Configuration {
   const servers = serversOf(value);
   if (servers.length > MAX_SERVERS) {
-    reject('configuration.servers', `at most ${MAX_SERVERS} servers`, servers.length);
+    throwInvalid('configuration.servers', `at most ${MAX_SERVERS} servers`, servers.length);
   }
   servers.forEach((server, at) => {
     checkServer(`configuration.servers[${at}]`, server);

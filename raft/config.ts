@@ -204,14 +204,14 @@ export function defaultConfig(): Config {
 /** The part of a config that may be changed while a node runs. Go: `fromConfig`. */
 export function reloadableOf(config: ReloadableConfig): ReloadableConfig {
   if (typeof config !== 'object' || config === null) {
-    reject(`config must be an object as reloadableConfig() makes it, got ${String(config)}`);
+    throwInvalid(`config must be an object as reloadableConfig() makes it, got ${String(config)}`);
   }
   const { trailingLogs, snapshotInterval, snapshotThreshold } = config;
   const { heartbeatTimeout, electionTimeout } = config;
   return { trailingLogs, snapshotInterval, snapshotThreshold, heartbeatTimeout, electionTimeout };
 }
 
-function reject(message: string): never {
+function throwInvalid(message: string): never {
   throw new RaftError('ERR_INVALID_CONFIG', message);
 }
 
@@ -229,7 +229,7 @@ const numericFields = [
 
 function checkNumber(field: string, value: unknown): void {
   if (typeof value === 'number' && Number.isFinite(value)) return;
-  reject(`${field} must be a finite number, got ${String(value)}`);
+  throwInvalid(`${field} must be a finite number, got ${String(value)}`);
 }
 
 /** All keys of a config; the compiler compares them with the interface. */
@@ -261,14 +261,14 @@ function checkKeys(config: Config): void {
     const meant = Object.keys(configKeys).find(
       (known) => editDistance(key, known) <= MAX_WRONG_LETTERS,
     );
-    if (meant !== undefined) reject(`config has no key ${key}, did you mean ${meant}?`);
+    if (meant !== undefined) throwInvalid(`config has no key ${key}, did you mean ${meant}?`);
   }
 }
 
 /** JavaScript callers can pass anything; NaN and strings would slip through every comparison. */
 function checkTypes(config: Config): void {
   if (typeof config !== 'object' || config === null) {
-    reject(`config must be an object as defaultConfig() makes it, got ${String(config)}`);
+    throwInvalid(`config must be an object as defaultConfig() makes it, got ${String(config)}`);
   }
   checkKeys(config);
   for (const field of numericFields) {
@@ -279,51 +279,55 @@ function checkTypes(config: Config): void {
   }
   const { maxCommandSize = 1 } = config;
   if (!(Number.isSafeInteger(maxCommandSize) && maxCommandSize >= 1)) {
-    reject(`maxCommandSize must be a whole number of bytes from 1 on, got ${maxCommandSize}`);
+    throwInvalid(`maxCommandSize must be a whole number of bytes from 1 on, got ${maxCommandSize}`);
   }
   if (maxCommandSize > MAX_RAW_BYTES) {
-    reject(`maxCommandSize must be at most ${MAX_RAW_BYTES} bytes, got ${maxCommandSize}`);
+    throwInvalid(`maxCommandSize must be at most ${MAX_RAW_BYTES} bytes, got ${maxCommandSize}`);
   }
   for (const field of ['trailingLogs', 'snapshotThreshold', 'maxAppendEntries'] as const) {
     if (!Number.isSafeInteger(config[field])) {
-      reject(`${field} must be a whole number, got ${config[field]}`);
+      throwInvalid(`${field} must be a whole number, got ${config[field]}`);
     }
   }
-  if (config.trailingLogs < 0) reject(`trailingLogs must be 0 or more, got ${config.trailingLogs}`);
+  if (config.trailingLogs < 0)
+    throwInvalid(`trailingLogs must be 0 or more, got ${config.trailingLogs}`);
   if (config.snapshotThreshold < 0) {
-    reject(`snapshotThreshold must be 0 or more, got ${config.snapshotThreshold}`);
+    throwInvalid(`snapshotThreshold must be 0 or more, got ${config.snapshotThreshold}`);
   }
   if (typeof config.localID !== 'string') {
-    reject(`localID must be a string, got ${String(config.localID)}`);
+    throwInvalid(`localID must be a string, got ${String(config.localID)}`);
   }
   const [clock, random] = [clockOf(config), randomOf(config)];
   if (!hasMethod(clock, 'setTimer') || !hasMethod(clock, 'monotonicMs')) {
-    reject(`clock must have the methods of systemClock, got ${describe(clock)}`);
+    throwInvalid(`clock must have the methods of systemClock, got ${describe(clock)}`);
   }
-  if (!hasMethod(random, 'next')) reject(`random must have next(), got ${describe(random)}`);
+  if (!hasMethod(random, 'next')) throwInvalid(`random must have next(), got ${describe(random)}`);
   const { skipEntries = [] } = config;
   if (!Array.isArray(skipEntries) || !skipEntries.every(isEntryName)) {
     const got = Array.isArray(skipEntries) ? skipEntries.join(', ') : describe(skipEntries);
-    reject(`skipEntries must list entries as the log names them, "57@2:0a1b2c3d", got ${got}`);
+    throwInvalid(
+      `skipEntries must list entries as the log names them, "57@2:0a1b2c3d", got ${got}`,
+    );
   }
   const expected = nameFault(config.localID);
-  if (expected !== null) reject(`localID must be ${expected}, got ${describe(config.localID)}`);
+  if (expected !== null)
+    throwInvalid(`localID must be ${expected}, got ${describe(config.localID)}`);
   if (config.meter !== undefined && !isMeter(config.meter)) {
-    reject('meter must have createCounter, createGauge and createHistogram');
+    throwInvalid('meter must have createCounter, createGauge and createHistogram');
   }
 }
 
 /** Checks the logger now, not when the first warning is due. */
 function checkLogging({ logLevel = 'DEBUG', logOutput, logger }: Config): void {
   if (!logLevels.some((level) => level === String(logLevel).toUpperCase())) {
-    reject(`logLevel must be one of ${logLevels.join(', ')}, got ${describe(logLevel)}`);
+    throwInvalid(`logLevel must be one of ${logLevels.join(', ')}, got ${describe(logLevel)}`);
   }
   if (logOutput !== undefined && !hasMethod(logOutput, 'write')) {
-    reject(`logOutput must have the method write, got ${describe(logOutput)}`);
+    throwInvalid(`logOutput must have the method write, got ${describe(logOutput)}`);
   }
   for (const method of ['trace', 'debug', 'info', 'warn', 'error'] as const) {
     if (logger === undefined || hasMethod(logger, method)) continue;
-    reject(`logger must have the methods of pino, got one without ${method}`);
+    throwInvalid(`logger must have the methods of pino, got one without ${method}`);
   }
 }
 
@@ -332,33 +336,35 @@ export function validateConfig(config: Config): void {
   checkTypes(config);
   checkLogging(config);
   if (!(config.protocolVersion >= 1 && config.protocolVersion <= ProtocolVersionMax)) {
-    reject(`ProtocolVersion ${config.protocolVersion} must be >= 1 and <= ${ProtocolVersionMax}`);
+    throwInvalid(
+      `ProtocolVersion ${config.protocolVersion} must be >= 1 and <= ${ProtocolVersionMax}`,
+    );
   }
-  if (config.localID === '') reject('LocalID cannot be empty');
-  if (config.heartbeatTimeout < 5) reject('HeartbeatTimeout is too low');
-  if (config.electionTimeout < 5) reject('ElectionTimeout is too low');
-  if (config.commitTimeout < 1) reject('CommitTimeout is too low');
-  if (config.maxAppendEntries <= 0) reject('MaxAppendEntries must be positive');
-  if (config.maxAppendEntries > 1024) reject('MaxAppendEntries is too large');
-  if (config.snapshotInterval < 5) reject('SnapshotInterval is too low');
-  if (config.leaderLeaseTimeout < 5) reject('LeaderLeaseTimeout is too low');
-  if ((config.diskTimeout ?? 5) < 5) reject('DiskTimeout is too low');
-  if ((config.slowApplyThreshold ?? 0) < 0) reject('SlowApplyThreshold is too low');
+  if (config.localID === '') throwInvalid('LocalID cannot be empty');
+  if (config.heartbeatTimeout < 5) throwInvalid('HeartbeatTimeout is too low');
+  if (config.electionTimeout < 5) throwInvalid('ElectionTimeout is too low');
+  if (config.commitTimeout < 1) throwInvalid('CommitTimeout is too low');
+  if (config.maxAppendEntries <= 0) throwInvalid('MaxAppendEntries must be positive');
+  if (config.maxAppendEntries > 1024) throwInvalid('MaxAppendEntries is too large');
+  if (config.snapshotInterval < 5) throwInvalid('SnapshotInterval is too low');
+  if (config.leaderLeaseTimeout < 5) throwInvalid('LeaderLeaseTimeout is too low');
+  if ((config.diskTimeout ?? 5) < 5) throwInvalid('DiskTimeout is too low');
+  if ((config.slowApplyThreshold ?? 0) < 0) throwInvalid('SlowApplyThreshold is too low');
   if (config.leaderLeaseTimeout > config.heartbeatTimeout) {
-    reject(
+    throwInvalid(
       `LeaderLeaseTimeout (${formatDuration(config.leaderLeaseTimeout)}) cannot be larger than ` +
         `heartbeat timeout (${formatDuration(config.heartbeatTimeout)})`,
     );
   }
   if (config.electionTimeout < config.heartbeatTimeout) {
-    reject(
+    throwInvalid(
       `ElectionTimeout (${formatDuration(config.electionTimeout)}) must be equal or greater than ` +
         `Heartbeat Timeout (${formatDuration(config.heartbeatTimeout)})`,
     );
   }
   const { electionTimeout, electionTimeoutMax = Number.POSITIVE_INFINITY } = config;
   if (electionTimeoutMax <= electionTimeout) {
-    reject(
+    throwInvalid(
       `ElectionTimeoutMax (${formatDuration(electionTimeoutMax)}) must be greater than ` +
         `ElectionTimeout (${formatDuration(electionTimeout)})`,
     );

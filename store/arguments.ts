@@ -2,7 +2,7 @@ import { RaftError } from '../raft/errors.ts';
 import type { Log } from '../raft/log.ts';
 
 /** Throws for an invalid argument. */
-export function refuse(message: string): never {
+export function throwInvalid(message: string): never {
   throw new RaftError('ERR_INVALID_ARGUMENT', message);
 }
 
@@ -13,7 +13,7 @@ function isInteger(value: number, least: number): boolean {
 /** Throws unless `value` is a whole number from `least` to 2^53-1; `what` names it in the text. */
 export function checkInteger(what: string, value: number, least: number): void {
   if (isInteger(value, least)) return;
-  refuse(`${what} must be an integer from ${least} to 2^53-1, got ${String(value)}`);
+  throwInvalid(`${what} must be an integer from ${least} to 2^53-1, got ${String(value)}`);
 }
 
 /**
@@ -27,7 +27,9 @@ export function checkLogs(logs: readonly Log[], from = 1): void {
     checkInteger('log index', log.index, 1);
     if (!isInteger(log.term, 0)) checkInteger(`term of log ${log.index}`, log.term, 0);
     if (log.index < from) {
-      refuse(`logs that replace the tail from ${from} must not lie below it, got ${log.index}`);
+      throwInvalid(
+        `logs that replace the tail from ${from} must not lie below it, got ${log.index}`,
+      );
     }
   }
 }
@@ -43,7 +45,7 @@ export function checkConsecutive(logs: readonly Pick<Log, 'index'>[], last: numb
   let before = last;
   for (const { index } of logs) {
     if (before !== 0 && index !== before + 1) {
-      refuse(`non-monotonic log entries: tried to append index ${index} after ${before}`);
+      throwInvalid(`non-monotonic log entries: tried to append index ${index} after ${before}`);
     }
     before = index;
   }
@@ -52,7 +54,7 @@ export function checkConsecutive(logs: readonly Pick<Log, 'index'>[], last: numb
 /** Throws if deleting `min` to `max` would leave a gap in a log from `first` to `last`. */
 export function checkDeletion(min: number, max: number, first: number, last: number): void {
   if (min <= first || max >= last) return;
-  refuse(
+  throwInvalid(
     'only the head or the tail of the log can be deleted: ' +
       `got ${min} to ${max} of ${first} to ${last}`,
   );

@@ -128,7 +128,7 @@ function recordSizeBytes(log: Log): number {
   return LOG_HEADER_BYTES + (log.extensions?.length ?? 0) + (log.data?.length ?? 0);
 }
 
-function refuse(log: Log, expected: string, came: unknown): never {
+function throwInvalid(log: Log, expected: string, came: unknown): never {
   const text = `log ${log.index}: ${expected} expected, got ${String(came)}`;
   throw new RaftError('ERR_INVALID_ARGUMENT', text);
 }
@@ -136,16 +136,21 @@ function refuse(log: Log, expected: string, came: unknown): never {
 /** Callers without types can pass anything; it must be rejected before a byte is written. */
 function checkEncodable(log: Log): void {
   const { type, data, extensions, appendedAt } = log;
-  if (!isLogType(type)) refuse(log, 'type: a LogType', type);
-  if (data !== null && !(data instanceof Uint8Array)) refuse(log, 'data: bytes or null', data);
+  if (!isLogType(type)) throwInvalid(log, 'type: a LogType', type);
+  if (data !== null && !(data instanceof Uint8Array))
+    throwInvalid(log, 'data: bytes or null', data);
   if (extensions !== null && !(extensions instanceof Uint8Array)) {
-    refuse(log, 'extensions: bytes or null', extensions);
+    throwInvalid(log, 'extensions: bytes or null', extensions);
   }
   if (!(appendedAt instanceof Date) || Number.isNaN(appendedAt.getTime())) {
-    refuse(log, 'appendedAt: a valid Date', appendedAt);
+    throwInvalid(log, 'appendedAt: a valid Date', appendedAt);
   }
   if (recordSizeBytes(log) > MAX_RECORD_BYTES) {
-    refuse(log, `data and extensions of ${MAX_RECORD_BYTES} bytes or less`, recordSizeBytes(log));
+    throwInvalid(
+      log,
+      `data and extensions of ${MAX_RECORD_BYTES} bytes or less`,
+      recordSizeBytes(log),
+    );
   }
 }
 

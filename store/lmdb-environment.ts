@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { RaftError } from '../raft/errors.ts';
-import { refuse } from './arguments.ts';
+import { throwInvalid } from './arguments.ts';
 import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from './data-files.ts';
 import { DirectoryLock } from './directory-lock.ts';
 import type { Pair } from './entry-codec.ts';
@@ -94,7 +94,7 @@ export class LMDBEnvironment implements KeyDatabase {
   /** Opens or makes the environment in the directory `path`; see `newLMDBStore` for the errors. */
   static async open(path: string, opener: Opener): Promise<LMDBEnvironment> {
     if (typeof path !== 'string' || path === '')
-      refuse(`path must name a directory, got ${String(path)}`);
+      throwInvalid(`path must name a directory, got ${String(path)}`);
     let lock: DirectoryLock | null = null;
     try {
       await mkdir(path, { recursive: true });

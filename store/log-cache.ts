@@ -16,7 +16,7 @@ import {
   type TailReplacingLogStore,
 } from '../raft/log.ts';
 import { type Meter, supportsMeter, type WithMeter } from '../raft/metrics.ts';
-import { collectRange, refuse } from './arguments.ts';
+import { collectRange, throwInvalid } from './arguments.ts';
 
 /** Wraps an error like hashicorp/raft; keeps the code of the cause, which callers compare. */
 function wrapped(thrown: unknown): RaftError {
@@ -49,7 +49,7 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
 
   /** Prefer {@link newLogCache}. */
   constructor(capacity: number, store: LogStore) {
-    if (!Number.isSafeInteger(capacity) || capacity <= 0) refuse('capacity must be positive');
+    if (!Number.isSafeInteger(capacity) || capacity <= 0) throwInvalid('capacity must be positive');
     checkParts({ store });
     this.#store = store;
     this.#slots = new Array<Log | undefined>(capacity).fill(undefined);

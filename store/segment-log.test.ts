@@ -199,15 +199,15 @@ describe('SegmentLog', () => {
       let acknowledged: Log[] = [];
       let pending: Log[] = acknowledged;
       let term = 1;
-      for (let life = 0; life < 8; life += 1) {
+      for (let start = 0; start < 8; start += 1) {
         disk.start(randomInteger(random, 0, 60));
         try {
-          const log = await open(disk, `owner${life}`);
+          const log = await open(disk, `owner${start}`);
           const contents = await contentsOf(log);
           const found = named(contents);
-          expect(log.trackedIndexes, `seed ${seed}, life ${life}`).toEqual(trackedIn(contents));
+          expect(log.trackedIndexes, `seed ${seed}, start ${start}`).toEqual(trackedIn(contents));
           const possible = [named(acknowledged), named(pending)];
-          expect(possible, `seed ${seed}, life ${life}`).toContainEqual(found);
+          expect(possible, `seed ${seed}, start ${start}`).toContainEqual(found);
           if (found.join() !== possible[0]?.join()) acknowledged = pending;
           for (;;) {
             term += 1;

@@ -3,7 +3,7 @@ import { asError, codeOf, ErrKeyNotFound, RaftError, wrapError } from '../raft/e
 import type { Log } from '../raft/log.ts';
 import { type Meter, silentMeter, type WithMeter } from '../raft/metrics.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/stable.ts';
-import { checkInteger, refuse } from './arguments.ts';
+import { checkInteger, throwInvalid } from './arguments.ts';
 import {
   corrupt,
   decodeUint64,
@@ -170,7 +170,7 @@ export function putValues(
   const records = writes.map(({ key, value }) => {
     checkInteger('length of a key', key.length, 1);
     if (key.length > MAX_KEY_BYTES) {
-      refuse(`a key must have ${MAX_KEY_BYTES} bytes or fewer, got ${key.length}`);
+      throwInvalid(`a key must have ${MAX_KEY_BYTES} bytes or fewer, got ${key.length}`);
     }
     if (typeof value === 'number') checkInteger('value', value, 0);
     return encodeValue(key, typeof value === 'number' ? encodeUint64(value) : value);

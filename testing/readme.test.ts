@@ -10,7 +10,7 @@ import {
   type Example,
   examplesOf,
   javascriptOf,
-  storyOf,
+  sequenceOf,
   userDirectory,
 } from './readme/examples.ts';
 import { allPaths, ROOT, readText } from './tidy/source-tree.ts';
@@ -18,16 +18,16 @@ import { allPaths, ROOT, readText } from './tidy/source-tree.ts';
 const run = promisify(execFile);
 
 /** A page whose blocks are one program, told in steps. */
-const STORY = 'docs/porting-from-go.md';
+const TUTORIAL = 'docs/porting-from-go.md';
 /** A page whose programs run in a browser: `testing/readme/browser-page.browser.test.ts`. */
 const IN_BROWSER = 'docs/browser.md';
 
 const documents = allPaths().filter((path) => path.endsWith('.md'));
 const blocks = documents.flatMap((path) => codeBlocks(path, readText(path)));
-const ofStory = ({ document }: CodeBlock) => document === STORY;
+const ofTutorial = ({ document }: CodeBlock) => document === TUTORIAL;
 const programs = [
-  ...examplesOf(blocks.filter((block) => !ofStory(block))),
-  storyOf(STORY, blocks.filter(ofStory)),
+  ...examplesOf(blocks.filter((block) => !ofTutorial(block))),
+  sequenceOf(TUTORIAL, blocks.filter(ofTutorial)),
 ];
 const commented = allPaths()
   .filter((path) => path.endsWith('.ts') && !path.endsWith('.test.ts'))

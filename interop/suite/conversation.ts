@@ -1,5 +1,5 @@
-import { Cluster } from './cluster.ts';
 import type { Recording } from './link-proxy.ts';
+import { ProcessCluster } from './process-cluster.ts';
 import { waitFor } from './wait.ts';
 
 /**
@@ -8,7 +8,7 @@ import { waitFor } from './wait.ts';
  */
 export async function recordConversations(): Promise<Recording[]> {
   const config = { trailingLogs: 2 };
-  const cluster = await Cluster.make(
+  const cluster = await ProcessCluster.make(
     [
       { id: 'n1', kind: 'go', config },
       { id: 'n2', kind: 'ts', config },

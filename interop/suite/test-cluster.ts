@@ -1,21 +1,21 @@
 import { killChildren } from './child-process.ts';
-import { Cluster, type NodeSpec, termsOfTwoLeaders } from './cluster.ts';
+import { type NodeSpec, ProcessCluster, termsOfTwoLeaders } from './process-cluster.ts';
 
-const clusters: Cluster[] = [];
+const clusters: ProcessCluster[] = [];
 
 /** Looks who leads in which term until {@link closeClusters}. */
-export function watched(cluster: Cluster): Cluster {
+export function watched(cluster: ProcessCluster): ProcessCluster {
   clusters.push(cluster);
   cluster.watchTerms();
   return cluster;
 }
 
-/** {@link Cluster.started} for a test, which ends it by {@link closeClusters}. */
+/** {@link ProcessCluster.started} for a test, which ends it by {@link closeClusters}. */
 export async function startCluster(
   specs: readonly NodeSpec[],
   withLinks = false,
-): Promise<Cluster> {
-  return watched(await Cluster.started(specs, withLinks));
+): Promise<ProcessCluster> {
+  return watched(await ProcessCluster.started(specs, withLinks));
 }
 
 /** Ends what a test has started. @throws Error when two nodes have led in one term */

@@ -100,7 +100,7 @@ export function endCatchUp(catchUp: CatchUp, error: Error | null, out: Effects):
   out.setPeerTimer(peer, 'catchUp', null);
   if (peer.joining !== null) {
     if (peer.matchIndex > 0) leadership.formerPeers.set(peer.server.id, peer.matchIndex);
-    peer.removed = true;
+    peer.hasEnded = true;
     for (const timer of ['nextHeartbeat', 'commit', 'retry'] as const) {
       out.setPeerTimer(peer, timer, null);
     }
@@ -216,7 +216,7 @@ export function acceptsAnswer(
   const reason = validateNewServer(node, catchUp, input, outcome);
   if (reason === null) return true;
   catchUp.failure = notReady(catchUp, reason);
-  catchUp.peer.removed = true;
+  catchUp.peer.hasEnded = true;
   report(catchUp, out);
   return false;
 }

@@ -9,7 +9,7 @@ import type { Leadership, Progress } from './state.ts';
  * They carry no entries and no commit index. Go: `heartbeat`.
  */
 export function sendHeartbeat(node: NodeState, peer: Progress, out: Effects): void {
-  if (peer.leaving) return;
+  if (peer.removedFromConfiguration) return;
   if (peer.heartbeatInFlight) {
     peer.heartbeatPending = true;
     return;

@@ -284,7 +284,7 @@ describe('a server that is removed', () => {
       b.backingOff = state === 'pipeline';
       const out = change(node, Command.RemoveServer, 'b');
       expect(only(out, 'closePipeline')).toEqual([{ kind: 'closePipeline', peer: b }]);
-      expect(b.removed).toBe(true);
+      expect(b.hasEnded).toBe(true);
     }
   });
 

@@ -42,7 +42,7 @@ export const onHeartbeatReply: PeerRule<'heartbeatReply'> = (node, sent, out) =>
   const { peer } = sent;
   const { reply, error } = answerTo(node, sent);
   peer.heartbeatInFlight = false;
-  if (peer.leaving) return;
+  if (peer.removedFromConfiguration) return;
   if (reply === undefined) {
     // Fault: a heartbeat fails
     node.addresses.failed(peer.server);
@@ -118,7 +118,8 @@ export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
   if (!current) return; // Fault: a reply from before a failure
   if (reply.success) acknowledged(node, sent, out);
   else refused(node, peer, sent.prevIndex, reply, out);
-  if (peer.leaving && knowsOfRemoval(peer, sent.commitIndex)) endReplication(peer, out);
+  if (peer.removedFromConfiguration && knowsOfRemoval(peer, sent.commitIndex))
+    endReplication(peer, out);
   else replicate(node, peer, out);
 };
 
@@ -144,7 +145,7 @@ function advance(peer: Progress, index: number, out: Effects): void {
   }
   peer.nextIndex = Math.max(peer.nextIndex, index + 1);
   peer.sendIndex = Math.max(peer.sendIndex, peer.nextIndex);
-  const isMember = peer.joining === null && !peer.leaving;
+  const isMember = peer.joining === null && !peer.removedFromConfiguration;
   if (isMember && leadership.commitment.match(peer.server.id, index)) {
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   }

@@ -17,7 +17,7 @@ export function stopReplication(
   out: Effects,
 ): void {
   peer.lastIndexToSend = lastIndex;
-  peer.leadership.leaving.add(peer);
+  peer.leadership.removedPeers.add(peer);
   out.setPeerTimer(peer, 'nextHeartbeat', null);
   if (peer.backingOff || peer.state === 'snapshot') endReplication(peer, out);
   else replicate(node, peer, out);
@@ -28,7 +28,7 @@ export function stopReplication(
  * `eagerCommit` to all followers.
  */
 export function sendCommitIndex(node: NodeState, leadership: Leadership, out: Effects): void {
-  for (const peer of leadership.leaving) {
+  for (const peer of leadership.removedPeers) {
     if (node.commitIndex >= peer.lastIndexToSend) sendNow(node, peer, out);
   }
   if (!node.config.eagerCommit) return;
@@ -43,9 +43,9 @@ export function sendNow(node: NodeState, peer: Progress, out: Effects): void {
 
 /** Sends a peer nothing more. */
 export function endReplication(peer: Progress, out: Effects): void {
-  if (peer.removed) return;
-  peer.removed = true;
-  peer.leadership.leaving.delete(peer);
+  if (peer.hasEnded) return;
+  peer.hasEnded = true;
+  peer.leadership.removedPeers.delete(peer);
   out.setPeerTimer(peer, 'commit', null);
   out.setPeerTimer(peer, 'retry', null);
   out.push({ kind: 'closePipeline', peer });
@@ -56,7 +56,7 @@ export function endReplication(peer: Progress, out: Effects): void {
  * probing, several in flight while they succeed. Go: `replicateTo`, `pipelineSend`.
  */
 export function replicate(node: NodeState, peer: Progress, out: Effects): void {
-  if (peer.removed || peer.sending || peer.backingOff || peer.state === 'snapshot') return;
+  if (peer.hasEnded || peer.sending || peer.backingOff || peer.state === 'snapshot') return;
   const pipelined = peer.state === 'pipeline' && peer.canPipeline;
   if (!pipelined && peer.inFlight > 0) return;
   if (peer.inFlight >= node.config.maxInFlight) return; // Limit: requests in flight
@@ -95,7 +95,7 @@ export function replicate(node: NodeState, peer: Progress, out: Effects): void {
 
 /** Sends the snapshot: the log no longer has the entries the follower needs (§7). */
 export function sendSnapshot(node: NodeState, peer: Progress, out: Effects): void {
-  if (peer.leaving) return endReplication(peer, out);
+  if (peer.removedFromConfiguration) return endReplication(peer, out);
   returnToProbe(peer, out);
   peer.state = 'snapshot';
   peer.snapshotIndex = node.snapshotIndex;
@@ -115,7 +115,7 @@ export function returnToProbe(peer: Progress, out: Effects): void {
 
 /** Pauses after a failure, longer each time. */
 export function backOff(peer: Progress, out: Effects): void {
-  if (peer.leaving) return endReplication(peer, out);
+  if (peer.removedFromConfiguration) return endReplication(peer, out);
   peer.failures += 1;
   peer.backingOff = true;
   peer.mustSend = true;

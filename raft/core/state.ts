@@ -82,7 +82,7 @@ export class Leadership {
   /** Every other server of the latest configuration. */
   readonly peers = new Map<ServerID, Progress>();
   /** Removed servers that do not know yet that their removal is committed. */
-  readonly leaving = new Set<Progress>();
+  readonly removedPeers = new Set<Progress>();
   /** Servers that are being added or promoted, by id. */
   readonly catchUps = new Map<ServerID, CatchUp>();
   /** The match indexes of removed servers, by id. */
@@ -150,7 +150,7 @@ export class Progress {
   /** The server was removed: it gets entries only up to this index, which include its removal. */
   lastIndexToSend = Number.MAX_SAFE_INTEGER;
   /** True when replication to this server has ended. */
-  removed = false;
+  hasEnded = false;
 
   /** A heartbeat is waiting for its reply. */
   heartbeatInFlight = false;
@@ -162,7 +162,7 @@ export class Progress {
   reportedIndex = 0;
 
   /** True for a removed server that still gets the entries up to its removal. */
-  get leaving(): boolean {
+  get removedFromConfiguration(): boolean {
     return this.lastIndexToSend !== Number.MAX_SAFE_INTEGER;
   }
 

@@ -204,7 +204,7 @@ function rejectAfterShutdown(input: MainInput, out: Effects): void {
 export function stepPeer(node: NodeState, input: PeerInput, out: Effects): void {
   const { leadership } = 'peer' in input ? input.peer : input;
   if (node.leadership !== leadership) return; // Fault: a reply to an earlier leadership
-  if ('peer' in input && input.peer.removed) return;
+  if ('peer' in input && input.peer.hasEnded) return;
   if (leadership.catchUps.size === 0 || !('outcome' in input)) {
     followPeerRule(input.kind, node, input, out);
     return;

@@ -2,7 +2,7 @@ import { waitFor } from '../../interop/suite/wait.ts';
 import { limitFiles } from '../torture/disk-faults.ts';
 import { restart } from '../torture/setup.ts';
 import { underLoad } from '../torture/under-load.ts';
-import { check, numbersOf, runCheck } from './harness.ts';
+import { check, numbersOf, runCheck } from './run-check.ts';
 
 const VALUE_BYTES = 4000;
 

@@ -4,9 +4,9 @@
  * as the log still does in the first million.
  */
 import { join } from 'node:path';
-import { Cluster, type NodeSpec } from '../../interop/suite/cluster.ts';
+import { type NodeSpec, ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { bytesBelow } from '../torture/small-disk.ts';
-import { check, numbersOf, runCheck } from './harness.ts';
+import { check, numbersOf, runCheck } from './run-check.ts';
 
 const LOOKS = 20;
 const KEYS = 10_000;
@@ -40,7 +40,7 @@ const MAX_GROWTH = {
 type Look = Readonly<Record<string, number>>;
 
 /** What the leader holds at one moment. */
-async function look(cluster: Cluster, leader: string): Promise<Look> {
+async function look(cluster: ProcessCluster, leader: string): Promise<Look> {
   const { heapUsed, external, resources, listeners } = await cluster.ask(leader, 'memory');
   return {
     'MiB of heap': Number(heapUsed) / MIB,
@@ -65,7 +65,7 @@ function checkGrowth(looks: readonly Look[]): void {
   }
 }
 
-async function write(cluster: Cluster, leader: string, count: number): Promise<void> {
+async function write(cluster: ProcessCluster, leader: string, count: number): Promise<void> {
   let left = count;
   const writer = async () => {
     while (left > 0) {
@@ -85,7 +85,7 @@ await runCheck('endurance', async () => {
     const timeouts = { heartbeatTimeout: ms, electionTimeout: ms, leaderLeaseTimeout: ms };
     return { id, kind: 'ts', config: { ...CONFIG, ...timeouts } };
   });
-  const cluster = await Cluster.started(specs);
+  const cluster = await ProcessCluster.started(specs);
   try {
     const leader = await cluster.leader();
     const looks: Look[] = [];

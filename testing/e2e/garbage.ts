@@ -1,11 +1,11 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Random, randomInteger } from '../../internal/random.ts';
-import type { Cluster } from '../../interop/suite/cluster.ts';
+import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { waitFor } from '../../interop/suite/wait.ts';
 import { underLoad } from '../torture/under-load.ts';
 import { garbage } from './garbage-frames.ts';
-import { check, nodes, numbersOf, runCheck } from './harness.ts';
+import { check, nodes, numbersOf, runCheck } from './run-check.ts';
 
 const SETTLE_LIMIT_MS = 30_000;
 const IN_PARALLEL = 32;
@@ -38,7 +38,7 @@ async function disturb(port: number, random: Random): Promise<void> {
   clearTimeout(limit);
 }
 
-async function disturbOften(cluster: Cluster, count: number, random: Random): Promise<void> {
+async function disturbOften(cluster: ProcessCluster, count: number, random: Random): Promise<void> {
   const port = Number(cluster.node('n1').address.split(':')[1]);
   let left = count;
   const work = async () => {
@@ -50,7 +50,7 @@ async function disturbOften(cluster: Cluster, count: number, random: Random): Pr
   await Promise.all(Array.from({ length: IN_PARALLEL }, work));
 }
 
-async function measure(cluster: Cluster) {
+async function measure(cluster: ProcessCluster) {
   const { heapUsed, external, sockets } = await cluster.ask('n1', 'memory');
   const [heap, offHeap] = [Number(heapUsed) / MIB, Number(external) / MIB];
   const sizes = `heap ${heap.toFixed(1)} MiB, off heap ${offHeap.toFixed(1)} MiB`;

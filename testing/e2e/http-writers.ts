@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { check } from './harness.ts';
+import { check } from './run-check.ts';
 import type { ThreeProcesses } from './three-processes.ts';
 
 /** A writer that got no answer asks another replica after this time, in milliseconds. */

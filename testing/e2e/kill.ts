@@ -1,7 +1,7 @@
 import { randomInteger } from '../../internal/random.ts';
 import { faults } from '../torture/faults.ts';
 import { checkRules, underLoad } from '../torture/under-load.ts';
-import { nodes, numbersOf, runCheck } from './harness.ts';
+import { nodes, numbersOf, runCheck } from './run-check.ts';
 
 await runCheck('kill -9', async () => {
   const { rounds, seed } = numbersOf({ rounds: 50, seed: Math.floor(Math.random() * 2 ** 31) + 1 });

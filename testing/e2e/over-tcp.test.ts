@@ -1,5 +1,5 @@
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { type Cluster, FAST } from '../../interop/suite/cluster.ts';
+import { FAST, type ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { closeClusters, startCluster } from '../../interop/suite/test-cluster.ts';
 import { addMember, removeMember } from '../torture/setup.ts';
 import { buildFirst } from './program.ts';
@@ -12,7 +12,7 @@ const spec = (id: string) => {
 };
 
 /** Applies 100 commands, and looks whether every server has all that there were. */
-async function apply100(cluster: Cluster, sizeBytes: number, total: number): Promise<void> {
+async function apply100(cluster: ProcessCluster, sizeBytes: number, total: number): Promise<void> {
   const value = 'x'.repeat(sizeBytes);
   const cmds = Array.from({ length: 100 }, (_, at) => ({ op: 'append', key: `${at}`, value }));
   const { results } = await cluster.ask(await cluster.leader(), 'applyMany', { cmds });
@@ -20,7 +20,7 @@ async function apply100(cluster: Cluster, sizeBytes: number, total: number): Pro
   expect(await cluster.agreement()).toMatchObject({ count: total });
 }
 
-async function join(cluster: Cluster, ids: readonly string[]): Promise<void> {
+async function join(cluster: ProcessCluster, ids: readonly string[]): Promise<void> {
   for (const id of ids) {
     await cluster.add(spec(id));
     await cluster.start(id);

@@ -2,7 +2,7 @@ import { waitFor } from '../../interop/suite/wait.ts';
 import { pause } from '../torture/faults.ts';
 import type { Setup } from '../torture/setup.ts';
 import { underLoad } from '../torture/under-load.ts';
-import { check, nodes, numbersOf, runCheck } from './harness.ts';
+import { check, nodes, numbersOf, runCheck } from './run-check.ts';
 
 const PAUSE_MS = 5000;
 /** What the others answer while the leader is paused. */

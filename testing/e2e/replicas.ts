@@ -1,6 +1,6 @@
 import { randomInteger, seededRandom } from '../../internal/random.ts';
-import { numbersOf, runCheck } from './harness.ts';
 import { compare, HTTPWriters } from './http-writers.ts';
+import { numbersOf, runCheck } from './run-check.ts';
 import { example, ThreeProcesses } from './three-processes.ts';
 
 const WRITERS = 64;

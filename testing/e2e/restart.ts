@@ -1,6 +1,6 @@
 import { catchUp, restart } from '../torture/setup.ts';
 import { underLoad } from '../torture/under-load.ts';
-import { check, nodes, numbersOf, runCheck } from './harness.ts';
+import { check, nodes, numbersOf, runCheck } from './run-check.ts';
 
 /** So long that an election cannot be missed, on a slow machine either. */
 const TIMEOUT_MS = 4000;

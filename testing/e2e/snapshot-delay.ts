@@ -26,7 +26,7 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { workerSnapshot } from '../../snapshot/worker/index.ts';
 import { newWALStore } from '../../store/wal-store.ts';
 import { newInmemTransport } from '../../transport/index.ts';
-import { numbersOf, runCheck } from './harness.ts';
+import { numbersOf, runCheck } from './run-check.ts';
 
 const VALUE_BYTES = 100;
 const WRITERS = 64;

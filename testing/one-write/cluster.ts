@@ -1,5 +1,5 @@
-import { Cluster } from '../../interop/suite/cluster.ts';
 import type { PeerProcess } from '../../interop/suite/peer-process.ts';
+import { ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import type { Place } from './places.ts';
 
 /** Writes before the one that is watched: by then the followers' pipelines are open. */
@@ -19,7 +19,7 @@ async function withCluster<T>(
   observe: (peer: PeerProcess) => Promise<unknown>,
   watch: (leader: PeerProcess, follower: PeerProcess) => Promise<T>,
 ): Promise<T> {
-  const cluster = await Cluster.started([
+  const cluster = await ProcessCluster.started([
     { id: 'a', kind: 'ts' },
     { id: 'b', kind: 'ts' },
   ]);

@@ -5,7 +5,7 @@
  */
 import { rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { check, numbersOf, runCheck } from '../e2e/harness.ts';
+import { check, numbersOf, runCheck } from '../e2e/run-check.ts';
 import { cut } from './cut.ts';
 import { makeScratch, record } from './record.ts';
 
@@ -25,13 +25,13 @@ await runCheck('power cuts', async () => {
       failed += failures.length;
       console.log(
         `${role}: power cut at ${result.points} points, ${disks} disks opened, ` +
-          `${acknowledgements} acknowledgements, ${failures.length} broken promises`,
+          `${acknowledgements} acknowledgements, ${failures.length} violations`,
       );
       for (const failure of failures.slice(0, MAX_FAILURES_SHOWN)) console.log(`  ${failure}`);
     }
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
-  check(failed === 0, `${failed} broken promises, seed ${seed}`);
+  check(failed === 0, `${failed} violations, seed ${seed}`);
   return `${cuts} points, seed ${seed}`;
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../tidy/source-tree.ts';
 import { codeBlocks } from './code-blocks.ts';
-import { complaints, examplesOf, javascriptOf, storyOf } from './examples.ts';
+import { complaints, examplesOf, javascriptOf, sequenceOf } from './examples.ts';
 
 const page = [
   'Text.',
@@ -39,10 +39,10 @@ describe('examples', () => {
     expect(complaints(ROOT, examplesOf(blocks))).toEqual(["a.md:12: Cannot find name 'a'."]);
   });
 
-  it('can be one story in steps', () => {
-    const story = storyOf('a.md', blocks);
-    expect(complaints(ROOT, [story])).toEqual([]);
-    expect(story.output).toBe('1\n');
-    expect(javascriptOf(story)).toContain('const a = 1;');
+  it('can be one program in steps', () => {
+    const sequence = sequenceOf('a.md', blocks);
+    expect(complaints(ROOT, [sequence])).toEqual([]);
+    expect(sequence.output).toBe('1\n');
+    expect(javascriptOf(sequence)).toContain('const a = 1;');
   });
 });

@@ -34,7 +34,7 @@ export function examplesOf(blocks: readonly CodeBlock[]): Example[] {
 }
 
 /** All blocks of a document are one program, told in steps. */
-export function storyOf(document: string, blocks: readonly CodeBlock[]): Example {
+export function sequenceOf(document: string, blocks: readonly CodeBlock[]): Example {
   const code = blocks.filter(({ language }) => language === 'ts');
   const printed = blocks.filter(({ language }) => language === 'text');
   const text = code.reduce(placed, '');

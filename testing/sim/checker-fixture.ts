@@ -101,7 +101,7 @@ export class CheckerFixture {
         },
       };
       this.#nodes.set(id, node);
-      this.checker.admit(node);
+      this.checker.addNode(node);
       this.checker.started(node);
     }
   }

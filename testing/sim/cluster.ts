@@ -48,7 +48,7 @@ export class SimCluster {
       return new SimNode(world, diskRandom(id), id);
     });
     this.#byName = new Map(this.nodes.map((node) => [node.id, node]));
-    for (const node of this.nodes) world.checker.admit(node);
+    for (const node of this.nodes) world.checker.addNode(node);
     this.#first = new Configuration(
       this.nodes
         .slice(0, nodes)

@@ -101,7 +101,7 @@ export class SimDisk {
   #hangingSinceMs: number | null = null;
   #failed = false;
   #wasPutBack = false;
-  #life = 0;
+  #epoch = 0;
 
   constructor(
     scheduler: Scheduler,
@@ -176,8 +176,8 @@ export class SimDisk {
   }
 
   /** Which process has it now: how often one has ended. */
-  get life(): number {
-    return this.#life;
+  get epoch(): number {
+    return this.#epoch;
   }
 
   /** What goes wrong with the write that begins now, `null` for nothing. */
@@ -280,7 +280,7 @@ export class SimDisk {
 
   /** The process is gone. What was being written may or may not have made it. */
   crash(kind: CrashKind): void {
-    this.#life += 1;
+    this.#epoch += 1;
     // After a failed sync the kernel shows what it will never write: only a reboot shows what is on
     // disk.
     if (kind === 'power-loss' || this.#poisoned) this.#losePower();
@@ -330,10 +330,10 @@ export class SimDisk {
     if (next === undefined) return;
     this.#active = next;
     const fault = this.takeFault();
-    const life = this.#life;
+    const epoch = this.#epoch;
     const then = (delayMs: number, run: () => void): void => {
       this.#scheduler.schedule(delayMs, () => {
-        if (this.#life !== life) return;
+        if (this.#epoch !== epoch) return;
         this.#active = null;
         run();
         this.#turnToNext();

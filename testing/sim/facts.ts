@@ -3,7 +3,7 @@ import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../raft/log.ts';
 import { Answers } from './answers.ts';
 import type { NodeView } from './invariant-checker.ts';
-import { PendingVerdicts, type Verdict } from './pending-verdicts.ts';
+import { type ConfigurationCheck, PendingChecks } from './pending-checks.ts';
 import { hasMajority } from './plain-rules.ts';
 import { hashBytes } from './trace.ts';
 
@@ -64,7 +64,7 @@ export class Facts {
   readonly #commitTerms: number[] = [];
   readonly #configurations: ConfigurationEntry[] = [];
   /** One write of a slow disk may have many configurations. */
-  readonly #verdicts = new PendingVerdicts((node) => this.configurationsOf(node, Infinity));
+  readonly #checks = new PendingChecks((node) => this.configurationsOf(node, Infinity));
   #newestTermLed = 0;
   #acknowledgedUpTo = 0;
 
@@ -170,10 +170,10 @@ export class Facts {
   }
 
   /** Reports a violation unless a configuration that the node uses allows what it did. */
-  requireConfiguration(verdict: Verdict): void {
-    const { node, allows } = verdict;
+  requireConfiguration(check: ConfigurationCheck): void {
+    const { node, allows } = check;
     if (this.configurationsOf(node).some(({ configuration }) => allows(configuration))) return;
-    this.#verdicts.add(verdict);
+    this.#checks.add(check);
   }
 
   /**
@@ -191,18 +191,18 @@ export class Facts {
     const agreed = new Set(this.nodes.map(({ id }) => id).filter(agrees));
     const allows = (servers: Configuration): boolean =>
       hasMajority(servers, (id) => agreed.has(id));
-    this.#verdicts.add({ node, allows, complain });
+    this.#checks.add({ node, allows, complain });
   }
 
   /** A node has finished a step. */
   stepped(node: NodeView): void {
-    this.#verdicts.decide(node);
+    this.#checks.decide(node);
   }
 
   /** A node has started a new process. */
   started(node: NodeView): void {
     this.stateIndexes.delete(node.id);
-    this.#verdicts.forget(node);
+    this.#checks.forget(node);
   }
 
   /**

@@ -1,5 +1,5 @@
 /** Delays messages, in order, until it is opened. */
-export class Gate {
+export class MessageGate {
   #kept: (() => void)[] | null = [];
 
   /** True when it keeps nothing any more. */
@@ -22,5 +22,5 @@ export class Gate {
 }
 
 /** The gate where nothing is held back. */
-export const OPEN = new Gate();
+export const OPEN = new MessageGate();
 OPEN.open();

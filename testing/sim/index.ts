@@ -66,7 +66,7 @@ export {
   type NetworkWeather,
   SimNetwork,
 } from './network.ts';
-export type { Verdict } from './pending-verdicts.ts';
+export type { ConfigurationCheck } from './pending-checks.ts';
 export {
   configOf,
   drawProfile,

@@ -174,7 +174,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   }
 
   /** Makes a node known by its id and by its address. */
-  admit(node: NodeView): void {
+  addNode(node: NodeView): void {
     this.facts.nodes.push(node);
     this.#byName.set(node.id, node);
     this.#byName.set(node.address, node);

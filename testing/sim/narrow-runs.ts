@@ -76,7 +76,7 @@ const NARROW_EVERY = 5;
  * about: a disk that comes back empty or old, a leader that is replaced while it sleeps, snapshots
  * that fail for long. Those that cost the most when they go wrong are listed twice.
  */
-export const narrowRuns: readonly NarrowRun[] = [
+const narrowRuns: readonly NarrowRun[] = [
   scripted(OLD_DISKS, forgetAnAcknowledgement),
   scripted(OLD_DISKS, forgetAnAcknowledgement),
   scripted(GROWN_FROM_ONE, wipeTheFounder, 4000),

@@ -6,7 +6,7 @@ import type { StreamConnection } from '../../transport/stream-layer.ts';
 import { copyMessage, type Intrusion, rebuilt } from './copy-message.ts';
 import { MAX_DELAY_MS, MAX_STALL_MS } from './delays.ts';
 import { DeliveryCheck } from './delivery-check.ts';
-import { Gate, OPEN } from './gate.ts';
+import { MessageGate, OPEN } from './gate.ts';
 import type { Scheduler, SimProcess } from './virtual-clock.ts';
 
 /** Where requests to an address arrive. */
@@ -101,7 +101,7 @@ export class SimNetwork {
   /** Addresses of nodes that neither name their cluster nor read which one others name. */
   readonly old = new Set<ServerAddress>();
   readonly #stalledUntilMs = new Map<string, number>();
-  readonly #gates = new Map<string, Gate>();
+  readonly #gates = new Map<string, MessageGate>();
   readonly #routes = new Map<string, ServerAddress>();
   readonly #names = new Map<ServerAddress, ServerAddress>();
   readonly #connections = new Set<Connection>();
@@ -248,7 +248,7 @@ export class SimNetwork {
    * called, or after 600 ms. On an ordered connection all behind it waits, too.
    */
   holdNext(from: ServerAddress, to: ServerAddress): () => void {
-    const gate = new Gate();
+    const gate = new MessageGate();
     this.#gates.set(`${from}>${to}`, gate);
     const open = gate.open.bind(gate);
     this.scheduler.schedule(MAX_STALL_MS, open);
@@ -256,7 +256,7 @@ export class SimNetwork {
   }
 
   /** What a message that is sent now has to pass before it arrives. */
-  nextGate(from: ServerAddress, to: ServerAddress): Gate {
+  nextGate(from: ServerAddress, to: ServerAddress): MessageGate {
     if (this.#gates.size === 0) return OPEN;
     const link = `${from}>${to}`;
     const gate = this.#gates.get(link) ?? OPEN;

@@ -82,10 +82,10 @@ class Machine {
 }
 
 /** Changes the log again and again, each time when the change before has ended. */
-async function work(store: SegmentStore, random: Random, life: number): Promise<void> {
+async function work(store: SegmentStore, random: Random, start: number): Promise<void> {
   for (let round = 0; ; round += 1) {
     const [first, last] = [store.firstIndex(), store.lastIndex()];
-    const term = 100 * life + round;
+    const term = 100 * start + round;
     const from = randomInteger(random, Math.max(first, 1), last + 1);
     const kind = randomInteger(random, 0, 5);
     if (kind === 0) await store.deleteRange(first, from - 1);
@@ -100,11 +100,11 @@ describe('the recommended store on simulated files', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const machine = new Machine(seed);
       const { random } = machine;
-      for (let life = 1; life <= 10; life += 1) {
+      for (let start = 1; start <= 10; start += 1) {
         const store = await machine.open();
-        expect(machine.violations, `seed ${seed}, life ${life}`).toEqual([]);
+        expect(machine.violations, `seed ${seed}, start ${start}`).toEqual([]);
         // A process may end before it has changed anything.
-        if (random.next() < 0.7) void work(store, random, life);
+        if (random.next() < 0.7) void work(store, random, start);
         await machine.run(random.next() * 60);
         machine.crash(random.next() < 0.5 ? 'kill' : 'power-loss');
       }

@@ -95,7 +95,7 @@ export class SegmentStore extends WALStore {
   ): Promise<SegmentStore> {
     const database = new SimDatabase(disk, process);
     const files = new SimFileSystem(disk, process, readDelayMs);
-    const owner = String(disk.life);
+    const owner = String(disk.epoch);
     return noticingDamage(disk, async () => {
       const log = await openSegments({ files, database, owner, segmentBytes });
       const { firstIndex: first, lastIndex: last } = log;

@@ -15,7 +15,7 @@ import {
   type RPCResponse,
 } from '../../raft/transport.ts';
 import { copyMessage } from './copy-message.ts';
-import { type Gate, OPEN } from './gate.ts';
+import { type MessageGate, OPEN } from './gate.ts';
 import type { Endpoint, SimNetwork } from './network.ts';
 import type { SimProcess } from './virtual-clock.ts';
 
@@ -66,7 +66,7 @@ interface AnswerSlot {
 interface Way {
   readonly from: ServerAddress;
   readonly to: ServerAddress;
-  gate: Gate;
+  gate: MessageGate;
   lastMs: number;
 }
 

@@ -19,7 +19,11 @@ const OLD_NAMES: Readonly<Record<string, string>> = {
   'poked|takeRing|Ring': 'mustSend, consumeFired, onFire',
   'MOST_\\w+': 'MAX_',
   'LEAST_\\w+': 'MIN_',
-  UNSAID_RPCS_IN_FLIGHT: 'DEFAULT_RPCS_IN_FLIGHT',
+  'UNSAID_\\w+': 'DEFAULT_',
+  'Court|Scribe': 'InvariantChecker, TraceRecorder',
+  'Errand|Volume': 'FsmTask, Segment',
+  PendingVerdicts: 'PendingChecks',
+  'untold|pausing': 'backlog, backingOff',
   '(refusal|fault|objection)Of': 'validateX, which returns an error or null',
 };
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Random, randomInteger } from '../../internal/random.ts';
-import type { Cluster } from '../../interop/suite/cluster.ts';
 import type { Line } from '../../interop/suite/peer-process.ts';
+import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { waitFor } from '../../interop/suite/wait.ts';
 import { asError } from '../../raft/errors.ts';
 import type { KeyValueInput, KeyValueOperation, KeyValueOutput } from '../check/index.ts';
@@ -12,9 +12,9 @@ import { oneOf } from '../sim/one-of.ts';
 const ASK_LIMIT_MS = 2000;
 const KEYS = 3;
 /** So long a key is written: few operations of unknown outcome fall on one key. */
-const KEY_LIFE_MS = 3000;
-/** So many lives longer it is read: what is lost in an outage is missed after it. */
-const LIVES_READ = 10;
+const KEY_PERIOD_MS = 3000;
+/** It is read for so many periods more: what is lost in an outage is missed after it. */
+const PERIODS_READ = 10;
 /** How often a client leaves a leader that serves it, and may find one that was deposed. */
 const ROAMING = 0.05;
 
@@ -25,8 +25,8 @@ const REFUSALS = [
   'timed out enqueuing operation',
 ];
 
-function lifeNow(): number {
-  return Math.floor(performance.now() / KEY_LIFE_MS);
+function periodNow(): number {
+  return Math.floor(performance.now() / KEY_PERIOD_MS);
 }
 
 /** What an answer of a peer says of an operation. */
@@ -61,15 +61,15 @@ export class Clients {
   unknown = 0;
   /** The longest time without an answer, in milliseconds. */
   longestPauseMs = 0;
-  readonly #cluster: Cluster;
+  readonly #cluster: ProcessCluster;
   readonly #random: Random;
   readonly #history = new Set<RecordedOperation>();
-  readonly #firstLife = lifeNow();
+  readonly #firstPeriod = periodNow();
   readonly #running: Promise<void>[];
   #answeredMs = performance.now();
   #isOver = false;
 
-  constructor(cluster: Cluster, random: Random, count = 6) {
+  constructor(cluster: ProcessCluster, random: Random, count = 6) {
     this.#cluster = cluster;
     this.#random = random;
     this.#running = Array.from({ length: count }, () => this.#run());
@@ -98,7 +98,7 @@ export class Clients {
 
   /** Asks one node for a key that is being written, whether it leads or not. */
   read(id: string, limitMs: number): Promise<Outcome> {
-    return this.#ask(id, { op: 'get', key: this.#drawKey(lifeNow()) }, limitMs);
+    return this.#ask(id, { op: 'get', key: this.#drawKey(periodNow()) }, limitMs);
   }
 
   /** Reads every key once more: a write that was lost is missed now. */
@@ -118,21 +118,21 @@ export class Clients {
 
   /** Drops keys that are not read any more. */
   forget(): void {
-    const firstRead = lifeNow() - LIVES_READ;
+    const firstRead = periodNow() - PERIODS_READ;
     for (const asked of this.#history) {
       if (Number.parseInt(asked.input.key, 10) < firstRead) this.#history.delete(asked);
     }
   }
 
-  #drawKey(life: number): string {
-    return `${life}-${randomInteger(this.#random, 1, KEYS)}`;
+  #drawKey(period: number): string {
+    return `${period}-${randomInteger(this.#random, 1, KEYS)}`;
   }
 
   /** Mostly something to do to a key that is written now, at times a look at an older one. */
   #draw(onlyReads: boolean): KeyValueInput {
-    const now = lifeNow();
+    const now = periodNow();
     if (!onlyReads && this.#random.next() < 0.8) return drawInput(this.#random, this.#drawKey(now));
-    const first = Math.max(now - LIVES_READ, this.#firstLife);
+    const first = Math.max(now - PERIODS_READ, this.#firstPeriod);
     return { op: 'get', key: this.#drawKey(randomInteger(this.#random, first, now)) };
   }
 

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { randomInteger } from '../../internal/random.ts';
-import type { Cluster } from '../../interop/suite/cluster.ts';
+import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { waitFor } from '../../interop/suite/wait.ts';
 import { asError } from '../../raft/errors.ts';
 import { flipBit, recordsOf, runVerify, snapshotsOf, type Target } from './damage.ts';
@@ -37,7 +37,7 @@ export async function limitFiles({ cluster }: Setup, id: string): Promise<void> 
 }
 
 /** Stops a node, and starts it again on its data at another place. */
-async function move(cluster: Cluster, id: string, to: string): Promise<void> {
+async function move(cluster: ProcessCluster, id: string, to: string): Promise<void> {
   const node = cluster.node(id);
   if (cluster.running().includes(id)) await cluster.stop(id);
   await cp(node.directory, to, { recursive: true });
@@ -45,7 +45,7 @@ async function move(cluster: Cluster, id: string, to: string): Promise<void> {
   await cluster.start(id);
 }
 
-async function setBallast(cluster: Cluster, value: string): Promise<void> {
+async function setBallast(cluster: ProcessCluster, value: string): Promise<void> {
   const leader = await cluster.leaderNow();
   if (leader === undefined) throw new Error('nobody leads');
   const cmd = { op: 'set', key: 'ballast', value };

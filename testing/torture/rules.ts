@@ -1,4 +1,4 @@
-import { termsOfTwoLeaders } from '../../interop/suite/cluster.ts';
+import { termsOfTwoLeaders } from '../../interop/suite/process-cluster.ts';
 import {
   type CheckOptions,
   checkLinearizable,

@@ -1,11 +1,11 @@
 import type { Random } from '../../internal/random.ts';
-import type { Cluster } from '../../interop/suite/cluster.ts';
+import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { waitFor } from '../../interop/suite/wait.ts';
 import type { Clients } from './clients.ts';
 
 /** Where faults happen. */
 export interface Setup {
-  readonly cluster: Cluster;
+  readonly cluster: ProcessCluster;
   readonly clients: Clients;
   readonly random: Random;
   /** Notes what happened, for the report. */
@@ -40,7 +40,7 @@ export async function ofOurs(setup: Setup): Promise<string> {
   return shuffled(setup.cluster.running().filter(isOurs), setup.random)[0] ?? chosen;
 }
 
-export async function removeMember(cluster: Cluster, id: string): Promise<void> {
+export async function removeMember(cluster: ProcessCluster, id: string): Promise<void> {
   await waitFor(`${id} to be removed`, async () => {
     const leader = await cluster.leader();
     const { servers } = await cluster.ask(leader, 'configuration');
@@ -50,7 +50,7 @@ export async function removeMember(cluster: Cluster, id: string): Promise<void> 
   });
 }
 
-export async function addMember(cluster: Cluster, id: string): Promise<void> {
+export async function addMember(cluster: ProcessCluster, id: string): Promise<void> {
   await waitFor(`${id} to be added`, async () => {
     const leader = await cluster.leader();
     const { address } = cluster.node(id);
@@ -69,7 +69,7 @@ export async function replaceMember({ cluster }: Setup, id: string): Promise<voi
 }
 
 /** Waits until a node has applied what its leader has now. */
-export async function catchUp(cluster: Cluster, id: string): Promise<void> {
+export async function catchUp(cluster: ProcessCluster, id: string): Promise<void> {
   const { appliedIndex: wanted } = await cluster.ask(await cluster.leader(), 'state');
   await waitFor(`${id} to catch up`, async () => {
     const { appliedIndex } = await cluster.ask(id, 'state');

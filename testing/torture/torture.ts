@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
-import type { NodeSpec } from '../../interop/suite/cluster.ts';
+import type { NodeSpec } from '../../interop/suite/process-cluster.ts';
 import { faults } from './faults.ts';
 import type { Setup } from './setup.ts';
 import { checkRules, underLoad } from './under-load.ts';

@@ -1,6 +1,6 @@
 import { seededRandom } from '../../internal/random.ts';
 import { killChildren } from '../../interop/suite/child-process.ts';
-import { Cluster, type NodeSpec } from '../../interop/suite/cluster.ts';
+import { type NodeSpec, ProcessCluster } from '../../interop/suite/process-cluster.ts';
 import { Clients } from './clients.ts';
 import { checkHistory, checkLeaders, checkStates, type StateView } from './rules.ts';
 import type { Setup } from './setup.ts';
@@ -12,7 +12,7 @@ const ASK_LIMIT_MS = 3000;
  */
 const ONE_AT_A_TIME = { maxRPCsInFlight: 1 };
 
-async function viewsOf(cluster: Cluster): Promise<StateView[]> {
+async function viewsOf(cluster: ProcessCluster): Promise<StateView[]> {
   const views = await Promise.all(
     cluster.running().map(async (id): Promise<StateView | null> => {
       try {
@@ -28,7 +28,7 @@ async function viewsOf(cluster: Cluster): Promise<StateView[]> {
 }
 
 /** Compares what clients and nodes have seen so far. @throws Violation */
-export async function checkRules(cluster: Cluster, clients: Clients): Promise<void> {
+export async function checkRules(cluster: ProcessCluster, clients: Clients): Promise<void> {
   checkHistory(clients.history());
   clients.forget();
   checkLeaders(cluster.leaders);
@@ -36,7 +36,7 @@ export async function checkRules(cluster: Cluster, clients: Clients): Promise<vo
 }
 
 /** Stops the clients, and waits until all nodes have the same state. @throws Violation */
-export async function settle(cluster: Cluster, clients: Clients): Promise<void> {
+export async function settle(cluster: ProcessCluster, clients: Clients): Promise<void> {
   // A Go follower can keep entries that conflict with its snapshot. Then it refuses all that
   // follows until a newer snapshot comes, so there must be writes meanwhile (hashicorp/raft#697).
   await cluster.progress();
@@ -71,7 +71,7 @@ export async function underLoad<T>(
   const ready = specs.map((spec) =>
     spec.kind === 'go' ? { ...spec, transport: { ...ONE_AT_A_TIME, ...spec.transport } } : spec,
   );
-  const cluster = await Cluster.started(ready, true);
+  const cluster = await ProcessCluster.started(ready, true);
   const clients = new Clients(cluster, seededRandom(seed + 1), count);
   let isGood = false;
   try {

@@ -108,7 +108,7 @@ func instant(at float64) int64 {
 	return int64(math.Round(at * 1000))
 }
 
-func historyOf(operations []operation) []porcupine.Operation {
+func hisequenceOf(operations []operation) []porcupine.Operation {
 	history := make([]porcupine.Operation, 0, len(operations))
 	for client, op := range operations {
 		one := porcupine.Operation{
@@ -135,7 +135,7 @@ func main() {
 		if err := json.Unmarshal(lines.Bytes(), &operations); err != nil {
 			log.Fatal(err)
 		}
-		switch porcupine.CheckOperationsTimeout(model, historyOf(operations), time.Minute) {
+		switch porcupine.CheckOperationsTimeout(model, hisequenceOf(operations), time.Minute) {
 		case porcupine.Ok:
 			fmt.Println("linearizable")
 		case porcupine.Illegal:

@@ -297,7 +297,7 @@ describe('a pipeline', () => {
     trans.appendEntriesPipeline = () => opened.promise;
     senders.append(effect({ pipelined: true }));
     await turn();
-    peer.removed = true;
+    peer.hasEnded = true;
     senders.closePipeline(peer);
     opened.resolve(pipeline);
     await turn();

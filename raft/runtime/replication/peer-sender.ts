@@ -269,7 +269,9 @@ export function isCurrent(
   { isStopped, node }: NodeContext,
   { peer, epoch }: { readonly peer: Progress; readonly epoch: number },
 ): boolean {
-  return !isStopped && !peer.removed && node.leadership === peer.leadership && peer.epoch === epoch;
+  return (
+    !isStopped && !peer.hasEnded && node.leadership === peer.leadership && peer.epoch === epoch
+  );
 }
 
 /** Closes a pipeline. Its requests fail by themselves, so errors of closing are ignored. */

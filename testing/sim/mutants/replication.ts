@@ -75,7 +75,7 @@ export const brokenReplication: readonly Mutant[] = [
     find:
       "  const { leadership } = 'peer' in input ? input.peer : input;\n" +
       '  if (node.leadership !== leadership) return; // Fault: a reply to an earlier leadership\n' +
-      "  if ('peer' in input && input.peer.removed) return;\n",
+      "  if ('peer' in input && input.peer.hasEnded) return;\n",
     replace:
       '  const { leadership } = node;\n  if (leadership === null) return;\n' +
       "  Object.assign('peer' in input ? input.peer : input, { leadership });\n",

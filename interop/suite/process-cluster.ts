@@ -51,7 +51,7 @@ export function termsOfTwoLeaders(leaders: ReadonlyMap<number, ReadonlySet<strin
 }
 
 /** Real processes on loopback, in a directory of their own. */
-export class Cluster {
+export class ProcessCluster {
   readonly nodes = new Map<string, Node>();
   /** Who led in which term, as far as anybody has seen. */
   readonly leaders = new Map<number, Set<string>>();
@@ -68,17 +68,17 @@ export class Cluster {
   }
 
   /** Makes the nodes known, and starts none. `withLinks` puts a proxy into every link. */
-  static async make(specs: readonly NodeSpec[], withLinks = false): Promise<Cluster> {
+  static async make(specs: readonly NodeSpec[], withLinks = false): Promise<ProcessCluster> {
     const directory = await mkdtemp(path.join(tmpdir(), 'quorate-interop-'));
-    const cluster = new Cluster(directory, withLinks);
+    const cluster = new ProcessCluster(directory, withLinks);
     for (const spec of specs) await cluster.add(spec);
     if (withLinks) await cluster.#link();
     return cluster;
   }
 
-  /** {@link Cluster.make}, then the nodes are started and one of them bootstrapped with all. */
-  static async started(specs: readonly NodeSpec[], withLinks = false): Promise<Cluster> {
-    const cluster = await Cluster.make(specs, withLinks);
+  /** {@link ProcessCluster.make}, then the nodes are started and one of them bootstrapped with all. */
+  static async started(specs: readonly NodeSpec[], withLinks = false): Promise<ProcessCluster> {
+    const cluster = await ProcessCluster.make(specs, withLinks);
     try {
       const members = specs.filter(({ isSpare }) => isSpare !== true);
       await Promise.all(members.map(({ id }) => cluster.start(id)));

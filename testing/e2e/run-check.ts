@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import type { NodeSpec } from '../../interop/suite/cluster.ts';
+import type { NodeSpec } from '../../interop/suite/process-cluster.ts';
 import { asError } from '../../raft/errors.ts';
 import { CONFIG } from '../torture/torture.ts';
 

@@ -3,7 +3,7 @@ import type { ConfigurationFact } from './facts.ts';
 import type { NodeView } from './invariant-checker.ts';
 
 /** What a node did that only some configurations allow. */
-export interface Verdict {
+export interface ConfigurationCheck {
   /** Who did it. */
   readonly node: NodeView;
   /** True for a configuration that allows it. */
@@ -12,7 +12,7 @@ export interface Verdict {
   complain(): void;
 }
 
-interface Pending extends Verdict {
+interface Pending extends ConfigurationCheck {
   /** Up to here, the configurations in its log had been asked. */
   readonly askedUpTo: number;
   /** The node's term when it did it. */
@@ -22,11 +22,11 @@ interface Pending extends Verdict {
 }
 
 /**
- * Verdicts that wait for a disk. A node uses a new configuration before that is written, so the
- * one that allows what it did may still be in its memory alone. The verdict is given when the disk
+ * Checks that wait for a disk. A node uses a new configuration before that is written, so the
+ * one that allows what it did may still be in its memory alone. The check is made when the disk
  * has got all entries that the node had.
  */
-export class PendingVerdicts {
+export class PendingChecks {
   readonly #configurationsOf: (node: NodeView) => readonly ConfigurationFact[];
   #pending: Pending[] = [];
 
@@ -36,8 +36,8 @@ export class PendingVerdicts {
   }
 
   /** No configuration in the log of the node allows it: one that is written later may. */
-  add(verdict: Verdict): void {
-    const { node, allows, complain } = verdict;
+  add(check: ConfigurationCheck): void {
+    const { node, allows, complain } = check;
     const askedUpTo = this.#configurationsOf(node)[0]?.index ?? 0;
     const term = node.raft?.currentTerm();
     this.#pending.push({ node, allows, complain, askedUpTo, term, lastIndex: undefined });
@@ -46,22 +46,22 @@ export class PendingVerdicts {
   /** The node has finished a step. */
   decide(node: NodeView): void {
     if (this.#pending.length === 0) return;
-    this.#pending = this.#pending.filter((verdict) => {
-      if (verdict.node !== node) return true;
+    this.#pending = this.#pending.filter((check) => {
+      if (check.node !== node) return true;
       // A later leader may have made the node forget entries before they were written.
-      const isLost = node.disk.hasFailed || node.raft?.currentTerm() !== verdict.term;
-      if (isLost || this.#isAllowed(verdict)) return false;
-      verdict.lastIndex ??= node.raft?.lastIndex() ?? 0;
+      const isLost = node.disk.hasFailed || node.raft?.currentTerm() !== check.term;
+      if (isLost || this.#isAllowed(check)) return false;
+      check.lastIndex ??= node.raft?.lastIndex() ?? 0;
       const { lastIndex, snapshotIndex } = node.disk.issued;
-      if (Math.max(lastIndex, snapshotIndex) < verdict.lastIndex) return true;
-      verdict.complain();
+      if (Math.max(lastIndex, snapshotIndex) < check.lastIndex) return true;
+      check.complain();
       return false;
     });
   }
 
   /** A node has started a new process: what it had in memory is never written. */
   forget(node: NodeView): void {
-    this.#pending = this.#pending.filter((verdict) => verdict.node !== node);
+    this.#pending = this.#pending.filter((check) => check.node !== node);
   }
 
   #isAllowed({ node, allows, askedUpTo }: Pending): boolean {
