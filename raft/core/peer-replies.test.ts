@@ -27,6 +27,13 @@ describe('the pause after a snapshot request that timed out', () => {
     expect(peer).toMatchObject({ failures: 0, matchIndex: 0 });
   });
 
+  it('ends when the snapshot has replaced a longer log', () => {
+    const { timeOut, report } = leader();
+    report(7);
+    timeOut();
+    expect(report(5)).toMatchObject([{ prevIndex: 5, first: 6 }]);
+  });
+
   it('goes on if the log of the follower was that long before', () => {
     const { timeOut, report } = leader();
     report(7);

@@ -70,10 +70,11 @@ export const onHeartbeatReply: PeerRule<'heartbeatReply'> = (node, sent, out) =>
 
 /**
  * Ends the pause when the follower has installed a snapshot whose request timed out. Otherwise the
- * pauses grow to ten seconds, and after each of them it may need the next snapshot.
+ * pauses grow to ten seconds, and after each of them it may need the next snapshot. Any change
+ * of its last index counts: the snapshot may have replaced a longer log.
  */
 function noticeInstalledSnapshot(node: NodeState, peer: Progress, lastIndex: number, out: Effects) {
-  const isNew = peer.reportedIndex < peer.snapshotIndex && peer.matchIndex < peer.snapshotIndex;
+  const isNew = lastIndex !== peer.reportedIndex && peer.matchIndex < peer.snapshotIndex;
   peer.reportedIndex = lastIndex;
   if (isNew && lastIndex >= peer.snapshotIndex) endPause(node, peer, out);
 }
