@@ -1,14 +1,18 @@
+import { isPromiseLike } from '../../internal/deferred.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { describe } from '../../raft/arguments.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/fsm.ts';
 import { faultKinds } from './fault-kinds.ts';
+import type { DelaySpread } from './network.ts';
 import { drawProfile } from './profile.ts';
 
 /** The requirement for an option, and its check. */
 interface Rule {
   readonly expected: string;
   isValid(value: unknown): boolean;
+  /** The part of an invalid value that is wrong, for people. Default: all of it. */
+  describe?(value: unknown): string;
 }
 
 const wholeNumber = (least: number, most = Number.MAX_SAFE_INTEGER): Rule => ({
@@ -21,7 +25,17 @@ const wholeNumber = (least: number, most = Number.MAX_SAFE_INTEGER): Rule => ({
 });
 const seed = wholeNumber(-Number.MAX_SAFE_INTEGER);
 const aFunction: Rule = { expected: 'a function', isValid: (value) => typeof value === 'function' };
-const makes = (what: string): Rule => ({ ...aFunction, expected: `a function that makes ${what}` });
+const isClass = (value: unknown): boolean =>
+  typeof value === 'function' && /^class\b/.test(Function.prototype.toString.call(value));
+const makes = (what: string): Rule => ({
+  expected: `a function that makes ${what}`,
+  isValid: (value) => aFunction.isValid(value) && !isClass(value),
+  describe: (value) => (isClass(value) ? 'a class: write () => new YourClass()' : describe(value)),
+});
+const aBoolean: Rule = {
+  expected: 'true or false',
+  isValid: (value) => typeof value === 'boolean',
+};
 const numbers: Rule = {
   expected: 'an array of numbers',
   isValid: (value) => Array.isArray(value) && value.every(Number.isSafeInteger),
@@ -31,8 +45,11 @@ const kinds: ReadonlySet<unknown> = new Set(faultKinds);
 const someFaults: Rule = {
   expected: `an array of ${faultKinds.map((kind) => `'${kind}'`).join(', ')}`,
   isValid: (value) => Array.isArray(value) && value.every((kind) => kinds.has(kind)),
+  describe: (value) =>
+    describe(Array.isArray(value) ? value.find((kind) => !kinds.has(kind)) : value),
 };
 const faults: Rule = {
+  ...someFaults,
   expected: `'all' or ${someFaults.expected}`,
   isValid: (value) => value === 'all' || someFaults.isValid(value),
 };
@@ -40,17 +57,32 @@ const crashKind: Rule = {
   expected: "'kill' or 'power-loss'",
   isValid: (value) => value === 'kill' || value === 'power-loss',
 };
-/** A field of a profile is of the same type as what is drawn for it. */
-const sameType = (drawn: unknown): Rule => {
-  const type = typeof drawn;
-  return { expected: `of type ${type}`, isValid: (value) => typeof value === type };
-};
+/** A field of a profile is of the same kind as what is drawn for it. */
+function sameKind(drawn: unknown): Rule {
+  if (typeof drawn === 'boolean') return aBoolean;
+  if (typeof drawn === 'number') {
+    const isValid = (value: unknown): boolean => typeof value === 'number' && value >= 0;
+    return { expected: 'a number, 0 or more', isValid };
+  }
+  const names = Object.keys(Object(drawn));
+  return {
+    expected: `an object with ${names.join(', ')}`,
+    isValid: (value) => anyObject.isValid(value) && names.every((name) => name in Object(value)),
+  };
+}
 
-const ofBoth = { fsm: makes('a state machine'), seed, nodes: wholeNumber(1, 7), faults };
+const spreads: readonly unknown[] = ['even', 'exponential', 'heavy-tail'] satisfies DelaySpread[];
+const ofBoth = {
+  fsm: makes('a state machine'),
+  seed,
+  nodes: wholeNumber(1, 7),
+  faults,
+};
 const ofCluster = {
   ...ofBoth,
   faultEveryMs: wholeNumber(1),
   onlyFaults: numbers,
+  compareResults: aBoolean,
   traceLines: wholeNumber(0),
 };
 const ofReplay = { seed, faults: numbers, commands: numbers };
@@ -59,6 +91,7 @@ const ofHunt = {
   command: makes('a command'),
   runs: wholeNumber(1),
   commandsPerRun: wholeNumber(1),
+  compareResults: aBoolean,
   replay: anyObject,
 };
 const ofSimulation = {
@@ -73,9 +106,16 @@ const ofSimulation = {
   script: aFunction,
   traceLines: wholeNumber(0),
 };
-const ofProfile = Object.fromEntries(
-  Object.entries(drawProfile(seededRandom(1), {})).map(([name, drawn]) => [name, sameType(drawn)]),
-);
+const drawnProfile = Object.entries(drawProfile(seededRandom(1), {}));
+const ofProfile = {
+  ...Object.fromEntries(drawnProfile.map(([name, drawn]) => [name, sameKind(drawn)])),
+  nodes: ofBoth.nodes,
+  workEveryMs: wholeNumber(1),
+  spread: {
+    expected: spreads.map((spread) => `'${spread}'`).join(' or '),
+    isValid: (value: unknown) => spreads.includes(value),
+  },
+};
 
 /** Throws for the first option that is missing, unknown or of another kind. */
 function check(
@@ -86,13 +126,13 @@ function check(
 ): void {
   const given = new Map(Object.entries(Object(options)).filter(([, value]) => value !== undefined));
   for (const name of new Set([...required, ...given.keys()])) {
-    const rule = rules[name];
+    const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
     const value = given.get(name);
     if (rule?.isValid(value) === true) continue;
     const text =
       rule === undefined
         ? `${where}${name} is no option: expected ${Object.keys(rules).join(', ')}`
-        : `${where}${name} must be ${rule.expected}, got ${describe(value)}`;
+        : `${where}${name} must be ${rule.expected}, got ${(rule.describe ?? describe)(value)}`;
     throw new RaftError('ERR_INVALID_ARGUMENT', text);
   }
 }
@@ -110,6 +150,13 @@ export function checkDuration(name: string, value: unknown): void {
   if (typeof value === 'number' && value >= 0 && value < Number.POSITIVE_INFINITY) return;
   const text = `${name} must be a number of milliseconds, 0 or more, got ${describe(value)}`;
   throw new RaftError('ERR_INVALID_ARGUMENT', text);
+}
+
+/** Throws unless `isDone` is a function that answers at once. Calls it. */
+export function checkCondition(isDone: () => unknown): void {
+  check({ isDone }, { isDone: aFunction }, ['isDone']);
+  if (!isPromiseLike(isDone())) return;
+  throw new RaftError('ERR_INVALID_ARGUMENT', 'isDone must return true or false, got a promise');
 }
 
 /** Throws unless a process can crash in that way. */

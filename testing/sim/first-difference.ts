@@ -80,6 +80,12 @@ export function readable(bytes: Uint8Array | null): string {
   return 'value' in known ? shorten(json(known.value)) : JSON.stringify(shorten(known.text));
 }
 
+/** What `apply` has returned, as JSON. Of an error, only name and message count. */
+export function readableResult(result: unknown): string {
+  const plain = result instanceof Error ? `${result.name}: ${result.message}` : result;
+  return attempt(() => json(plain)) ?? 'a value without JSON';
+}
+
 interface Difference {
   readonly path: string;
   readonly a: unknown;

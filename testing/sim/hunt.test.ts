@@ -7,6 +7,7 @@ import type { Log, MaybePromise } from '../../raft/log.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';
 import { MockFSM } from '../kit/mock-fsm.ts';
 import { type HuntOptions, huntClusters } from './hunt.ts';
+import { runSimulation } from './simulator.ts';
 
 interface Command {
   readonly key: string;
@@ -188,6 +189,46 @@ describe('a failure', () => {
   });
 });
 
+describe('results of apply', () => {
+  /** Numbers its commands with a counter that is in no snapshot. */
+  const numbering = () => {
+    let last = 0;
+    return mapWith((...args) => {
+      set(...args);
+      last += 1;
+      return { id: last };
+    })();
+  };
+
+  it('show a variable that no snapshot has', async () => {
+    const found = await failureOf(hunt(numbering));
+    expect(found).toMatch(/^apply\(\) returned different results for entry \d+ .*\n {2}id: \d+ /);
+    expect(found).toContain('All that apply() looks at must be in a snapshot');
+  });
+
+  it('may differ if the test says so', () =>
+    huntClusters({ runs: 10, fsm: numbering, command, compareResults: false }));
+});
+
+it('a command sees the time at which it is proposed', async () => {
+  const behindMs: number[] = [];
+  const stamped = (): Command => ({ key: 'a', value: Date.now() });
+  const fsm = mapWith((_, { value }, log) => void behindMs.push(log.appendedAt.getTime() - value));
+  await huntClusters({ runs: 3, faults: [], fsm, command: stamped });
+  expect(behindMs.length).toBeGreaterThan(0);
+  // The clocks of servers are wrong by some seconds, and all go forward by up to a day.
+  expect(Math.max(...behindMs.map(Math.abs))).toBeLessThan(10_000);
+});
+
+it.each<[object, string]>([
+  [{ nodes: 0 }, 'profile.nodes must be a whole number from 1 to 7, got 0'],
+  [{ limits: null }, 'profile.limits must be an object with '],
+  [{ applyMs: -1 }, 'profile.applyMs must be a number, 0 or more, got -1'],
+  [{ spread: 'x' }, "profile.spread must be 'even' or "],
+])('runSimulation refuses the profile %o', (profile, message) =>
+  expect(runSimulation({ seed: 1, profile })).rejects.toThrow(message),
+);
+
 describe('huntClusters refuses by name', () => {
   const right = { fsm: (): FSM => new MockFSM(), command: () => utf8('a') };
   it.each<[object, string]>([
@@ -203,6 +244,11 @@ describe('huntClusters refuses by name', () => {
     [{ fsm: right.fsm }, 'command must be a function that makes a command, got undefined'],
     [{ ...right, replay: { seed: 1 } }, 'replay.faults must be an array of numbers'],
     [{ ...right, fsm: () => ({}) }, 'fsm must return an object with apply(), snapshot() and'],
+    [{ ...right, faults: ['kill', 'fire'] }, ', got "fire"'],
+    [{ ...right, fsm: MockFSM }, 'got a class: write () => new YourClass()'],
+    [{ ...right, valueOf: 1 }, 'valueOf is no option'],
+    [{ ...right, command: async () => utf8('a') }, 'must return a command, got a promise'],
+    [{ ...right, replay: { seed: 1, faults: [], commands: [31] } }, 'from 1 to 30, got 31'],
     [{ ...right, command: () => 'a' }, 'command must return a Uint8Array'],
   ])('%o', async (options, message) => {
     const run = huntClusters(

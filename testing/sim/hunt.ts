@@ -1,4 +1,5 @@
 import { copyBytes } from '../../internal/bytes.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
@@ -53,6 +54,8 @@ export interface HuntOptions<F extends FSM> {
   readonly faults?: readonly FaultKind[] | 'all';
   /** How many commands each cluster gets, 1 or more. Default 30. */
   readonly commandsPerRun?: number;
+  /** Whether `apply` must return the same on all servers, compared as JSON. Default true. */
+  readonly compareResults?: boolean;
   /** Runs nothing but this, which the error of a failure has printed. */
   readonly replay?: Replay;
 }
@@ -109,8 +112,8 @@ class Scenario<F extends FSM> {
     const drawnNodes = oneOf(random, [3, 3, 3, 5, 2, 4]);
     // A restart is what a state machine most often does not survive.
     const kinds: readonly FaultKind[] = [...drawn.kinds, 'kill', 'kill', 'kill', 'kill'];
-    const { fsm, faults = kinds, nodes = drawnNodes } = options;
-    this.#options = { seed, fsm, faults, nodes, faultEveryMs: drawn.everyMs };
+    const { fsm, faults = kinds, nodes = drawnNodes, compareResults = true } = options;
+    this.#options = { seed, fsm, faults, nodes, compareResults, faultEveryMs: drawn.everyMs };
     this.commands = planCommands(options, seededRandom(hashText(`${seed} commands`)));
   }
 
@@ -146,9 +149,11 @@ function planCommands<F extends FSM>(
   random: Random,
 ): readonly PlannedCommand[] {
   const clock = new SimProcess(new Scheduler(), 'client');
-  const performanceNowMs = (): number => clock.monotonicMs();
+  let passedMs = 0;
+  const performanceNowMs = (): number => passedMs;
   const platform = { clock, performanceNowMs, random, used: new Set<string>() };
   let atMs = 300;
+  let skippedMs = 0;
   return onPlatform(platform, () => {
     const encoder = fsm('n1');
     checkStateMachine(encoder);
@@ -156,12 +161,19 @@ function planCommands<F extends FSM>(
       atMs += randomInteger(random, 1, random.next() < 0.1 ? 400 : 40);
       // Log-uniform up to a day, because a time to live may be seconds, minutes or hours.
       const skipMs = random.next() < 0.1 ? Math.round(DAY_MS ** random.next()) : 0;
+      skippedMs += skipMs;
+      // A command may contain the time at which it is proposed.
+      clock.jump(atMs + skippedMs - passedMs);
+      passedMs = atMs + skippedMs;
       return { number: at + 1, atMs, skipMs, bytes: encodeCommand(encoder, command()) };
     });
   });
 }
 
 function encodeCommand(fsm: FSM, command: unknown): Uint8Array {
+  if (isPromiseLike(command)) {
+    throw new RaftError('ERR_INVALID_ARGUMENT', 'command must return a command, got a promise');
+  }
   if ('encode' in fsm && typeof fsm.encode === 'function') return fsm.encode(command);
   if (command instanceof Uint8Array) return copyBytes(command);
   const text = 'command must return a Uint8Array, or any value for a typedFSM';
@@ -227,6 +239,11 @@ export async function huntClusters<F extends FSM>(options: HuntOptions<F>): Prom
   if (replay !== undefined) {
     const scenario = new Scenario(options, replay.seed);
     const commands = scenario.commands.filter(({ number }) => replay.commands.includes(number));
+    const { length } = scenario.commands;
+    if (replay.commands.some((number) => number < 1 || number > length)) {
+      const text = `replay.commands must be from 1 to ${length}, got ${replay.commands.join(', ')}`;
+      throw new RaftError('ERR_INVALID_ARGUMENT', `${text}: was commandsPerRun changed?`);
+    }
     const failure = await scenario.run(commands, replay.faults, ALL_LINES);
     if (failure === null) return;
     const { message } = describeFailure('the replay', replay.seed, { failure, commands });

@@ -1,7 +1,7 @@
-import { bytesEqual } from '../../internal/bytes.ts';
+import { bytesEqual, utf8 } from '../../internal/bytes.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { type Log, LogType } from '../../raft/log.ts';
-import { firstDifference, readable } from './first-difference.ts';
+import { firstDifference, readable, readableResult } from './first-difference.ts';
 import { hashBytes } from './trace.ts';
 
 /** What a replica was at one moment. */
@@ -11,6 +11,12 @@ export interface ReplicaState {
   readonly bytes: Uint8Array;
   /** How it came to this state, for people; empty when it has applied every entry once. */
   readonly past: string;
+}
+
+/** What a server has returned for an entry. */
+interface Result {
+  readonly state: Pick<ReplicaState, 'id' | 'past'>;
+  readonly text: string;
 }
 
 /** States that are kept for comparison; the oldest are forgotten beyond that. */
@@ -45,9 +51,12 @@ export class Replicas {
   /** Which method has used which global, and the last entry for which it did. */
   readonly #used = new Map<string, number>();
   #empty: ReplicaState | null = null;
+  /** The first result of each entry; `null` if results are not compared. */
+  readonly #results: Map<number, Result> | null;
 
   /** @param violated is told what is wrong */
-  constructor(violated: (message: string) => void) {
+  constructor(violated: (message: string) => void, compareResults: boolean) {
+    this.#results = compareResults ? new Map() : null;
     this.#violated = violated;
   }
 
@@ -91,6 +100,22 @@ export class Replicas {
     else this.compare(first, state, () => nameOf(logs));
   }
 
+  /** A replica has returned `result` for an entry. A result shows state that no snapshot has. */
+  returned({ id, past }: ReplicaState, log: Log, result: unknown): void {
+    if (this.#results === null || log.type !== LogType.LogCommand) return;
+    const text = readableResult(result);
+    const first = this.#results.get(log.index);
+    if (first === undefined) this.#results.set(log.index, { state: { id, past }, text });
+    if (first === undefined || first.text === text) return;
+    const ofFirst = first.state.id === id ? 'before a restart' : `on ${first.state.id}`;
+    this.report(
+      `apply() returned different results for ${nameOf([log])}`,
+      firstDifference(utf8(first.text), utf8(text), ofFirst, `on ${id}`),
+      ...this.#causes(first.state, { id, past }),
+      'If results may differ between servers, set compareResults: false.',
+    );
+  }
+
   /** Two replicas have applied the same, up to the entry that `last` names. */
   compare(a: ReplicaState, b: ReplicaState, last: () => string): void {
     if (bytesEqual(a.bytes, b.bytes)) return;
@@ -106,7 +131,7 @@ export class Replicas {
     );
   }
 
-  #causes(a: ReplicaState, b: ReplicaState): readonly string[] {
+  #causes(a: Result['state'], b: Result['state']): readonly string[] {
     const used = [...this.#used].map(([what, index]) => {
       const instead = /Date|performance/.test(what) ? INSTEAD_OF_CLOCK : INSTEAD_OF_CHANCE;
       return `${what}, last at entry ${index}: ${instead}`;

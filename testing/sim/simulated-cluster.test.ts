@@ -111,7 +111,10 @@ describe('a simulated cluster with a state machine of a user', () => {
   it('says when something does not happen in time, or what it does not know', async () => {
     await using cluster = newSimulatedCluster({ seed: 1, nodes: 1, fsm: () => new WordCount() });
     await expect(cluster.until(() => false, 100)).rejects.toMatchObject({ code: 'ERR_SIMULATION' });
-    expect(() => cluster.crash('n9')).toThrow('expected one of n1, got n9');
+    expect(() => cluster.crash('n9')).toThrow('id must be one of n1, got n9');
+    const until = (isDone: unknown) => Reflect.apply(cluster.until, cluster, [isDone]);
+    await expect(until(5)).rejects.toThrow('isDone must be a function, got 5');
+    await expect(until(async () => true)).rejects.toThrow('true or false, got a promise');
     expect(() => Reflect.apply(cluster.crash, cluster, ['n1', 'powerloss'])).toThrow(
       `kind must be 'kill' or 'power-loss', got "powerloss"`,
     );
@@ -121,6 +124,14 @@ describe('a simulated cluster with a state machine of a user', () => {
     expect(() => newSimulatedCluster({ seed: 1, nodes: 0, fsm: () => new WordCount() })).toThrow(
       'nodes must be a whole number from 1 to 7, got 0',
     );
+  });
+
+  it('runs nothing after it was closed, also if its nodes were still starting', async () => {
+    const cluster = newSimulatedCluster({ seed: 1, fsm: () => new WordCount() });
+    await cluster.close();
+    await cluster.close();
+    await expect(cluster.apply(utf8('a'))).rejects.toThrow('this simulated cluster is closed');
+    await expect(cluster.run(1)).rejects.toThrow('this simulated cluster is closed');
   });
 
   it('waits for 200 election timeouts unless it is told how long', async () => {

@@ -8,7 +8,12 @@ import type { FSM } from '../../raft/fsm.ts';
 import type { ApplyFuture } from '../../raft/future.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import { LIMITS } from '../../raft/runtime/limits.ts';
-import { checkClusterOptions, checkCrashKind, checkDuration } from './check-options.ts';
+import {
+  checkClusterOptions,
+  checkCondition,
+  checkCrashKind,
+  checkDuration,
+} from './check-options.ts';
 import { SimCluster } from './cluster.ts';
 import { isolate } from './fault.ts';
 import { FaultInjector } from './fault-injector.ts';
@@ -46,6 +51,8 @@ export interface SimulatedClusterOptions<F extends FSM> {
   readonly faultEveryMs?: number;
   /** The numbers of the faults that occur, from 1; the others are left out. Default: all. */
   readonly onlyFaults?: readonly number[];
+  /** Whether `apply` must return the same on all servers, compared as JSON. Default true. */
+  readonly compareResults?: boolean;
   /** How many lines the trace keeps; 0 for no trace, which is faster. Default 200. */
   readonly traceLines?: number;
 }
@@ -71,6 +78,7 @@ export class SimulatedCluster<F extends FSM> {
   /** The process of each command that was given to a node and has no answer yet. */
   readonly #unanswered = new Map<number, SimProcess>();
   #commands = 0;
+  #isClosed = false;
 
   /** Prefer {@link newSimulatedCluster}. */
   constructor(options: SimulatedClusterOptions<F>) {
@@ -87,7 +95,7 @@ export class SimulatedCluster<F extends FSM> {
     const recorder = write === null ? {} : newTraceRecorder(write);
     this.#checker = new InvariantChecker(rules, recorder, () => this.#scheduler.nowMs);
     const violated = (message: string) => this.#checker.violated('state machine', message);
-    this.#machines = new UserMachines(fsm, randomFor, violated);
+    this.#machines = new UserMachines(fsm, randomFor, violated, options.compareResults ?? true);
     const network = new SimNetwork(this.#scheduler, randomFor('network'), this.#checker);
     const alone = { spares: 0, neighbours: 0, oldNodes: false };
     const roomy = { limits: LIMITS, maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES };
@@ -151,12 +159,15 @@ export class SimulatedCluster<F extends FSM> {
   /** Lets virtual time pass. Rejects when a rule of Raft is broken. */
   async run(ms: number): Promise<void> {
     checkDuration('ms', ms);
+    this.#checkOpen();
     await this.#until(() => false, ms);
   }
 
   /** Lets time pass until `isDone`; rejects with `ERR_SIMULATION` when `limitMs` pass before. */
   async until(isDone: () => boolean, limitMs = this.#defaultLimitMs()): Promise<void> {
+    checkCondition(isDone);
     checkDuration('limitMs', limitMs);
+    this.#checkOpen();
     if (await this.#until(isDone, limitMs)) return;
     const running = this.#machines.running(this.ids);
     if (running === null) {
@@ -265,12 +276,20 @@ export class SimulatedCluster<F extends FSM> {
     await this.run(0);
   }
 
-  /** Shuts every node down. */
+  /** Shuts every node down. Methods that let time pass reject afterwards. */
   async close(): Promise<void> {
+    if (this.#isClosed) return;
     this.#injector.stop();
     const isDone = this.#cluster.shutDown();
-    if (this.#checker.violation === null) return this.until(isDone);
-    for (const node of this.#cluster.nodes) node.crash('kill');
+    try {
+      if (this.#checker.violation === null) await this.until(isDone);
+    } finally {
+      this.#isClosed = true;
+      // A node that is still starting cannot be shut down.
+      const isBroken = this.#checker.violation !== null;
+      for (const node of this.#cluster.nodes)
+        if (isBroken || node.raft === null) node.crash('kill');
+    }
   }
 
   /** Closes the cluster at the end of an `await using` block. */
@@ -294,6 +313,10 @@ export class SimulatedCluster<F extends FSM> {
     return { future: answered[0] ?? null };
   }
 
+  #checkOpen(): void {
+    if (this.#isClosed) throw new RaftError('ERR_SIMULATION', 'this simulated cluster is closed');
+  }
+
   #defaultLimitMs(): number {
     const timeouts = this.#cluster.nodes.map(({ profile }) => profile.electionTimeoutMs);
     return Math.ceil(LIMIT_ELECTION_TIMEOUTS * Math.max(...timeouts));
@@ -314,7 +337,7 @@ export class SimulatedCluster<F extends FSM> {
   #node(id: ServerID): SimNode {
     const node = this.#cluster.nodes.find((one) => one.id === id);
     if (node !== undefined) return node;
-    throw new RaftError('ERR_INVALID_ARGUMENT', `expected one of ${this.ids}, got ${id}`);
+    throw new RaftError('ERR_INVALID_ARGUMENT', `id must be one of ${this.ids}, got ${id}`);
   }
 
   async #until(isDone: () => boolean, ms: number): Promise<boolean> {

@@ -35,10 +35,11 @@ export class UserMachines<F extends FSM> {
     make: (id: ServerID) => F,
     newRandom: (what: string) => Random,
     violated: (message: string) => void,
+    compareResults: boolean,
   ) {
     this.#make = make;
     this.#newRandom = newRandom;
-    this.#replicas = new Replicas(violated);
+    this.#replicas = new Replicas(violated, compareResults);
   }
 
   /** Makes the state machine of a process that starts. */

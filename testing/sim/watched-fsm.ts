@@ -209,6 +209,8 @@ export class WatchedFSM implements FSM {
     const state = this.#describe(await this.#look());
     this.#checkBytes(`${method} of entry ${this.#lastIndex}`);
     this.#replicas.applied(state, copies);
+    const results = method === 'applyBatch()' && Array.isArray(response) ? response : [response];
+    for (const [at, log] of copies.entries()) this.#replicas.returned(state, log, results[at]);
     return response;
   }
 
