@@ -5,9 +5,29 @@ import { RaftError } from '../../raft/errors.ts';
 import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
 import { describeMessage } from './copy-message.ts';
 import { hashOfLog } from './facts.ts';
+import { hashBytes, hashText } from './trace.ts';
+
+function mix(hash: number, value: number): number {
+  return Math.imul(hash ^ value, 0x01000193) ^ (hash >>> 15);
+}
+
+/** A hash of {@link textOf}. Most messages are appends, and to make their text takes long. */
+function contentOf(message: RPCRequest | RPCReply): number {
+  let hash = hashBytes(message.rpcHeader.id);
+  if (message.kind === 'AppendEntriesResponse') {
+    return mix(mix(mix(hash, message.success ? 1 : 2), message.term), message.lastLog);
+  }
+  if (message.kind !== 'AppendEntriesRequest') return hashText(textOf(message));
+  hash = mix(mix(hash, message.term), message.leaderCommitIndex);
+  hash = mix(mix(hash, message.prevLogEntry), message.prevLogTerm);
+  for (const log of message.entries ?? []) {
+    hash = mix(mix(mix(hash, log.index), log.term), hashOfLog(log));
+  }
+  return hash;
+}
 
 /** All fields of a message that affect its receiver. */
-function contentOf(message: RPCRequest | RPCReply): string {
+function textOf(message: RPCRequest | RPCReply): string {
   const text = `${describeMessage(message)} of ${utf8ToString(message.rpcHeader.id)}`;
   if (message.kind !== 'AppendEntriesRequest' || message.entries === null) return text;
   const hash = message.entries.reduce((sum, log) => (31 * sum + hashOfLog(log)) | 0, 0);
@@ -16,7 +36,7 @@ function contentOf(message: RPCRequest | RPCReply): string {
 
 /** Requests that must arrive in the order in which they were sent: a pipeline, or a single call. */
 export class RequestSequence {
-  readonly #contents: string[] = [];
+  readonly #contents: number[] = [];
   /** What may come next. Equal requests leave it open which sequence one belongs to. */
   #next: ReadonlySet<number> = new Set([0]);
 
@@ -26,22 +46,21 @@ export class RequestSequence {
   }
 
   /** Another request was sent. */
-  add(content: string): void {
+  add(content: number): void {
     this.#contents.push(content);
   }
 
   /** True when a request with this content may come next. */
-  expects(content: string): boolean {
+  expects(content: number): boolean {
     for (const at of this.#next) if (this.#contents[at] === content) return true;
     return false;
   }
 
   /** A request with this content arrived; `isCertain` when it can be of no other sequence. */
-  arrived(content: string, isCertain: boolean): void {
-    const after = [...this.#next]
-      .filter((at) => this.#contents[at] === content)
-      .map((at) => at + 1);
-    this.#next = new Set(isCertain ? after : [...this.#next, ...after]);
+  arrived(content: number, isCertain: boolean): void {
+    const next = new Set(isCertain ? [] : this.#next);
+    for (const at of this.#next) if (this.#contents[at] === content) next.add(at + 1);
+    this.#next = next;
   }
 }
 
@@ -57,7 +76,7 @@ export class DeliveryCheck {
   /** From where and under which address each server was reached. */
   readonly #routes = new Map<ServerAddress, Set<string>>();
   /** How many answers of each kind are on their way. */
-  readonly #answers = new Map<string, number>();
+  readonly #answers = new Map<number, number>();
 
   /** A connection from `from` to the address `called` leads to the server at `reached`. */
   connected(from: ServerAddress, called: ServerAddress, reached: ServerAddress): void {
@@ -90,21 +109,25 @@ export class DeliveryCheck {
       sequence.arrived(content, possible.length === 1);
       if (sequence.isOver) sequences.delete(sequence);
     }
-    return possible.length > 0 ? null : `got a request that was not sent to it now: ${content}`;
+    if (possible.length > 0) return null;
+    return `got a request that was not sent to it now: ${textOf(request)}`;
   }
 
   /** A node answered a request. */
   replySent(request: RPCRequest, reply: RPCReply): void {
-    const answer = `${contentOf(reply)} to ${contentOf(request)}`;
+    const answer = mix(contentOf(request), contentOf(reply));
     this.#answers.set(answer, (this.#answers.get(answer) ?? 0) + 1);
   }
 
   /** A transport gave its node the reply to a request. */
   replyReceived(request: RPCRequest, reply: RPCReply): string | null {
-    const answer = `${contentOf(reply)} to ${contentOf(request)}`;
+    const answer = mix(contentOf(request), contentOf(reply));
     const count = this.#answers.get(answer) ?? 0;
-    this.#answers.set(answer, count - 1);
-    return count > 0 ? null : `got an answer that nobody gave: ${answer}`;
+    if (count === 0)
+      return `got an answer that nobody gave: ${textOf(reply)} to ${textOf(request)}`;
+    if (count === 1) this.#answers.delete(answer);
+    else this.#answers.set(answer, count - 1);
+    return null;
   }
 
   /** A call failed. */

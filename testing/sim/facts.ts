@@ -52,6 +52,8 @@ export function hashOfLog(log: Log): number {
 export class Facts {
   /** The last command that the state machine of each node has applied, or had in a snapshot. */
   readonly stateIndexes = new Map<ServerID, number>();
+  /** True once a user has offered a state to restore. */
+  hasUserRestores = false;
   /** Every node that ever ran. */
   readonly nodes: NodeView[] = [];
   /** What servers have answered to candidates and leaders. */
@@ -94,11 +96,12 @@ export class Facts {
    * True while a leader replaces its state by a snapshot of a user, and does nothing else: its
    * state machine reads the snapshot, then the disk keeps it, and then deletes the whole log, which
    * ends before the snapshot does. Only this puts the state or a snapshot of a leader before its
-   * log.
+   * log. Before that, it waits until the state machine has applied all committed entries.
    */
-  replacesItsState({ id, disk, isRestoring }: NodeView): boolean {
+  replacesItsState({ id, raft, disk, isRestoring }: NodeView): boolean {
     const { lastIndex, snapshotIndex } = disk.issued;
     const stateIndex = this.stateIndexes.get(id) ?? 0;
+    if (this.hasUserRestores && (raft?.commitIndex() ?? 0) - stateIndex > MAX_UNSEEN) return true;
     const isKept = stateIndex <= Math.max(lastIndex, snapshotIndex);
     return isRestoring || !isKept || (lastIndex > 0 && lastIndex < snapshotIndex);
   }

@@ -289,6 +289,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
 
   /** A user wants a state to be restored. */
   offered(state: FSMState): void {
+    this.facts.hasUserRestores = true;
     for (const tell of this.#watching('offered')) tell(state);
   }
 

@@ -1,3 +1,5 @@
+import { DEFAULT_MAX_COMMAND_BYTES } from '../../raft/config.ts';
+import { LIMITS } from '../../raft/runtime/limits.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import type { Profile } from './profile.ts';
 
@@ -227,5 +229,33 @@ export const SIBLINGS: Partial<Profile> = {
   mixedConfigs: false,
   oldNodes: false,
   realTransport: true,
+  workEveryMs: 100_000,
+};
+
+/** Clusters for `crashWithinWrites`: the recommended store, whose log is often deleted. */
+export const SHORT_FILES: Partial<Profile> = {
+  ...JOINS,
+  spares: 0,
+  oldNodes: false,
+  segmentBytes: 2_000,
+  paddingBytes: 0,
+  heartbeatTimeoutMs: 100,
+  electionTimeoutMs: 100,
+  trailingLogs: 0,
+  snapshotThreshold: 1,
+  snapshotIntervalMs: 50,
+  diskSpeed: { minSyncMs: 1, maxSyncMs: 3 },
+};
+
+/** Clusters whose files of the log are as large as real ones, and longer than one read. */
+export const LONG_FILES: Partial<Profile> = {
+  ...JOINS,
+  spares: 0,
+  segmentBytes: 1 << 20,
+  paddingBytes: 9_000,
+  maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES,
+  limits: LIMITS,
+  proposalsPerSecond: 150,
+  snapshotThreshold: 1_000_000,
   workEveryMs: 100_000,
 };

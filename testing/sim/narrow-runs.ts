@@ -9,11 +9,13 @@ import {
   JOINS,
   LATE_ANSWERS,
   LONELY_RESTORES,
+  LONG_FILES,
   LONG_LEASES,
   OLD_DISKS,
   ORPHANS,
   PROMOTIONS,
   RESTORES_ONLY,
+  SHORT_FILES,
   SIBLINGS,
   SNAPSHOTS,
   TRANSFERS,
@@ -38,7 +40,14 @@ import {
   slowDownTheLeader,
   writeToNeighbours,
 } from './scripts.ts';
+import {
+  crashAtHighIndexes,
+  crashWithinWrites,
+  restartAfterOrphans,
+  restartAll,
+} from './store-scripts.ts';
 import { hashText } from './trace.ts';
+import { transferPastASlowDisk } from './transfer-scripts.ts';
 
 /** What a narrow run fixes; the rest is drawn as in any other run. */
 type NarrowRun = Pick<SimulationOptions, 'durationMs' | 'faults' | 'profile' | 'script'>;
@@ -104,6 +113,26 @@ const lostSnapshotNames: NarrowRun = {
   faults: ['isolate', 'pause'],
 };
 const orphanedChanges = scripted({ ...ORPHANS, nodes: 5, proposalsPerSecond: 0 }, orphanChanges);
+const slowNonvoter = scripted(
+  { ...LATE_ANSWERS, nodes: 3, userRestores: false, workEveryMs: 100_000, proposalsPerSecond: 200 },
+  transferPastASlowDisk,
+);
+const crashesInWrites = scripted(SHORT_FILES, crashWithinWrites);
+const highIndexes = scripted(
+  {
+    ...SHORT_FILES,
+    userRestores: true,
+    trailingLogs: 1000,
+    workEveryMs: 100_000,
+    proposalsPerSecond: 100,
+  },
+  crashAtHighIndexes,
+);
+const longFiles = scripted(LONG_FILES, restartAll);
+const replacedChanges = scripted(
+  { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
+  restartAfterOrphans,
+);
 const siblings: NarrowRun = { ...scripted(SIBLINGS, writeToNeighbours), profile: SIBLINGS };
 
 /** More of them. What is added at its end leaves the other narrow runs to their seeds. */
@@ -133,6 +162,17 @@ const laterRuns: readonly NarrowRun[] = [
   orphanedChanges,
   orphanedChanges,
   orphanedChanges,
+  slowNonvoter,
+  slowNonvoter,
+  crashesInWrites,
+  crashesInWrites,
+  highIndexes,
+  highIndexes,
+  highIndexes,
+  longFiles,
+  longFiles,
+  replacedChanges,
+  replacedChanges,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -30,9 +30,10 @@ const MIN_LOADED_MS = 200_000;
 
 /**
  * Some of it follows from faults: a reply is lost, or a server without pre-votes was cut off. These
- * bounds are at least twice what hunts of the code as it is have shown.
+ * bounds leave room for chance in a short hunt. Long hunts show 7 elections, 5 leaders that step
+ * down, 1 snapshot and almost no requests for votes.
  */
-const MAX_PER_MINUTE = { elections: 14, stepDowns: 15, repeatedVotes: 5, resentSnapshots: 5 };
+const MAX_PER_MINUTE = { elections: 14, stepDowns: 11, repeatedVotes: 1, resentSnapshots: 3 };
 const MAX_RESENT_PERCENT = 4;
 
 /** What was needless in `loadedMs` of virtual time, and whether it is more than it used to be. */

@@ -225,7 +225,13 @@ describe('a seed that found a bug', () => {
     runCleanly({ seed: 260615821, strikes: [1, 3, 4, 5, 6, 8, 17, 24] }));
 });
 
+it('a follower gets entries at once when a late snapshot has replaced its longer log', () =>
+  runCleanly({ seed: 1953686820, strikes: [] }));
+
 describe('a seed on which an invariant was wrong', () => {
+  it('lets a leader that restores wait until its state machine has applied a backlog', () =>
+    runCleanly({ seed: 1495021658, strikes: [] }));
+
   it('counts by any of three configurations that a slow leader writes at once', () =>
     runCleanly({ seed: 1274127903, strikes: [1] }));
 

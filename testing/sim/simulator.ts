@@ -239,7 +239,7 @@ class Simulation {
       const isOver = () => isDone() || this.#cluster.progress(this.#backlogEnd) !== before;
       const hasMoved = await this.#until(isOver, leftMs);
       const waitMs = this.#scheduler.nowMs - startMs;
-      this.#longestWaitMs = Math.max(this.#longestWaitMs, waitMs);
+      if (hasMoved) this.#longestWaitMs = Math.max(this.#longestWaitMs, waitMs);
       if (isDone() || this.#checker.violation !== null) return true;
       if (!hasMoved || this.#scheduler.nowMs >= endMs) return false;
     }

@@ -25,13 +25,15 @@ export interface UserState {
  * Makes a state for the cluster of a leader, and shows it to the checker.
  *
  * @param number tells it from others
+ * @param aheadBy how far its index is after the end of the log
  */
 export async function newUserState(
   raft: RaftNode,
   checker: InvariantChecker,
   number: number,
+  aheadBy = RESTORE_AHEAD,
 ): Promise<UserState> {
-  const ahead = raft.lastIndex() + RESTORE_AHEAD;
+  const ahead = raft.lastIndex() + aheadBy;
   const index = ahead + 1;
   const bytes = utf8(`${index} 0 ${number}\nk1 restored${number} ${index}\n`);
   const meta: SnapshotMeta = {

@@ -143,13 +143,17 @@ export class Entries {
     return Promise.resolve(logs).finally(() => this.#watchdog?.end(watched));
   }
 
-  #evict(durableIndex: number, neededFrom: number): void {
+  #isOverLimit(neededFrom: number): boolean {
     const { recentEntries, recentBytes } = this.#limits;
-    while (this.#recent.length > 1) {
-      const share = this.#firstIndex < neededFrom ? UNNEEDED_SHARE : 1;
-      if (this.#recent.length <= recentEntries && this.#bytes <= share * recentBytes) return;
+    if (this.#recent.length > recentEntries) return true; // Limit: entries in memory
+    const share = this.#firstIndex < neededFrom ? UNNEEDED_SHARE : 1;
+    if (this.#bytes > share * recentBytes) return true; // Limit: bytes of entries in memory
+    return false;
+  }
+
+  #evict(durableIndex: number, neededFrom: number): void {
+    while (this.#recent.length > 1 && this.#isOverLimit(neededFrom)) {
       if (this.#firstIndex > durableIndex) return; // Limit: the oldest entry is not durable yet
-      // Limit: the oldest entry leaves the memory
       const dropped = this.#recent.shift();
       this.#firstIndex += 1;
       if (dropped !== undefined) this.#bytes -= sizeOf(dropped);

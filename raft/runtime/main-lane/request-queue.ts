@@ -43,14 +43,18 @@ export class RequestQueue<T extends QueuedRequest> {
 
   /** Adds `request`, or rejects it at once if the queue is full. */
   enqueue(request: T): boolean {
-    const { waitingRequests, waitingBytes } = this.#limits;
-    if (this.length >= waitingRequests || this.#bytes > waitingBytes) {
-      // Limit: the queue is full
+    if (this.#isFull()) {
       request.reject(ErrEnqueueTimeout);
       return false;
     }
     this.#add(request);
     return true;
+  }
+
+  #isFull(): boolean {
+    if (this.length >= this.#limits.waitingRequests) return true; // Limit: requests in the queue
+    if (this.#bytes > this.#limits.waitingBytes) return true; // Limit: bytes in the queue
+    return false;
   }
 
   /** The caller of a queued request has given up. */

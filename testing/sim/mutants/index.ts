@@ -16,6 +16,7 @@ import { brokenSenders } from './senders.ts';
 import { brokenStorage } from './storage.ts';
 import { brokenTransport } from './transport.ts';
 import { brokenUnseen } from './unseen.ts';
+import { brokenUnseenStore } from './unseen-store.ts';
 
 /** Every bug that is planted on purpose. */
 export const mutants: readonly Mutant[] = [
@@ -36,4 +37,5 @@ export const mutants: readonly Mutant[] = [
   ...brokenUnseen,
   ...brokenAgain,
   ...brokenLater,
+  ...brokenUnseenStore,
 ];

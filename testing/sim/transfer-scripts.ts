@@ -1,0 +1,27 @@
+import { hasVote } from '../../raft/configuration.ts';
+import type { SimCluster } from './cluster.ts';
+
+/** So slow that requests of several leaders arrive during one write. */
+const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };
+
+/**
+ * Two servers transfer the leadership to each other, again and again. The third has a slow
+ * disk and no vote, so it handles the entries of several terms in one step.
+ */
+export function transferPastASlowDisk({ nodes, world }: SimCluster): void {
+  const [slow, ...fast] = nodes;
+  const transfer = (): void => {
+    const leader = nodes.find(({ isLeader }) => isLeader);
+    const to = fast.find((node) => node !== leader);
+    if (slow === undefined || leader === undefined || to === undefined) return;
+    if (leader !== slow) for (const disk of slow.disks) disk.speed = SLOW_DISK;
+    leader.process?.deliver(0, () => {
+      const { raft } = leader;
+      if (raft === null) return;
+      const members = raft.getConfiguration().configuration();
+      if (leader !== slow && hasVote(members, slow.id)) raft.demoteVoter(slow.id);
+      else raft.leadershipTransferToServer(to.id, to.address);
+    });
+  };
+  for (let atMs = 405; atMs < 1900; atMs += 200) world.scheduler.schedule(atMs, transfer);
+}
