@@ -13,6 +13,7 @@ import { freezeLog } from './disk-log-store.ts';
 function unshare<T extends object>(copy: T): T {
   for (const field in copy) {
     const value: unknown = copy[field];
+    if (typeof value !== 'object') continue;
     if (value instanceof Uint8Array) Reflect.set(copy, field, copyBytes(value));
     else if (Array.isArray(value)) Reflect.set(copy, field, Object.freeze(value.map(freezeLog)));
   }
@@ -46,7 +47,8 @@ export function copyMessage<M extends RPCRequest | RPCReply>(
 ): M {
   const own = message.rpcHeader;
   const rpcHeader = copyHeader(name === null ? own : { ...own, addr: utf8(name) }, isOld);
-  const copy: M = Reflect.construct(message.constructor, [{ ...message, rpcHeader }]);
+  const copy: M = Reflect.construct(message.constructor, [message]);
+  Object.assign(copy, { rpcHeader });
   return Object.freeze(unshare(copy));
 }
 

@@ -12,6 +12,13 @@ function hasWrittenAll({ disk, stableDisk }: NodeView): boolean {
   return disk.isIdle && stableDisk.isIdle;
 }
 
+/** Grows with everything that may change the configuration of a leader. */
+function progressOf({ raft, disk: { issued } }: NodeView): number {
+  if (raft === null) return 0;
+  const onDisk = issued.lastIndex + issued.snapshotIndex;
+  return raft.currentTerm() + raft.lastIndex() + raft.commitIndex() + onDisk;
+}
+
 function isSame({ servers: ones }: Configuration, { servers: others }: Configuration): boolean {
   const isThere = ({ id, address, suffrage }: Server, at: number): boolean => {
     const other = others[at];
@@ -22,8 +29,8 @@ function isSame({ servers: ones }: Configuration, { servers: others }: Configura
 
 /**
  * A server uses the latest configuration in its log, committed or not, and no other, such as
- * that of a truncated entry. Leaders are checked after every event, other nodes when they
- * start or campaign, and after each truncation, as soon as the disk is idle.
+ * that of a truncated entry. Leaders are checked whenever their log changes, other nodes when
+ * they start or campaign, and after each truncation, as soon as the disk is idle.
  */
 export const newestConfigurationInForce: Invariant = {
   name: 'newest-configuration-in-force',
@@ -32,6 +39,8 @@ export const newestConfigurationInForce: Invariant = {
     const truncated = new Set<NodeView>();
     /** Nodes that know only what they have read at their start. */
     const starting = new Set<NodeView>();
+    /** The progress of each leader when it was last checked. */
+    const checkedAt = new Map<NodeView, number>();
     const judge = (node: NodeView): void => {
       const [written] = facts.configurationsOf(node);
       const latest = node.raft?.getConfiguration();
@@ -49,6 +58,7 @@ export const newestConfigurationInForce: Invariant = {
     return {
       started(node) {
         truncated.delete(node);
+        checkedAt.delete(node);
         starting.add(node);
       },
       // A request may change the members before the disk is asked to write.
@@ -56,6 +66,7 @@ export const newestConfigurationInForce: Invariant = {
         if (request.kind === 'AppendEntriesRequest' && !request.entries?.length) return;
         starting.delete(node);
       },
+      elected: (node) => void checkedAt.delete(node),
       // The node stops, and its disk keeps what was to be replaced.
       writeFailed: (node) => void truncated.delete(node),
       requestSent(node, { kind }) {
@@ -68,7 +79,11 @@ export const newestConfigurationInForce: Invariant = {
       },
       stepped(node) {
         if (node.raft !== null && starting.delete(node)) judge(node);
-        if (!isLeader(node) && !(truncated.has(node) && hasWrittenAll(node))) return;
+        if (isLeader(node)) {
+          const progress = progressOf(node);
+          if (checkedAt.get(node) === progress) return;
+          checkedAt.set(node, progress);
+        } else if (!(truncated.has(node) && hasWrittenAll(node))) return;
         truncated.delete(node);
         judge(node);
       },
