@@ -199,6 +199,16 @@ it('takes its name back before it deletes files, if the name cannot be synced', 
   ]);
 });
 
+it('says so if it can neither sync its name nor take it back for sure', async () => {
+  const disk = new WatchedFileSystem();
+  const sink = await (await newStore(disk)).create(1, 10, 3, configuration, 2, addressTransport);
+  disk.failOn = (call) => call === 'syncDirectory snapshots';
+  await expect(sink.close()).rejects.toMatchObject({
+    code: 'ERR_STORE_FAILED',
+    message: expect.stringContaining('could be neither synced nor removed: failed on purpose'),
+  });
+});
+
 it('leaves neither handle nor directory when fsync fails (S174, #714)', async () => {
   for (const end of ['close', 'cancel'] as const) {
     const disk = new WatchedFileSystem();

@@ -1,7 +1,7 @@
 import { utf8 } from '../internal/bytes.ts';
 import { Crc64 } from '../internal/crc64.ts';
 import type { FileSystem, WritableFile } from '../internal/file-system.ts';
-import { asError, RaftError } from '../raft/errors.ts';
+import { asError, RaftError, wrapError } from '../raft/errors.ts';
 import type { Logger } from '../raft/logger.ts';
 import type { OpenSnapshot, ReadableSnapshotSink, SnapshotMeta } from '../raft/snapshot.ts';
 import { CHUNK_BYTES, FileSnapshotReader } from './file-snapshot-reader.ts';
@@ -111,8 +111,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Makes the snapshot durable and visible. When it rejects, nothing of the snapshot is left. A
-   * second time it does nothing and settles as the first. Go: `FileSnapshotSink.Close`.
+   * Makes the snapshot durable and visible. When it rejects, nothing of the snapshot is left, except
+   * with `ERR_STORE_FAILED`: then the disk has also failed to remove it, and a restart may find it.
+   * A second time it does nothing and settles as the first. Go: `FileSnapshotSink.Close`.
    */
   close(): Promise<void> {
     this.#outcome ??= this.#inOrder(() => this.#complete());
@@ -243,7 +244,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     } catch (thrown) {
       this.#init.logger.error({ error: asError(thrown) }, complaint);
       await this.#removeAll().catch(() => {});
-      throw thrown;
+      if (!this.#isInPlace) throw thrown;
+      const text = `snapshot ${this.id()} could be neither synced nor removed`;
+      throw wrapError('ERR_STORE_FAILED', text, thrown);
     }
   }
 
@@ -299,8 +302,8 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
       if (this.#isInPlace) {
         // A power failure must not leave some of the files under the name of a snapshot.
         await fileSystem.rename(finalDirectory, path);
-        this.#isInPlace = false;
         await fileSystem.syncDirectory(parentDirectory);
+        this.#isInPlace = false;
       }
       await fileSystem.remove(path);
     } catch (thrown) {

@@ -244,7 +244,9 @@ export class SimDisk {
   /** A path was removed: the snapshot that it belonged to no longer exists. */
   removed(path: string): void {
     const name = snapshotNameOf(path);
-    if (name === null || !this.#fresh.delete(name)) return;
+    // The newest one is removed only if its sync has failed; another sync may have included it.
+    const isNewest = this.#issued.snapshots[0]?.meta.id === name;
+    if (name === null || !(this.#fresh.delete(name) || isNewest)) return;
     this.#issued.withdraw(name);
     this.#visible.withdraw(name);
   }
@@ -315,10 +317,10 @@ export class SimDisk {
   #findSnapshots(): void {
     this.#fresh.clear();
     const names = [...(snapshotDirectory(this.files)?.visible.keys() ?? [])];
-    const found = names.map((name) => snapshotNamed(this.files, name));
     const known = new Set(this.#durable.snapshots.map(({ meta }) => meta.id));
     for (const id of known) if (!names.includes(id)) this.#durable.withdraw(id);
-    for (const snapshot of found) {
+    for (const name of names) {
+      const snapshot = known.has(name) ? null : snapshotNamed(this.files, name);
       if (snapshot === null || known.has(snapshot.meta.id)) continue;
       this.#sync({ kind: 'snapshot', snapshot });
     }

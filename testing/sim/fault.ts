@@ -153,7 +153,9 @@ function onDisk(disturb: (disk: SimDisk, strike: Strike) => void): Fault {
 /** A snapshot is written in several changes of files, and any of them may fail. */
 function onFiles(fault: FileFault): Fault {
   return ({ node, random }) => {
-    node.disk.fileFaults.plan(fault, randomInteger(random, 0, MAX_GOOD_CHANGES));
+    // The change that cleans up after a failure may fail, too.
+    const after = randomInteger(random, 0, MAX_GOOD_CHANGES);
+    node.disk.fileFaults.plan(fault, after, random.next() < 0.3 ? 2 : 1);
   };
 }
 

@@ -5,6 +5,7 @@ export type FileFault = 'write-fails' | 'sync-fails';
 export class FileFaults {
   #next: FileFault | null = null;
   #goodChanges = 0;
+  #times = 1;
   #count = 0;
 
   /** How many changes have failed so far. */
@@ -12,8 +13,9 @@ export class FileFaults {
     return this.#count;
   }
 
-  /** Injects `fault` into a change after `after` of its kind have succeeded; `null` cancels. */
-  plan(fault: FileFault | null, after = 0): void {
+  /** Injects `fault` into `times` changes, after `after` of its kind; `null` cancels. */
+  plan(fault: FileFault | null, after = 0, times = 1): void {
+    this.#times = times;
     this.#next = fault;
     this.#goodChanges = after;
   }
@@ -23,7 +25,8 @@ export class FileFaults {
     if (this.#next !== fault) return false;
     this.#goodChanges -= 1;
     if (this.#goodChanges >= 0) return false;
-    this.#next = null;
+    this.#times -= 1;
+    if (this.#times === 0) this.#next = null;
     this.#count += 1;
     return true;
   }

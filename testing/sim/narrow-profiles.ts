@@ -259,3 +259,13 @@ export const LONG_FILES: Partial<Profile> = {
   snapshotThreshold: 1_000_000,
   workEveryMs: 100_000,
 };
+
+/** Clusters for `failSyncsOfRestores`: no other server can replace what the only one has lost. */
+export const FAILING_RESTORES: Partial<Profile> = {
+  ...RESTORES_ONLY,
+  nodes: 1,
+  workEveryMs: 5,
+  applyMs: 0,
+  restoreMs: 0,
+  diskSpeed: { minSyncMs: 0.1, maxSyncMs: 0.5 },
+};

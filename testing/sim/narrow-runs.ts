@@ -5,6 +5,7 @@ import {
   CHANGES,
   DELAYED_ANSWERS,
   DIVIDED,
+  FAILING_RESTORES,
   GROWN_FROM_ONE,
   JOINS,
   LATE_ANSWERS,
@@ -43,6 +44,7 @@ import {
 import {
   crashAtHighIndexes,
   crashWithinWrites,
+  failSyncsOfRestores,
   restartAfterOrphans,
   restartAll,
 } from './store-scripts.ts';
@@ -128,6 +130,7 @@ const highIndexes = scripted(
   },
   crashAtHighIndexes,
 );
+const failingRestores = scripted(FAILING_RESTORES, failSyncsOfRestores);
 const longFiles = scripted(LONG_FILES, restartAll);
 const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
@@ -173,6 +176,7 @@ const laterRuns: readonly NarrowRun[] = [
   longFiles,
   replacedChanges,
   replacedChanges,
+  failingRestores,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -229,6 +229,9 @@ it('a follower gets entries at once when a late snapshot has replaced its longer
   runCleanly({ seed: 1953686820, strikes: [] }));
 
 describe('a seed on which an invariant was wrong', () => {
+  it('forgets a snapshot that was removed after another one had synced its name', () =>
+    runCleanly({ seed: 26399109, strikes: [2, 5, 13] }));
+
   it('lets a leader that restores wait until its state machine has applied a backlog', () =>
     runCleanly({ seed: 1495021658, strikes: [] }));
 

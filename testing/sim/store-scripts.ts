@@ -1,4 +1,4 @@
-import type { Random } from '../../internal/random.ts';
+import { type Random, randomInteger } from '../../internal/random.ts';
 import { UNLIMITED } from './calls.ts';
 import type { SimCluster } from './cluster.ts';
 import type { DiskWrite } from './disk-image.ts';
@@ -76,4 +76,18 @@ export function restartAll(cluster: SimCluster): void {
 export function restartAfterOrphans(cluster: SimCluster, random: Random): void {
   orphanChanges(cluster, random);
   restartAll(cluster);
+}
+
+/** Two syncs in a row fail while a server keeps a snapshot that it has restored; then its power. */
+export function failSyncsOfRestores(cluster: SimCluster, random: Random): void {
+  const { scheduler, checker } = cluster.world;
+  checker.watch({
+    restored({ id }, { index }) {
+      const node = cluster.nodes.find((one) => one.id === id);
+      if (node === undefined || index <= node.disk.issued.lastIndex || node.raft === null) return;
+      if (scheduler.nowMs > END_MS - 200) return;
+      node.disk.fileFaults.plan('sync-fails', randomInteger(random, 1, 2), 2);
+      scheduler.schedule(randomInteger(random, 3, 20), () => cluster.crash(node, 'power-loss', 1));
+    },
+  });
 }

@@ -11,6 +11,7 @@ import {
   VirtualTime,
 } from '../../../testing/runtime-fixture.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
+import { RaftError } from '../../errors.ts';
 import type { SnapshotSink } from '../../snapshot.ts';
 import { Watchdog } from '../log/watchdog.ts';
 import { FsmLoop } from './fsm-loop.ts';
@@ -131,4 +132,11 @@ it('a snapshot that the store cannot keep leaves the state machine as it was', a
   expect((await restore(sink))?.message).toBe('disk is full');
   await loop.untilFinished(COMMANDS.length);
   expect(fsm.applied).toEqual(COMMANDS);
+});
+
+it('a snapshot that the store can neither keep nor remove stops the node', async () => {
+  const { write, restore } = await setUp({ snapshotAt: 3 });
+  const sink = await write('["new"]', 9);
+  sink.close = () => Promise.reject(new RaftError('ERR_STORE_FAILED', 'it may come back'));
+  await expect(restore(sink)).rejects.toThrow('it may come back');
 });

@@ -1,4 +1,4 @@
-import { asError, RaftError, wrapError } from '../../errors.ts';
+import { asError, codeOf, RaftError, wrapError } from '../../errors.ts';
 import { checkSnapshot } from '../../fsm.ts';
 import {
   isReadableSnapshotSink,
@@ -65,7 +65,7 @@ export function replacementIn(
 /**
  * Replaces the state of an FSM by a snapshot. If the FSM cannot restore it, or the store cannot
  * keep it, the FSM gets its old state back and this resolves with the reason. Rejects if that fails
- * too.
+ * too, or if the store cannot remove the snapshot again.
  */
 export async function replaceState(
   sources: RestoreSources,
@@ -75,7 +75,9 @@ export async function replaceState(
   try {
     opened = await open();
   } catch (thrown) {
-    return { error: asError(thrown), index: null };
+    const error = asError(thrown);
+    if (mayComeBack(error)) throw error;
+    return { error, index: null };
   }
   const before = keep === null ? null : await findOldState(sources);
   try {
@@ -84,11 +86,16 @@ export async function replaceState(
     return null;
   } catch (thrown) {
     const error = asError(thrown);
-    if (before === null) throw error;
+    if (before === null || mayComeBack(error)) throw error;
     return { error, index: await restoreOldState(before, error) };
   } finally {
     before?.release();
   }
+}
+
+/** True if a restart may find the failed snapshot: it would drop the entries stored until then. */
+function mayComeBack(error: Error): boolean {
+  return codeOf(error) === 'ERR_STORE_FAILED';
 }
 
 /** How to restore the FSM's old state. */

@@ -1,7 +1,13 @@
 import type { FSMState } from '../fsm.ts';
 import type { Invariant } from '../invariant-checker.ts';
 
-/** A restore that has waited too long fails, and no server installs its state later. */
+/** A restore that fails with one of these errors has changed nothing. */
+const NOT_DONE = /^(ERR_ENQUEUE_TIMEOUT|ERR_SNAPSHOT)\b/;
+
+/**
+ * A restore fails if it has waited too long, or if the disk cannot keep it. No server installs its
+ * state later.
+ */
 export const givenUpRestoresAreNotDone: Invariant = {
   name: 'given-up-restores-are-not-done',
   source: 'hashicorp/raft v1.7.3, Raft.Restore (ErrEnqueueTimeout before the restore begins)',
@@ -19,7 +25,7 @@ export const givenUpRestoresAreNotDone: Invariant = {
       answered({ number }, answer) {
         const state = open.get(number);
         open.delete(number);
-        if (state === undefined || !answer.startsWith('ERR_ENQUEUE_TIMEOUT')) return;
+        if (state === undefined || !NOT_DONE.test(answer)) return;
         givenUp.add(state.historyHash);
       },
       restored({ id }, { index, historyHash }) {

@@ -1,6 +1,7 @@
-import { CRASHES, DELAYED_ANSWERS, LONELY_RESTORES } from '../narrow-profiles.ts';
+import { CRASHES, DELAYED_ANSWERS, FAILING_RESTORES, LONELY_RESTORES } from '../narrow-profiles.ts';
 import { restoreAlone } from '../restore-scripts.ts';
 import { delayAnswers, hangTheLeader, loseSnapshotNames } from '../scripts.ts';
+import { failSyncsOfRestores } from '../store-scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 const DAMAGED_SNAPSHOTS = {
@@ -241,6 +242,15 @@ export const brokenStorage: readonly Mutant[] = [
       script: restoreAlone,
       profile: { noticesDeadLeaders: false, ...LONELY_RESTORES },
     },
+    seeds: 100,
+  },
+  {
+    name: 'failed-restore-comes-back',
+    title: 'a server goes on although a snapshot that it has given up may still be on its disk',
+    file: 'raft/runtime/fsm/replace-state.ts',
+    find: ' || mayComeBack(error)',
+    replace: '',
+    run: { faults: [], script: failSyncsOfRestores, profile: FAILING_RESTORES },
     seeds: 100,
   },
 ];
