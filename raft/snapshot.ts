@@ -57,8 +57,9 @@ export interface SnapshotSink {
    */
   write(chunk: Uint8Array): Promise<number>;
   /**
-   * Makes the snapshot durable and visible. Does nothing after `cancel()` or the second time. Go:
-   * `SnapshotSink.Close`.
+   * Makes the snapshot durable and visible. Does nothing after `cancel()` or the second time. If it
+   * rejects, no restart may find the snapshot. A store that cannot promise this rejects with a
+   * `RaftError` (`ERR_STORE_FAILED`), which stops a node that restores. Go: `SnapshotSink.Close`.
    */
   close(): Promise<void>;
   /**

@@ -199,6 +199,18 @@ it('takes its name back before it deletes files, if the name cannot be synced', 
   ]);
 });
 
+it('takes back a rename that has happened although it failed', async () => {
+  const disk = new WatchedFileSystem();
+  const store = await newStore(disk);
+  const rename = disk.rename.bind(disk);
+  disk.rename = async (from, to) => {
+    await rename(from, to);
+    if (from.endsWith('.tmp')) throw new Error('EIO: i/o error, rename');
+  };
+  await expect(take(store, 10)).rejects.toThrow(/^EIO: i\/o error, rename$/);
+  expect(await readdir(join(base, 'snapshots'))).toEqual([]);
+});
+
 it('says so if it can neither sync its name nor take it back for sure', async () => {
   const disk = new WatchedFileSystem();
   const sink = await (await newStore(disk)).create(1, 10, 3, configuration, 2, addressTransport);

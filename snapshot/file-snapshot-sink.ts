@@ -111,9 +111,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Makes the snapshot durable and visible. When it rejects, nothing of the snapshot is left, except
-   * with `ERR_STORE_FAILED`: then the disk has also failed to remove it, and a restart may find it.
-   * A second time it does nothing and settles as the first. Go: `FileSnapshotSink.Close`.
+   * Makes the snapshot durable and visible. When it rejects, nothing of the snapshot is left,
+   * except with `ERR_STORE_FAILED`: then the disk has also failed to remove it, and a restart may
+   * find it. A second time it does nothing and settles as the first. Go: `FileSnapshotSink.Close`.
    */
   close(): Promise<void> {
     this.#outcome ??= this.#inOrder(() => this.#complete());
@@ -223,19 +223,30 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   async #complete(): Promise<void> {
-    const { fileSystem, temporaryDirectory, finalDirectory, parentDirectory, afterwards } =
-      this.#init;
+    const { fileSystem, temporaryDirectory, parentDirectory, afterwards } = this.#init;
     await this.#step('failed to finalize snapshot', () => this.#finishStateFile());
     await this.#step('failed to write metadata', () => this.#writeMeta());
     await this.#step('failed to move snapshot into place', async () => {
       await fileSystem.syncDirectory(temporaryDirectory);
-      await fileSystem.rename(temporaryDirectory, finalDirectory);
-      this.#isInPlace = true;
+      await this.#moveIntoPlace();
     });
     await this.#step('failed syncing parent directory', () =>
       fileSystem.syncDirectory(parentDirectory),
     );
     await afterwards();
+  }
+
+  async #moveIntoPlace(): Promise<void> {
+    const { fileSystem, temporaryDirectory, finalDirectory } = this.#init;
+    this.#isInPlace = true;
+    try {
+      await fileSystem.rename(temporaryDirectory, finalDirectory);
+    } catch (thrown) {
+      // A rename that fails may have happened. It has not if the old name is still there.
+      const old = await fileSystem.list(temporaryDirectory).catch(() => null);
+      this.#isInPlace = old === null;
+      throw thrown;
+    }
   }
 
   async #step(complaint: string, step: () => Promise<void>): Promise<void> {

@@ -260,7 +260,7 @@ export const LONG_FILES: Partial<Profile> = {
   workEveryMs: 100_000,
 };
 
-/** Clusters for `failSyncsOfRestores`: no other server can replace what the only one has lost. */
+/** Clusters for `failToKeepRestores`: no other server can replace what the only one has lost. */
 export const FAILING_RESTORES: Partial<Profile> = {
   ...RESTORES_ONLY,
   nodes: 1,

@@ -44,7 +44,7 @@ import {
 import {
   crashAtHighIndexes,
   crashWithinWrites,
-  failSyncsOfRestores,
+  failToKeepRestores,
   restartAfterOrphans,
   restartAll,
 } from './store-scripts.ts';
@@ -130,7 +130,7 @@ const highIndexes = scripted(
   },
   crashAtHighIndexes,
 );
-const failingRestores = scripted(FAILING_RESTORES, failSyncsOfRestores);
+const failingRestores = scripted(FAILING_RESTORES, failToKeepRestores);
 const longFiles = scripted(LONG_FILES, restartAll);
 const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },

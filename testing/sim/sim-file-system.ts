@@ -113,6 +113,8 @@ export class SimFileSystem implements EditableFileSystem {
     return this.#change(() => {
       this.#files.rename(from, to);
       this.#disk.renamed(from, to);
+      // POSIX allows a rename to fail although it has happened.
+      if (from.endsWith('.tmp')) this.#disk.mayWriteFile();
     });
   }
 

@@ -78,15 +78,17 @@ export function restartAfterOrphans(cluster: SimCluster, random: Random): void {
   restartAll(cluster);
 }
 
-/** Two syncs in a row fail while a server keeps a snapshot that it has restored; then its power. */
-export function failSyncsOfRestores(cluster: SimCluster, random: Random): void {
+/** The disk fails while a server keeps a snapshot that it has restored; then the power fails. */
+export function failToKeepRestores(cluster: SimCluster, random: Random): void {
   const { scheduler, checker } = cluster.world;
   checker.watch({
     restored({ id }, { index }) {
       const node = cluster.nodes.find((one) => one.id === id);
       if (node === undefined || index <= node.disk.issued.lastIndex || node.raft === null) return;
       if (scheduler.nowMs > END_MS - 200) return;
-      node.disk.fileFaults.plan('sync-fails', randomInteger(random, 1, 2), 2);
+      const { fileFaults } = node.disk;
+      if (random.next() < 0.6) fileFaults.plan('sync-fails', randomInteger(random, 1, 2), 2);
+      else fileFaults.plan('write-fails', randomInteger(random, 1, 3));
       scheduler.schedule(randomInteger(random, 3, 20), () => cluster.crash(node, 'power-loss', 1));
     },
   });

@@ -52,6 +52,16 @@ async function setUp({ snapshotAt = 0 } = {}) {
   return { fsm, loop, snaps, fatal, lines, write, restore };
 }
 
+/** A sink with only the methods of Go's: its snapshot can be read only after `close()`. */
+function withoutRead(sink: SnapshotSink): SnapshotSink {
+  return {
+    write: (chunk) => sink.write(chunk),
+    close: () => sink.close(),
+    cancel: () => sink.cancel(),
+    id: () => sink.id(),
+  };
+}
+
 /** Takes the place of the state, and then fails. */
 function failsHalfWay(fsm: ListFSM): void {
   const restore = fsm.restore.bind(fsm);
@@ -104,13 +114,17 @@ describe('a snapshot that the state machine cannot restore', () => {
   it('stops the node if the sink cannot be read: the snapshot is already the newest', async () => {
     const { write, restore } = await setUp({ snapshotAt: 2 });
     const sink = await write('no JSON', 9);
-    const closing: SnapshotSink = {
-      write: (chunk) => sink.write(chunk),
-      close: () => sink.close(),
-      cancel: () => sink.cancel(),
-      id: () => sink.id(),
+    await expect(restore(withoutRead(sink))).rejects.toThrow('Unexpected token');
+  });
+
+  it('stops the node if a snapshot that is already the newest cannot be opened', async () => {
+    const { snaps, write, restore } = await setUp({ snapshotAt: 2 });
+    const sink = await write('["new"]', 9);
+    snaps.open = () => {
+      throw new Error('EMFILE');
     };
-    await expect(restore(closing)).rejects.toThrow('Unexpected token');
+    const restored = restore(withoutRead(sink));
+    await expect(restored).rejects.toThrow('failed to open snapshot: EMFILE');
   });
 
   it('needs no snapshot of a state machine that gives none, unless it fails', async () => {

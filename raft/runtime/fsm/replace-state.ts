@@ -1,4 +1,4 @@
-import { asError, codeOf, RaftError, wrapError } from '../../errors.ts';
+import { asError, codeOf, performStep, RaftError, wrapError } from '../../errors.ts';
 import { checkSnapshot } from '../../fsm.ts';
 import {
   isReadableSnapshotSink,
@@ -57,7 +57,7 @@ export function replacementIn(
   }
   const open = async () => {
     await close();
-    return snaps.open(sink.id());
+    return performStep('ERR_STORE_FAILED', 'failed to open snapshot', () => store.open(sink.id()));
   };
   return { index, term, snaps, open, keep: null };
 }

@@ -1,7 +1,7 @@
 import { CRASHES, DELAYED_ANSWERS, FAILING_RESTORES, LONELY_RESTORES } from '../narrow-profiles.ts';
 import { restoreAlone } from '../restore-scripts.ts';
 import { delayAnswers, hangTheLeader, loseSnapshotNames } from '../scripts.ts';
-import { failSyncsOfRestores } from '../store-scripts.ts';
+import { failToKeepRestores } from '../store-scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 const DAMAGED_SNAPSHOTS = {
@@ -250,7 +250,16 @@ export const brokenStorage: readonly Mutant[] = [
     file: 'raft/runtime/fsm/replace-state.ts',
     find: ' || mayComeBack(error)',
     replace: '',
-    run: { faults: [], script: failSyncsOfRestores, profile: FAILING_RESTORES },
+    run: { faults: [], script: failToKeepRestores, profile: FAILING_RESTORES },
+    seeds: 100,
+  },
+  {
+    name: 'failed-rename-has-happened',
+    title: 'a snapshot stays under its name if the rename has reported an error',
+    file: 'snapshot/file-snapshot-sink.ts',
+    find: 'this.#isInPlace = old === null;',
+    replace: 'this.#isInPlace = false;',
+    run: { faults: [], script: failToKeepRestores, profile: FAILING_RESTORES },
     seeds: 100,
   },
 ];
