@@ -3,15 +3,7 @@ const decoder = new TextDecoder();
 
 /** UTF-8 bytes of a string. */
 export function utf8(text: string): Uint8Array {
-  // The platform's encoder takes long to start, and most texts are short names.
-  if (text.length > MAX_REMEMBERED_BYTES) return encoder.encode(text);
-  const bytes = new Uint8Array(text.length);
-  for (let i = 0; i < text.length; i += 1) {
-    const code = text.charCodeAt(i);
-    if (code > 0x7f) return encoder.encode(text);
-    bytes[i] = code;
-  }
-  return bytes;
+  return encoder.encode(text);
 }
 
 /** A decoded string and a copy of its bytes. */

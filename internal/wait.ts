@@ -5,7 +5,7 @@ export function sleep(clock: Clock, delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.setTimer(delayMs, resolve));
 }
 
-/** True if `promise` resolves within `limitMs`, false if the time is over first. Leaves no timer. */
+/** True if `promise` resolves within `limitMs`, false if the time is over first. */
 export async function isWithin(
   clock: Clock,
   limitMs: number,

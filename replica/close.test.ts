@@ -40,6 +40,16 @@ describe('a replica', () => {
     expect(raft.currentTerm()).toBe(term);
   });
 
+  it('waits for a transfer that its application has started', async () => {
+    const replicas = await running();
+    const leader = replicas.replicas.find(leads);
+    if (leader === undefined) throw new Error('expected a leader');
+    const [error] = await replicas.call(leader, (node) =>
+      Promise.all([node.raft?.leadershipTransfer().error(), node.close()]),
+    );
+    expect(error).toBeNull();
+  });
+
   it('ends the commands under way when it closes, and refuses later ones', async () => {
     const replicas = await running();
     for (const replica of replicas.replicas.slice(0, 2)) {

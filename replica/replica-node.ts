@@ -11,7 +11,7 @@ import {
   type ServerID,
   serverOf,
 } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
+import { asError, ErrLeadershipTransferInProgress, RaftError } from '../raft/errors.ts';
 import type { Logger } from '../raft/logger.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
@@ -345,14 +345,14 @@ export class ReplicaNode {
     this.#isReady = false;
     if (cause !== null) this.#logger.error({ error: cause }, 'this replica stops');
     const reason = cause ?? new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed');
-    if (cause === null) {
-      await this.#commands.drain(reason, IDLE_LIMIT_MS);
-      await this.#transferLeadership();
-    }
+    if (cause === null) await this.#commands.drain(reason, IDLE_LIMIT_MS);
+    // `shutdown()` waits for a transfer that the application has started.
+    const transferLeadership =
+      cause === null && (await this.#transferLeadership()) === ErrLeadershipTransferInProgress;
     this.#commands.close(reason);
     this.#closing.abort(reason);
     await this.#entering;
-    const error = (await this.#raft?.shutdown({ transferLeadership: false }).error()) ?? null;
+    const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;
     if (error !== null) this.#logger.error({ error }, 'the node did not shut down in order');
     await this.#replicas.close();
     try {
@@ -364,12 +364,13 @@ export class ReplicaNode {
     this.#end.resolve(cause);
   }
 
-  /** Lets another replica lead, so that nobody has to wait for an election. */
-  async #transferLeadership(): Promise<void> {
+  /** Lets another replica lead, so that nobody has to wait for an election; returns any error. */
+  async #transferLeadership(): Promise<Error | null> {
     const raft = this.#raft;
-    if (raft?.state() !== RaftState.Leader) return;
+    if (raft?.state() !== RaftState.Leader) return null;
     const transfer = raft.leadershipTransfer().error();
-    await isWithin(this.#clock, this.#parts.config.electionTimeout, transfer);
+    const limitMs = this.#parts.config.electionTimeout;
+    return (await isWithin(this.#clock, limitMs, transfer)) ? transfer : null;
   }
 }
 

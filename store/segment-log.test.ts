@@ -250,7 +250,7 @@ describe('SegmentLog', () => {
     }
   });
 
-  it('takes the head of a damaged frame as proof that the one before was acknowledged', async () => {
+  it('takes the head of a damaged frame as proof that the one before was complete', async () => {
     const random = seededRandom(3);
     for (let from = 0; from < 4; from += 1) {
       const disk = new Disk(random);

@@ -49,7 +49,7 @@ it('calls an entry damaged that seems to have gigabytes', async () => {
   await store.close();
 });
 
-it('gives space back: what is left has its own files, and one is kept for new entries', async () => {
+it('gives space back, but for the files of what is left and one for new entries', async () => {
   const [segmentBytes, last] = [1 << 20, 400];
   const store = await newWALStore({ path, segmentBytes });
   const logBytes = async (): Promise<number> => {

@@ -76,7 +76,7 @@ export class ProcessCluster {
     return cluster;
   }
 
-  /** {@link ProcessCluster.make}, then the nodes are started and one of them bootstrapped with all. */
+  /** {@link ProcessCluster.make}, then starts the nodes and bootstraps one of them with all. */
   static async started(specs: readonly NodeSpec[], withLinks = false): Promise<ProcessCluster> {
     const cluster = await ProcessCluster.make(specs, withLinks);
     try {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../internal/bytes.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import { firstDifference, readable } from './first-difference.ts';
+import { firstDifference, readable, readableResult } from './first-difference.ts';
 
 const differ = (a: Uint8Array, b: Uint8Array) => firstDifference(a, b, 'on n1', 'on n2');
 const json = (value: unknown) => utf8(JSON.stringify(value));
@@ -46,4 +46,13 @@ describe('readable', () => {
     expect(readable(null)).toBe('no bytes');
     expect(readable(utf8('x'.repeat(100)))).toHaveLength(63);
   });
+});
+
+it('results are equal whatever class holds their bytes, and in whatever order keys are', () => {
+  const text = readableResult({ b: Buffer.of(1, 2), a: 3n, c: new Error('no') });
+  expect(text).toBe('{"a":"3","b":[1,2],"c":"Error: no"}');
+  expect(readableResult({ a: 3n, c: new Error('no'), b: Uint8Array.of(1, 2) })).toBe(text);
+  const circle: { b: number; a?: unknown } = { b: 1 };
+  circle.a = circle;
+  expect(readableResult(circle)).toBe('a value without JSON');
 });

@@ -80,10 +80,22 @@ export function readable(bytes: Uint8Array | null): string {
   return 'value' in known ? shorten(json(known.value)) : JSON.stringify(shorten(known.text));
 }
 
+/** The same for equal values: a `Buffer` is only bytes, and the order of keys does not count. */
+function normalized(this: object, key: string, value: unknown): unknown {
+  // `value` is what `toJSON` has made of it.
+  const own: unknown = Reflect.get(this, key);
+  if (own instanceof Uint8Array) return [...own];
+  if (own instanceof Error) return `${own.name}: ${own.message}`;
+  if (typeof value === 'bigint') return `${value}`;
+  if (!isParent(value) || Array.isArray(value)) return value;
+  const entries = Object.entries(value);
+  const isSorted = entries.every(([name], at) => name >= (entries[at - 1]?.[0] ?? ''));
+  return isSorted ? value : Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
 /** What `apply` has returned, as JSON. Of an error, only name and message count. */
 export function readableResult(result: unknown): string {
-  const plain = result instanceof Error ? `${result.name}: ${result.message}` : result;
-  return attempt(() => json(plain)) ?? 'a value without JSON';
+  return attempt(() => JSON.stringify(result, normalized) ?? 'nothing') ?? 'a value without JSON';
 }
 
 interface Difference {

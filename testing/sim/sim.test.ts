@@ -355,7 +355,10 @@ describe('runSimulation refuses by name', () => {
     [{ script: 'kill' }, 'script must be a function, got '],
     [{ duration: 5 }, 'duration is no option: expected seed, nodes, durationMs, '],
     [{ profile: { nodez: 3 } }, 'profile.nodez is no option: expected nodes, spares, '],
-    [{ profile: { nodes: 'three' } }, 'profile.nodes must be of type number, got "three"'],
+    [
+      { profile: { nodes: 'three' } },
+      'profile.nodes must be a whole number from 1 to 7, got "three"',
+    ],
   ])('%o', async (options, message) => {
     const run = runSimulation(Object.assign({ seed: 1 }, options));
     await expect(run).rejects.toMatchObject({ code: 'ERR_INVALID_ARGUMENT' });

@@ -27,18 +27,18 @@ function programOf(files: Record<string, string>): ts.Program {
 describe('undocumented', () => {
   it('looks behind re-exports and names the place of the declaration', () => {
     const program = programOf({
-      '/index.ts': "export { told, untold } from './a.ts';\nexport type { Untold } from './a.ts';",
+      '/index.ts': "export { told, missing } from './a.ts';\nexport type { Untold } from './a.ts';",
       '/a.ts': [
         '/** Says something. */',
         'export function told() {}',
         '// Says nothing that a user sees.',
-        'export const untold = 1;',
+        'export const missing = 1;',
         'export interface Untold {}',
         'export const hidden = 2;',
       ].join('\n'),
     });
     expect(undocumented(program, ['/index.ts'])).toEqual([
-      '/a.ts:4: untold has no doc comment',
+      '/a.ts:4: missing has no doc comment',
       '/a.ts:5: Untold has no doc comment',
     ]);
   });

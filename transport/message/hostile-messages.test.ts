@@ -158,15 +158,18 @@ it('a stranger who says random things gets an error or an answer, and breaks not
 
 /** A clock whose timers fire when the test says so. */
 function newStoppedClock(): { readonly clock: Clock; fire(): void } {
-  const timers = new Set<() => void>();
-  const setTimer = (_delayMs: number, fire: () => void) => {
-    timers.add(fire);
+  const timers = new Map<() => void, number>();
+  let nowMs = 0;
+  const setTimer = (delayMs: number, fire: () => void) => {
+    timers.set(fire, nowMs + delayMs);
     return { cancel: () => timers.delete(fire) };
   };
   const fire = () => {
-    for (const run of [...timers]) if (timers.delete(run)) run();
+    nowMs = Math.max(nowMs, ...timers.values());
+    for (const run of [...timers.keys()]) if (timers.delete(run)) run();
   };
-  return { clock: { ...systemClock, setTimer, afterIO: (run) => run() }, fire };
+  const monotonicMs = () => nowMs;
+  return { clock: { ...systemClock, monotonicMs, setTimer, afterIO: (run) => run() }, fire };
 }
 
 /** A socket on which the test is the other side. */
