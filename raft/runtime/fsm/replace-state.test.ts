@@ -154,3 +154,11 @@ it('a snapshot that the store can neither keep nor remove stops the node', async
   sink.close = () => Promise.reject(new RaftError('ERR_STORE_FAILED', 'it may come back'));
   await expect(restore(sink)).rejects.toThrow('it may come back');
 });
+
+it('a snapshot that the store has kept although it says otherwise stops the node', async () => {
+  const { write, restore } = await setUp({ snapshotAt: 3 });
+  const sink = await write('["new"]', 9);
+  const close = sink.close.bind(sink);
+  sink.close = () => close().then(() => Promise.reject(new Error('timeout')));
+  await expect(restore(sink)).rejects.toThrow('but the store has it: timeout');
+});

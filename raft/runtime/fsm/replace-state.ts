@@ -50,7 +50,14 @@ export function replacementIn(
     list: () => watchdog.whileSnapshot('list of snapshots', store.list()),
     open: (id) => store.open(id),
   };
-  const close = () => watchdog.whileSnapshot('close of a snapshot', sink.close());
+  const close = async (): Promise<void> => {
+    try {
+      await watchdog.whileSnapshot('close of a snapshot', sink.close());
+    } catch (thrown) {
+      if (!(await snaps.list()).some(({ id }) => id === sink.id())) throw thrown;
+      throw wrapError('ERR_STORE_FAILED', 'failed to close snapshot, but the store has it', thrown);
+    }
+  };
   if (isReadableSnapshotSink(sink)) {
     const open = () => watchdog.whileSnapshot('read of a snapshot', sink.read());
     return { index, term, snaps, open, keep: close };

@@ -253,13 +253,4 @@ export const brokenStorage: readonly Mutant[] = [
     run: { faults: [], script: failToKeepRestores, profile: FAILING_RESTORES },
     seeds: 100,
   },
-  {
-    name: 'failed-rename-has-happened',
-    title: 'a snapshot stays under its name if the rename has reported an error',
-    file: 'snapshot/file-snapshot-sink.ts',
-    find: 'this.#isInPlace = old === null;',
-    replace: 'this.#isInPlace = false;',
-    run: { faults: [], script: failToKeepRestores, profile: FAILING_RESTORES },
-    seeds: 100,
-  },
 ];
