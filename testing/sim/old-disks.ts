@@ -53,6 +53,8 @@ export function forgetAnAcknowledgement(cluster: SimCluster, random: Random): vo
     for (const { disk } of slow) disk.speed = { minSyncMs: 1200, maxSyncMs: 1200 };
     flood(leader, 5, 'new');
     scheduler.schedule(randomInteger(random, 20, 40), () => {
+      // With a third disk that has one of them, a reply that is on its way would commit it.
+      if ([third, ...slow].some(({ disk }) => disk.durable.lastIndex > image.lastIndex)) return;
       putBack(cluster, forgetful, image);
       scheduler.schedule(15, () => {
         forgetful.disk.speed = { minSyncMs: 1200, maxSyncMs: 1200 };

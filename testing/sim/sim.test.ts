@@ -15,6 +15,9 @@ const CHAOS_MS = 600;
 /** Three nodes of which nobody wants anything odd. */
 const STEADY = { nodes: 3, memberChanges: false, proposalsPerSecond: 100, workEveryMs: 9_000 };
 
+/** Fixes the default duration, so that a seed stays an ordinary run when narrow ones are added. */
+const ORDINARY = { durationMs: 2000 };
+
 describe('a simulated cluster under every fault', () => {
   for (let first = 1; first <= SEEDS; first += SEEDS_PER_TEST) {
     const last = first + SEEDS_PER_TEST - 1;
@@ -229,6 +232,12 @@ it('a follower gets entries at once when a late snapshot has replaced its longer
   runCleanly({ seed: 1953686820, strikes: [] }));
 
 describe('a seed on which an invariant was wrong', () => {
+  it('does not add to a backlog faster than a slow cluster commits it', () =>
+    runCleanly({ seed: 1773663909, strikes: [] }));
+
+  it('puts no disk back while a reply of it may still commit an entry', () =>
+    runCleanly({ seed: 1661749462, strikes: [] }));
+
   it('forgets a snapshot that was removed after another one had synced its name', () =>
     runCleanly({ seed: 26399109, strikes: [2, 5, 13] }));
 
@@ -236,7 +245,7 @@ describe('a seed on which an invariant was wrong', () => {
     runCleanly({ seed: 1495021658, strikes: [] }));
 
   it('counts by any of three configurations that a slow leader writes at once', () =>
-    runCleanly({ seed: 1274127903, strikes: [1] }));
+    runCleanly({ seed: 1274127903, ...ORDINARY, strikes: [1] }));
 
   it('lets entries wait in memory behind a slow write to a separate stable store', () =>
     runCleanly({
@@ -250,6 +259,7 @@ describe('a seed on which an invariant was wrong', () => {
   it('lets an older leader replace a committed entry on a server outside of the quorum', () =>
     runCleanly({
       seed: 2031987345,
+      ...ORDINARY,
       strikes: [1, 3, 4, 5, 6, 9, 10, 15, 18, 20, 21, 25, 30, 31, 32, 40, 41, 45],
     }));
 
@@ -271,11 +281,12 @@ describe('a seed on which an invariant was wrong', () => {
   });
 
   it('asks nothing of a node that stops because it could not cut its log', () =>
-    runCleanly({ seed: 1837443333, strikes: [3, 5, 11] }));
+    runCleanly({ seed: 1837443333, ...ORDINARY, strikes: [3, 5, 11] }));
 
   it('holds back no message after the faults have ended', () =>
     runCleanly({
       seed: 154751929,
+      ...ORDINARY,
       strikes: [1, 9, 12, 14, 16, 19, 21, 26, 40, 42, 46, 48, 50],
     }));
 

@@ -194,6 +194,7 @@ class Simulation {
   async #agree(): Promise<void> {
     const electionTimeoutMs = this.#longestElectionTimeoutMs();
     const limitMs = this.#progressLimitMs();
+    const startMs = this.#scheduler.nowMs;
     let probe = 0;
     const tryAgain = (): void => {
       if (probe !== 0) return;
@@ -202,7 +203,9 @@ class Simulation {
           probe = index;
         });
       }
-      this.#scheduler.schedule(electionTimeoutMs / 10, tryAgain);
+      // Behind a long backlog, tries must come more slowly than the cluster can commit them.
+      const isLate = this.#scheduler.nowMs - startMs > limitMs;
+      this.#scheduler.schedule(electionTimeoutMs / (isLate ? 1 : 10), tryAgain);
     };
     tryAgain();
     if (!(await this.#inTime(() => probe !== 0, limitMs))) {
