@@ -27,9 +27,8 @@ export function checkLogs(logs: readonly Log[], from = 1): void {
     checkInteger('log index', log.index, 1);
     if (!isInteger(log.term, 0)) checkInteger(`term of log ${log.index}`, log.term, 0);
     if (log.index < from) {
-      throwInvalid(
-        `logs that replace the tail from ${from} must not lie below it, got ${log.index}`,
-      );
+      const expected = `logs that replace the tail from ${from} must not lie below it`;
+      throwInvalid(`${expected}, got ${log.index}`);
     }
   }
 }

@@ -133,24 +133,20 @@ function throwInvalid(log: Log, expected: string, came: unknown): never {
   throw new RaftError('ERR_INVALID_ARGUMENT', text);
 }
 
+const isBytesOrNull = (value: unknown): boolean => value === null || value instanceof Uint8Array;
+
 /** Callers without types can pass anything; it must be rejected before a byte is written. */
 function checkEncodable(log: Log): void {
   const { type, data, extensions, appendedAt } = log;
   if (!isLogType(type)) throwInvalid(log, 'type: a LogType', type);
-  if (data !== null && !(data instanceof Uint8Array))
-    throwInvalid(log, 'data: bytes or null', data);
-  if (extensions !== null && !(extensions instanceof Uint8Array)) {
-    throwInvalid(log, 'extensions: bytes or null', extensions);
-  }
+  if (!isBytesOrNull(data)) throwInvalid(log, 'data: bytes or null', data);
+  if (!isBytesOrNull(extensions)) throwInvalid(log, 'extensions: bytes or null', extensions);
   if (!(appendedAt instanceof Date) || Number.isNaN(appendedAt.getTime())) {
     throwInvalid(log, 'appendedAt: a valid Date', appendedAt);
   }
   if (recordSizeBytes(log) > MAX_RECORD_BYTES) {
-    throwInvalid(
-      log,
-      `data and extensions of ${MAX_RECORD_BYTES} bytes or less`,
-      recordSizeBytes(log),
-    );
+    const expected = `data and extensions of ${MAX_RECORD_BYTES} bytes or less`;
+    throwInvalid(log, expected, recordSizeBytes(log));
   }
 }
 

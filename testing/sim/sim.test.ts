@@ -232,6 +232,9 @@ it('a follower gets entries at once when a late snapshot has replaced its longer
   runCleanly({ seed: 1953686820, strikes: [] }));
 
 describe('a seed on which an invariant was wrong', () => {
+  it('lets a removed leader shut down although it is added again', () =>
+    runCleanly({ seed: 1140232056, ...ORDINARY, strikes: [1, 2, 3] }));
+
   it('does not add to a backlog faster than a slow cluster commits it', () =>
     runCleanly({ seed: 1773663909, strikes: [] }));
 

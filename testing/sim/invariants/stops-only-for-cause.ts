@@ -14,7 +14,10 @@ export const stopsOnlyForCause: Invariant = {
         const { id, disk, stableDisk } = node;
         const [newest] = facts.configurationsOf(node);
         // A leader may commit its removal before its own disk has that.
-        const known = [newest?.configuration, facts.committedConfiguration(facts.committedUpTo)];
+        // And the next leader may have added it again since.
+        const indexes = [facts.committedUpTo, node.raft?.commitIndex() ?? 0];
+        const committed = indexes.map((index) => facts.committedConfiguration(index));
+        const known = [newest?.configuration, ...committed];
         const isRemoved = known.some((servers) => servers !== undefined && !isMember(servers, id));
         if (cause === null && !isRemoved) {
           violated(`${id} shuts down, and is a member`);
