@@ -34,7 +34,7 @@ const DEFAULT_DURATION_MS = 2_000;
 const DEFAULT_TRACE_LINES = 200;
 /**
  * Without faults a cluster makes progress within this many election timeouts, and the time limit of
- * a snapshot. Of 1,000 runs, the slowest took 7 of them.
+ * a snapshot. Hunts have shown waits of 15 of them.
  */
 const PROGRESS_ELECTION_TIMEOUTS = 20;
 /** How long servers are watched that have nothing to do. */
