@@ -1,8 +1,10 @@
 import { writeFile } from 'node:fs/promises';
+import { availableParallelism } from 'node:os';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { Piscina } from 'piscina';
 import { mutants } from './index.ts';
-import { CAUGHT_AT, caughtAt, hunt } from './run.ts';
+import { CAUGHT_AT, caughtAt, type Hunt, type Hunted } from './run.ts';
 
 /** Writes down which seeds caught the bugs. */
 async function remember(seeds: ReadonlyMap<string, number>): Promise<void> {
@@ -18,15 +20,27 @@ async function main(): Promise<number> {
   const options = { fresh: { type: 'boolean', default: false } } as const;
   const { values, positionals: names } = parseArgs({ options, allowPositionals: true });
   const chosen = mutants.filter(({ name }) => names.length === 0 || names.includes(name));
+  const unknown = names.filter((name) => !chosen.some((mutant) => mutant.name === name));
+  if (unknown.length > 0) {
+    console.error(`expected names of bugs in testing/sim/mutants/, got ${unknown.join(', ')}`);
+    return 2;
+  }
   const counts: number[] = [];
   const seeds = new Map<string, number>();
-  for (const mutant of chosen) {
-    const { runs, seed, found, unplanted } = await hunt(mutant, values.fresh ? 1 : undefined);
+  const threads = new Piscina<Hunt, Hunted>({
+    filename: new URL('./run.js', import.meta.url).href,
+    name: 'huntByName',
+    maxThreads: availableParallelism(),
+  });
+  const hunts = chosen.map(async (mutant) => {
+    const { name } = mutant;
+    const { runs, seed, found, unplanted } = await threads.run({ name, isFresh: values.fresh });
     const end = runs === null ? `NOT CAUGHT in ${mutant.seeds}` : `${runs}`;
-    console.log(`${mutant.name.padEnd(34)} ${end.padStart(5)}  ${unplanted ?? found}`);
+    console.log(`${name.padEnd(34)} ${end.padStart(5)}  ${unplanted ?? found}`);
     if (runs !== null) counts.push(runs);
-    if (seed !== null) seeds.set(mutant.name, seed);
-  }
+    if (seed !== null) seeds.set(name, seed);
+  });
+  await Promise.all(hunts).finally(() => threads.destroy());
   if (values.fresh) await remember(seeds);
   counts.sort((a, b) => a - b);
   const median = counts[Math.floor(counts.length / 2)] ?? 0;

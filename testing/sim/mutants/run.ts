@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { runSimulation } from '../simulator.ts';
+import { mutants } from './index.ts';
 import { editsOf, type Mutant } from './mutant.ts';
 import { plant, sourcePath } from './plant.ts';
 
@@ -52,4 +53,18 @@ export async function hunt(mutant: Mutant, first = caughtAt[mutant.name] ?? 1): 
     return { runs, seed, found, unplanted: null };
   }
   return { runs: null, seed: null, found: 'nothing', unplanted: null };
+}
+
+/** A task for a worker thread. It names the bug, because a function cannot be sent to a thread. */
+export interface Hunt {
+  readonly name: string;
+  /** Begins at seed 1, not at the seed that last caught the bug. */
+  readonly isFresh: boolean;
+}
+
+/** {@link hunt} in a worker thread. */
+export function huntByName({ name, isFresh }: Hunt): Promise<Hunted> {
+  const mutant = mutants.find((one) => one.name === name);
+  if (mutant === undefined) throw new Error(`there is no planted bug ${name}`);
+  return hunt(mutant, isFresh ? 1 : undefined);
 }
