@@ -160,5 +160,15 @@ it('a snapshot that the store has kept although it says otherwise stops the node
   const sink = await write('["new"]', 9);
   const close = sink.close.bind(sink);
   sink.close = () => close().then(() => Promise.reject(new Error('timeout')));
-  await expect(restore(sink)).rejects.toThrow('but the store has it: timeout');
+  await expect(restore(sink)).rejects.toThrow('may have kept it: timeout');
+});
+
+it('a snapshot that fails to close in a store that cannot be listed stops the node', async () => {
+  const { write, restore, snaps } = await setUp();
+  const sink = await write('["new"]', 9);
+  sink.close = () => {
+    snaps.list = () => Promise.reject(new Error('EIO'));
+    return Promise.reject(new Error('timeout'));
+  };
+  await expect(restore(sink)).rejects.toThrow('may have kept it: timeout');
 });

@@ -54,8 +54,9 @@ export function replacementIn(
     try {
       await watchdog.whileSnapshot('close of a snapshot', sink.close());
     } catch (thrown) {
-      if (!(await snaps.list()).some(({ id }) => id === sink.id())) throw thrown;
-      throw wrapError('ERR_STORE_FAILED', 'failed to close snapshot, but the store has it', thrown);
+      if (!(await mayHave(snaps, sink.id()))) throw thrown;
+      const text = 'failed to close snapshot, and the store may have kept it';
+      throw wrapError('ERR_STORE_FAILED', text, thrown);
     }
   };
   if (isReadableSnapshotSink(sink)) {
@@ -67,6 +68,15 @@ export function replacementIn(
     return performStep('ERR_STORE_FAILED', 'failed to open snapshot', () => store.open(sink.id()));
   };
   return { index, term, snaps, open, keep: null };
+}
+
+/** True unless the store says that it does not have the snapshot. */
+async function mayHave(snaps: ReadableSnapshots, id: string): Promise<boolean> {
+  try {
+    return (await snaps.list()).some((meta) => meta.id === id);
+  } catch {
+    return true;
+  }
 }
 
 /**
