@@ -77,6 +77,18 @@ describe('the shutdown of a leader', () => {
     await time.result(second.stop());
   });
 
+  it('starts a transfer of its own when that of a user fails', async () => {
+    const { time, leader, others } = await led(3);
+    const [first, second] = firstOf(others, 2);
+    await time.result(first.stop());
+    const failing = leader.raft.leadershipTransferToServer(first.id, first.address).error();
+    await time.pass(0.6 * leader.config.electionTimeout);
+    await time.result(leader.raft.shutdown());
+    expect(await failing).toMatchObject({ code: 'ERR_LEADERSHIP_TRANSFER_TIMEOUT' });
+    expect(second.isLeader).toBe(true);
+    await time.result(second.stop());
+  });
+
   it('ends within an election timeout if the others cannot be reached', async () => {
     const { nodes, time, leader, others } = await led(3);
     nodes.isolate(...others);

@@ -88,6 +88,12 @@ describe('picking the target of a transfer', () => {
     expect(pickServer(node, leadership, at(0))?.server.id).toBe(picked);
   });
 
+  it('skips a server whose last request failed, although it was heard just before', () => {
+    const node = settled();
+    unreachable(node, 'b');
+    expect(pickServer(node, leadershipOf(node), at(0))?.server.id).toBe('c');
+  });
+
   it('skips nonvoters (test 65, #398)', () => {
     const servers = new Configuration([server('a'), server('b', ServerSuffrage.Nonvoter)]);
     const { node } = newLeader({ servers });

@@ -13,9 +13,9 @@ function noTarget(): RaftError {
 }
 
 /**
- * Picks the target: of the voters that replied recently, the one known to lack the fewest entries.
- * The configuration's order breaks a tie. Go compares the next index, which is a guess until the
- * server has replied, and also picks silent servers.
+ * Picks the target: of the voters that replied recently and have not failed since, the one known to
+ * lack the fewest entries. The configuration's order breaks a tie. Go compares the next index,
+ * which is a guess until the server has replied, and also picks silent servers.
  *
  * @param tried servers that must not be picked again
  */
@@ -30,7 +30,10 @@ export function pickServer(
     .map(({ id }) => leadership.peers.get(id))
     .filter((peer) => peer !== undefined);
   const { leaderLeaseTimeoutMs } = node.config;
-  const heard = peers.filter(({ lastContactMs }) => now.ms - lastContactMs <= leaderLeaseTimeoutMs);
+  const heard = peers.filter(
+    ({ lastContactMs, backingOff }) =>
+      !backingOff && now.ms - lastContactMs <= leaderLeaseTimeoutMs,
+  );
   const [first, ...rest] = heard.length > 0 ? heard : peers;
   return rest.reduce(
     (best, peer) => (peer.matchIndex > (best?.matchIndex ?? 0) ? peer : best),

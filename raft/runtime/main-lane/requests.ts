@@ -185,13 +185,21 @@ export class Requests {
   }
 
   async #untilOtherLeads(): Promise<void> {
-    const error = await this.transfer(null).error();
-    // A transfer that the user has already started is good enough.
-    if (error !== null && error !== ErrLeadershipTransferInProgress) return;
-    const noOther = ['', this.#context.node.self.address];
-    while (!this.#context.isStopped && noOther.includes(this.#context.published.leaderAddress)) {
-      await this.#context.untilPublished();
+    const context = this.#context;
+    const { node } = context;
+    let error = await this.transfer(null).error();
+    // A transfer that the user has already started is good enough, unless it fails.
+    while (error === ErrLeadershipTransferInProgress) {
+      await this.#until(() => node.leadership?.transfer == null);
+      error = node.leadership === null ? null : await this.transfer(null).error();
     }
+    if (error !== null) return;
+    await this.#until(() => !['', node.self.address].includes(context.published.leaderAddress));
+  }
+
+  /** Resolves when `isDone` holds, or the node has stopped. */
+  async #until(isDone: () => boolean): Promise<void> {
+    while (!this.#context.isStopped && !isDone()) await this.#context.untilPublished();
   }
 
   /** Requests a user restore; `meta` was validated before. */
