@@ -63,5 +63,6 @@ export const PROFILE: Profile = Object.freeze({
   paddingBytes: 0,
   maxCommandBytes: 1_000,
   noticesDeadLeaders: true,
+  sharedName: false,
   aimedFaults: 0,
 });

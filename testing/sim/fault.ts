@@ -156,6 +156,7 @@ function onFiles(fault: FileFault): Fault {
     // The change that cleans up after a failure may fail, too.
     const after = randomInteger(random, 0, MAX_GOOD_CHANGES);
     node.disk.fileFaults.plan(fault, after, random.next() < 0.3 ? 2 : 1);
+    if (random.next() < 0.3) node.disk.fileFaults.breakListing();
   };
 }
 

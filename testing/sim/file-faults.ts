@@ -7,6 +7,7 @@ export class FileFaults {
   #goodChanges = 0;
   #times = 1;
   #count = 0;
+  #breaksListing = false;
 
   /** How many changes have failed so far. */
   get count(): number {
@@ -18,6 +19,20 @@ export class FileFaults {
     this.#times = times;
     this.#next = fault;
     this.#goodChanges = after;
+    this.#breaksListing = false;
+  }
+
+  /** After the planned fault, the next listing of a directory fails, too. */
+  breakListing(): void {
+    this.#breaksListing = true;
+  }
+
+  /** True when the current listing of a directory fails. */
+  failsListing(): boolean {
+    if (!this.#breaksListing || this.#next !== null) return false;
+    this.#breaksListing = false;
+    this.#count += 1;
+    return true;
   }
 
   /** True when `fault` is injected into the current change. */

@@ -49,6 +49,14 @@ export const SNAPSHOTS: Partial<Profile> = {
   snapshotIntervalMs: 50,
 };
 
+/** The same with snapshots that fill many buffers, and are synced while they are written. */
+export const SMALL_BUFFERS: Partial<Profile> = {
+  ...SNAPSHOTS,
+  snapshotIntervalMs: 100,
+  chunkBytes: 40,
+  buffersPerSync: 2,
+};
+
 /** Clusters whose membership changes. */
 export const CHANGES: Partial<Profile> = { nodes: 3, spares: 2, memberChanges: true };
 

@@ -18,13 +18,19 @@ import {
   RESTORES_ONLY,
   SHORT_FILES,
   SIBLINGS,
+  SMALL_BUFFERS,
   SNAPSHOTS,
   TRANSFERS,
   WITH_A_NONVOTER,
 } from './narrow-profiles.ts';
 import { forgetAnAcknowledgement, putBackTheLeader, wipeTheFounder } from './old-disks.ts';
 import type { Profile } from './profile.ts';
-import { readDuringRestores, restoreAlone, restoreTwiceAlone } from './restore-scripts.ts';
+import {
+  readDuringRestores,
+  restoreAlone,
+  restoreOnSlowDisk,
+  restoreTwiceAlone,
+} from './restore-scripts.ts';
 import type { SimulationOptions } from './run-options.ts';
 import {
   answerLate,
@@ -100,7 +106,7 @@ const narrowRuns: readonly NarrowRun[] = [
   { faults: DIVIDED, profile: CHANGES },
   away,
   away,
-  { durationMs: 6000, faults: FAILING_FILES, profile: { ...SNAPSHOTS, snapshotIntervalMs: 100 } },
+  { durationMs: 6000, faults: FAILING_FILES, profile: SMALL_BUFFERS },
 ];
 
 /** How many runs each of {@link laterRuns} has for one run of all {@link narrowRuns} together. */
@@ -131,6 +137,10 @@ const highIndexes = scripted(
   crashAtHighIndexes,
 );
 const failingRestores = scripted(FAILING_RESTORES, failToKeepRestores);
+const slowRestores = scripted(
+  { ...RESTORES_ONLY, restoreMs: 0, applyMs: 0, diskSpeed: { minSyncMs: 1, maxSyncMs: 3 } },
+  restoreOnSlowDisk,
+);
 const longFiles = scripted(LONG_FILES, restartAll);
 const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
@@ -177,6 +187,8 @@ const laterRuns: readonly NarrowRun[] = [
   replacedChanges,
   replacedChanges,
   failingRestores,
+  failingRestores,
+  slowRestores,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -104,6 +104,7 @@ export class SimNetwork {
   readonly #gates = new Map<string, MessageGate>();
   readonly #routes = new Map<string, ServerAddress>();
   readonly #names = new Map<ServerAddress, ServerAddress>();
+  #sharingName: readonly ServerAddress[] = [];
   readonly #connections = new Set<Connection>();
   /** Addresses of machines without power, until something listens there again. */
   readonly #dark = new Set<ServerAddress>();
@@ -227,9 +228,15 @@ export class SimNetwork {
     this.#names.set(address, name);
   }
 
+  /** These servers name themselves by the address of the first, also after {@link heal}. */
+  shareName(addresses: readonly ServerAddress[]): void {
+    this.#sharingName = addresses;
+  }
+
   /** By which other address the server at an address names itself; `null` for none. */
   nameOf(address: ServerAddress): ServerAddress | null {
-    return this.#names.get(address) ?? null;
+    const shared = this.#sharingName.includes(address) ? this.#sharingName[0] : null;
+    return this.#names.get(address) ?? shared ?? null;
   }
 
   /** Messages between two addresses take `factor` times as long. */

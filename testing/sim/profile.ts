@@ -95,6 +95,8 @@ export interface Profile {
   readonly maxCommandBytes: number;
   /** Followers notice that the process of their leader has ended; Go's do not. */
   readonly noticesDeadLeaders: boolean;
+  /** All servers name themselves by one address, as if each had been given `localhost`. */
+  readonly sharedName: boolean;
   /** Share of the faults that wait for an event, from 0 to 1; the others come at random times. */
   readonly aimedFaults: number;
 }
@@ -172,6 +174,7 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     aimedFaults: oneOf(random, [0.5, 0.5, 0, 1]),
     noticesDeadLeaders: random.next() < 0.75,
     buffersPerSync: 128,
+    sharedName: false,
     transportBytes: TRANSPORT_LIMITS.maxBytes,
   };
   const newer = drawNewerLimits(random, drawn);

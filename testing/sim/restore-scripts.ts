@@ -121,6 +121,33 @@ export function readDuringRestores(cluster: SimCluster, random: Random): void {
 }
 
 /**
+ * The same while a follower restarts. The leader's disk gets slow once it has the new state, so
+ * that follower can have it, too, before the leader has deleted its old log.
+ */
+export function restoreOnSlowDisk(cluster: SimCluster, random: Random): void {
+  const { scheduler, checker, profile } = cluster.world;
+  readDuringRestores(cluster, random);
+  for (const number of [1, 2, 3]) {
+    scheduler.schedule(500 * number, () => {
+      const follower = cluster.nodes.find(({ isLeader }) => !isLeader);
+      if (follower !== undefined) cluster.crash(follower, 'kill', randomInteger(random, 40, 80));
+    });
+  }
+  checker.watch({
+    writeSynced({ id }, { kind }) {
+      const leader = cluster.newestLeader();
+      if (leader?.id !== id || kind !== 'snapshot' || scheduler.nowMs > 1700) return;
+      const { disk } = leader;
+      if (disk.issued.snapshotIndex <= disk.issued.lastIndex) return;
+      disk.speed = { minSyncMs: 150, maxSyncMs: 200 };
+      scheduler.schedule(100, () => {
+        disk.speed = profile.diskSpeed;
+      });
+    },
+  });
+}
+
+/**
  * True when interrupted restores keep the newest leader from committing, and it cannot replace
  * them: they are on half of the voters, and it knows no committed entry of a newer term than any of
  * them. With pre-votes, more than half would elect one of themselves.

@@ -70,6 +70,7 @@ export class SimFileSystem implements EditableFileSystem {
   }
 
   async list(path: string): Promise<DirectoryEntry[]> {
+    if (this.#disk.fileFaults.failsListing()) throw new Error('EIO: i/o error, scandir');
     return [...this.#files.directory(path).visible].map(([name, entry]) => ({
       name,
       isDirectory: entry instanceof SimDirectory,
@@ -206,7 +207,12 @@ export class SimFileSystem implements EditableFileSystem {
   async #sync(entry: SimFile | SimDirectory): Promise<void> {
     const finish = entry.sync();
     await this.#process.sleep(this.#disk.nextSyncMs());
-    this.#disk.maySyncFile();
+    try {
+      this.#disk.maySyncFile();
+    } catch (error) {
+      if (entry instanceof SimFile) entry.dropUnsynced();
+      throw error;
+    }
     finish();
   }
 

@@ -80,6 +80,15 @@ export class SimFile {
     };
   }
 
+  /**
+   * A sync has failed. The kernel drops the bytes that it could not write, and reports that only
+   * once: the next sync succeeds.
+   */
+  dropUnsynced(): void {
+    const synced = this.#version === this.#durableVersion ? this.durable.length : 0;
+    this.#show(this.visible.slice().fill(0, synced));
+  }
+
   /** What was not synced is gone, or torn. */
   losePower(random: Random): void {
     if (this.#unfinished > 0) this.#show(this.#mixSectors(random));

@@ -88,6 +88,7 @@ class Simulation {
       realTransport: randomFor('transport').next() < 0.5,
       segmentBytes: drawSegmentBytes(randomFor('store')),
       transportBytes: drawTransportBytes(randomFor('bytes in total')),
+      sharedName: options.faults === undefined && randomFor('name').next() < 0.2,
       ...options.profile,
       ...(nodes === undefined ? {} : { nodes }),
     };
@@ -103,6 +104,7 @@ class Simulation {
     this.#neighbours = profile.neighbours > 0 ? new Neighbours(worldWith(null), randomFor) : null;
     const world = worldWith(this.#neighbours?.cluster ?? null);
     this.#cluster = new SimCluster(world, randomFor('cluster'), (id) => randomFor(`node ${id}`));
+    if (profile.sharedName) network.shareName(this.#cluster.nodes.map(({ address }) => address));
     this.#workload = new Workload(this.#cluster, randomFor('workload'), randomFor('habits'));
     // Newer kinds have random numbers of their own: so the other faults of a seed stay what they
     // were.
@@ -169,6 +171,7 @@ class Simulation {
     this.#workload.stop();
     this.#injector.stop();
     this.#neighbours?.stop();
+    this.#cluster.world.network.shareName([]);
     const disks = this.#cluster.nodes.flatMap((node) => node.disks);
     const busy = new Set(disks.filter(({ isIdle }) => !isIdle));
     const isOver = (): boolean => {

@@ -78,7 +78,10 @@ export function restartAfterOrphans(cluster: SimCluster, random: Random): void {
   restartAll(cluster);
 }
 
-/** The disk fails while a server keeps a snapshot that it has restored; then the power fails. */
+/**
+ * The disk fails while a server keeps a snapshot that it has restored, and a user may ask for
+ * another snapshot meanwhile; then the power fails.
+ */
 export function failToKeepRestores(cluster: SimCluster, random: Random): void {
   const { scheduler, checker } = cluster.world;
   checker.watch({
@@ -89,6 +92,8 @@ export function failToKeepRestores(cluster: SimCluster, random: Random): void {
       const { fileFaults } = node.disk;
       if (random.next() < 0.6) fileFaults.plan('sync-fails', randomInteger(random, 1, 2), 2);
       else fileFaults.plan('write-fails', randomInteger(random, 1, 3));
+      if (random.next() < 0.5) fileFaults.breakListing();
+      if (random.next() < 0.8) void node.raft.snapshot().error();
       scheduler.schedule(randomInteger(random, 3, 20), () => cluster.crash(node, 'power-loss', 1));
     },
   });

@@ -16,6 +16,7 @@ import { brokenSenders } from './senders.ts';
 import { brokenStorage } from './storage.ts';
 import { brokenTransport } from './transport.ts';
 import { brokenUnseen } from './unseen.ts';
+import { brokenUnseenLast } from './unseen-last.ts';
 import { brokenUnseenStore } from './unseen-store.ts';
 
 /** Every bug that is planted on purpose. */
@@ -38,4 +39,5 @@ export const mutants: readonly Mutant[] = [
   ...brokenAgain,
   ...brokenLater,
   ...brokenUnseenStore,
+  ...brokenUnseenLast,
 ];

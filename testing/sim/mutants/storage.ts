@@ -253,4 +253,13 @@ export const brokenStorage: readonly Mutant[] = [
     run: { faults: [], script: failToKeepRestores, profile: FAILING_RESTORES },
     seeds: 100,
   },
+  {
+    name: 'failed-listing-hides-a-kept-restore',
+    title: 'a server goes on if it cannot find out whether a failed snapshot is on its disk',
+    file: 'raft/runtime/fsm/replace-state.ts',
+    find: '} catch {\n    return true;',
+    replace: '} catch (thrown) {\n    throw thrown;',
+    run: { faults: [], script: failToKeepRestores, profile: FAILING_RESTORES },
+    seeds: 200,
+  },
 ];
