@@ -20,7 +20,8 @@ export interface PipelineLink {
   close(): void;
 }
 
-class PendingAppend implements AppendFuture {
+/** The future of one request in a pipeline. */
+export class PendingAppend implements AppendFuture {
   readonly #args: AppendEntriesRequest;
   readonly #start: Date;
   readonly #outcome = newDeferred<Error | null>();

@@ -1,6 +1,5 @@
 import { Channel } from '../../internal/channel.ts';
 import type { TimerHandle } from '../../internal/clock.ts';
-import { newDeferred } from '../../internal/deferred.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { ErrPipelineShutdown } from '../../raft/errors.ts';
 import {
@@ -14,6 +13,7 @@ import {
   RPC,
   type RPCResponse,
 } from '../../raft/transport.ts';
+import { PendingAppend } from '../../transport/pipeline.ts';
 import { copyMessage } from './copy-message.ts';
 import { type MessageGate, OPEN } from './gate.ts';
 import type { Endpoint, SimNetwork } from './network.ts';
@@ -21,40 +21,10 @@ import type { SimProcess } from './virtual-clock.ts';
 
 const MAX_IN_FLIGHT = 16;
 
-class SimAppendFuture implements AppendFuture {
-  readonly #request: AppendEntriesRequest;
-  readonly #start: Date;
-  readonly #done = newDeferred<Error | null>();
-  #response: AppendEntriesResponse | null = null;
-  timer: TimerHandle | null = null;
-
-  constructor(request: AppendEntriesRequest, start: Date) {
-    this.#request = request;
-    this.#start = start;
-  }
-
-  error(): Promise<Error | null> {
-    return this.#done.promise;
-  }
-
-  start(): Date {
-    return this.#start;
-  }
-
-  request(): AppendEntriesRequest {
-    return this.#request;
-  }
-
-  response(): AppendEntriesResponse {
-    if (this.#response === null) throw new Error('the reply has not come');
-    return this.#response;
-  }
-
-  settle(response: AppendEntriesResponse | null, error: Error | null): void {
-    this.timer?.cancel();
-    this.#response = response;
-    this.#done.resolve(error);
-  }
+/** A request without an answer, and the timer that ends the wait for it. */
+interface InFlight {
+  readonly future: PendingAppend;
+  readonly timer: TimerHandle;
 }
 
 /** The answers of the far side, which leave in the order of the requests. */
@@ -81,7 +51,7 @@ export class SimPipeline implements AppendPipeline {
   readonly #to: ServerAddress;
   readonly #timeoutMs: number;
   readonly #ready = new Channel<AppendFuture>(2 * MAX_IN_FLIGHT);
-  #inFlight: SimAppendFuture[] = [];
+  #inFlight: InFlight[] = [];
   #waiters: (() => void)[] = [];
   readonly #answers: AnswerSlot[] = [];
   #peer: Endpoint | null = null;
@@ -121,11 +91,11 @@ export class SimPipeline implements AppendPipeline {
       await new Promise<void>((resolve) => this.#waiters.push(resolve));
     }
     if (this.#broken !== null) throw this.#broken;
-    const future = new SimAppendFuture(args, this.#process.wallTime());
-    future.timer = this.#process.setTimer(this.#timeoutMs, () => {
+    const future = new PendingAppend(args, this.#process.wallTime());
+    const timer = this.#process.setTimer(this.#timeoutMs, () => {
       this.#break(new Error(`pipeline to ${this.#to}: i/o timeout`));
     });
-    this.#inFlight.push(future);
+    this.#inFlight.push({ future, timer });
     this.#send(args);
     return future;
   }
@@ -199,11 +169,11 @@ export class SimPipeline implements AppendPipeline {
 
   /** The answer to the oldest request has come. */
   #take({ response, error }: RPCResponse): void {
-    const future = this.#inFlight.shift();
-    if (future === undefined) return;
-    if (response instanceof AppendEntriesResponse && error === null) future.settle(response, null);
-    else future.settle(null, new Error(error?.message ?? 'a reply of another kind came'));
-    this.#hand(future);
+    const oldest = this.#inFlight.shift();
+    if (oldest === undefined) return;
+    const isReply = response instanceof AppendEntriesResponse && error === null;
+    if (isReply) this.#finish(oldest, null, response);
+    else this.#finish(oldest, new Error(error?.message ?? 'a reply of another kind came'), null);
     this.#waiters.shift()?.();
   }
 
@@ -214,14 +184,17 @@ export class SimPipeline implements AppendPipeline {
     this.#disconnect();
     const failed = this.#inFlight;
     this.#inFlight = [];
-    for (const future of failed) {
-      future.settle(null, error);
-      this.#hand(future);
-    }
+    for (const request of failed) this.#finish(request, error, null);
     for (const wake of this.#waiters.splice(0)) wake();
   }
 
-  #hand(future: SimAppendFuture): void {
+  #finish(
+    { future, timer }: InFlight,
+    error: Error | null,
+    response: AppendEntriesResponse | null,
+  ): void {
+    timer.cancel();
+    future.settle(error, response);
     this.#ready.send(future).catch(() => {});
   }
 }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import process from 'node:process';
 import { runSimulation } from '../simulator.ts';
 import { mutants } from './index.ts';
 import { editsOf, type Mutant } from './mutant.ts';
@@ -66,5 +67,7 @@ export interface Hunt {
 export function huntByName({ name, isFresh }: Hunt): Promise<Hunted> {
   const mutant = mutants.find((one) => one.name === name);
   if (mutant === undefined) throw new Error(`there is no planted bug ${name}`);
+  // Each bundle has its own copy of the log output, which listens for the exit of the process.
+  process.setMaxListeners(mutants.length + 10);
   return hunt(mutant, isFresh ? 1 : undefined);
 }
