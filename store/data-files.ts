@@ -22,17 +22,18 @@ function foreign(file: string, detail: string): RaftError {
   return new RaftError('ERR_STORE_FORMAT', `${file} is no LMDB data file: ${detail}`);
 }
 
+/** Null for a file that does not exist. Any other error says nothing about what is there. */
+function nullIfMissing(error: unknown): null {
+  if (codeOf(error) === 'ENOENT') return null;
+  throw error;
+}
+
 /** Size of a file, which must be readable and writable; 0 if it does not exist. */
 async function usableSize(path: string): Promise<number> {
-  try {
-    const found = await stat(path);
-    if (!found.isFile()) throw foreign(path, 'it is not a regular file');
-    await access(path, constants.R_OK | constants.W_OK);
-    return found.size;
-  } catch (error) {
-    if (codeOf(error) === 'ENOENT') return 0;
-    throw error;
-  }
+  const found = await stat(path).catch(nullIfMissing);
+  if (found?.isFile() === false) throw foreign(path, 'it is not a regular file');
+  if (found !== null) await access(path, constants.R_OK | constants.W_OK);
+  return found?.size ?? 0;
 }
 
 async function checkMetaPages(path: string): Promise<void> {
@@ -48,7 +49,8 @@ async function checkMetaPages(path: string): Promise<void> {
 
 /** True if a directory has files of a log. */
 export async function hasSegments(path: string): Promise<boolean> {
-  return (await readdir(join(path, LOG_DIRECTORY)).catch(() => [])).some(isSegmentName);
+  const names = await readdir(join(path, LOG_DIRECTORY)).catch(nullIfMissing);
+  return names?.some(isSegmentName) ?? false;
 }
 
 /**

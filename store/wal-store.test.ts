@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, open, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../testing/machine-fixture.ts';
@@ -30,6 +30,18 @@ it.each(['missing', 'empty'])('refuses a log whose data.mdb is %s, and keeps it'
     });
   }
   expect(await readdir(join(path, 'log'))).toEqual(files);
+});
+
+it('makes no new data.mdb beside a log that cannot be listed', async () => {
+  const [log, away] = [join(path, 'log'), join(path, 'away')];
+  await rm(join(path, 'data.mdb'));
+  await rename(log, away);
+  await symlink(log, log);
+  await expect(newWALStore({ path })).rejects.toThrow('ELOOP');
+  await rm(log);
+  await rename(away, log);
+  await expect(newWALStore({ path })).rejects.toMatchObject({ code: 'ERR_STORE_CORRUPT' });
+  expect(await readdir(log)).toEqual(files);
 });
 
 it('takes a directory in which another program keeps logs', async () => {
