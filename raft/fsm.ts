@@ -70,7 +70,7 @@ export interface CheckingFSM extends FSM {
 export interface FSMSnapshot {
   /**
    * Writes the state to the sink, while `apply` continues. It may close the sink, but need not.
-   * Throwing or rejecting cancels the snapshot. Go: `FSMSnapshot.Persist`.
+   * The snapshot fails if this throws, rejects or cancels the sink. Go: `FSMSnapshot.Persist`.
    */
   persist(sink: SnapshotSink): MaybePromise<void>;
   /**

@@ -1,12 +1,18 @@
 import { checkParts } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { Configuration } from './configuration.ts';
+import { TermIndex } from './core/term-index.ts';
 import type { FSM } from './fsm.ts';
 import type { LogStore } from './log.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
 import { selfOf } from './runtime/self.ts';
-import { readConfigurations } from './runtime/startup.ts';
+import {
+  checkSkipped,
+  fitsSnapshot,
+  readConfigurations,
+  skippedSnapshots,
+} from './runtime/startup.ts';
 import type { SnapshotStore } from './snapshot.ts';
 import type { StableStore } from './stable.ts';
 import type { Transport } from './transport.ts';
@@ -22,7 +28,8 @@ import type { Transport } from './transport.ts';
  * @param snaps has the configuration if the log does not have it any more
  * @param trans decodes the servers of protocol versions below 3
  * @returns an empty configuration if the stores have none. Rejects with `ERR_INVALID_CONFIG`, with
- *   `ERR_STATE_DAMAGED` for a log with a gap, or with the error of a store
+ *   `ERR_STATE_DAMAGED` for a log with a gap or a snapshot that is needed and cannot be read, or
+ *   with the error of a store
  */
 export async function getConfiguration(
   conf: Config,
@@ -35,8 +42,11 @@ export async function getConfiguration(
   validateConfig(conf);
   checkParts({ logs, snaps, trans });
   const [newest = null] = await snaps.list();
+  const { index, term } = newest ?? { index: 0, term: 0 };
   const sources = { logs: new CheckedLogs(logs), self: selfOf(conf, trans) };
-  const terms = await readTermIndex(sources.logs, newest?.index ?? 0);
+  const stored = await readTermIndex(sources.logs, index);
+  const terms = fitsSnapshot(stored, index, term) ? stored : new TermIndex();
+  checkSkipped(await skippedSnapshots(snaps, newest), newest, terms);
   const { latest } = await readConfigurations(sources, terms, newest);
   return latest;
 }

@@ -9,16 +9,17 @@ import { performStep, RaftError } from './errors.ts';
 import { checkSnapshot, type FSM } from './fsm.ts';
 import { type Log, type LogStore, LogType, type MaybePromise } from './log.ts';
 import { hasExistingState } from './recover.ts';
+import { persistInto } from './runtime/fsm/persist.ts';
 import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
-import { checkSkipped, fitsSnapshot, newestWithClusterID } from './runtime/startup.ts';
 import {
-  newestSnapshot,
-  type SnapshotMeta,
-  type SnapshotStore,
-  SnapshotVersionMax,
-} from './snapshot.ts';
+  checkSkipped,
+  fitsSnapshot,
+  newestWithClusterID,
+  skippedSnapshots,
+} from './runtime/startup.ts';
+import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './snapshot.ts';
 import {
   KEY_CATCH_UP_INDEX,
   KEY_CURRENT_TERM,
@@ -68,9 +69,9 @@ async function replay(
   const last = await step('failed to find last log', () => logs.lastIndex());
   const terms = await readTermIndex(logs, from.index);
   const fits = fitsSnapshot(terms, from.index, from.term);
-  const newest = await step('failed to list snapshots', () => newestSnapshot(snaps));
+  const newer = await step('failed to list snapshots', () => skippedSnapshots(snaps, snapshot));
   // The node would not start beside a newer snapshot that it cannot read.
-  checkSkipped(newest, snapshot, fits ? terms : new TermIndex());
+  checkSkipped(newer, snapshot, fits ? terms : new TermIndex());
   // The log conflicts with the snapshot, which was about to replace it when the node crashed.
   if (!fits) return from;
   let at = from;
@@ -102,7 +103,7 @@ async function writeSnapshot(
       snaps.create(SnapshotVersionMax, index, term, configuration, 1, trans, clusterID),
     );
     try {
-      await step('failed to persist snapshot', () => snapshot.persist(sink));
+      await step('failed to persist snapshot', () => persistInto(sink, snapshot));
       await step('failed to finalize snapshot', () => sink.close());
     } catch (error) {
       await sink.cancel();

@@ -137,7 +137,7 @@ export interface SnapshotStore {
 }
 
 /** The identity of a snapshot: its name and its last entry. */
-type SnapshotAge = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
+export type SnapshotAge = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
 
 function knowsNames<S extends object>(
   snaps: S,

@@ -33,6 +33,14 @@ describe('getConfiguration of stores', () => {
     );
   });
 
+  it('does not guess if the newest snapshot cannot be read', async () => {
+    const { node, store, snaps } = await stopped();
+    const { config, fsm, transport } = node;
+    Object.assign(snaps, { newestByName: () => ({ id: '2-90', index: 90, term: 2 }) });
+    const reading = getConfiguration(config, fsm, store, store, snaps, transport);
+    await expect(reading).rejects.toThrow('snapshot 2-90 cannot be read');
+  });
+
   it('changes neither config nor stores, FSM nor transport (S23)', async () => {
     const { node, store, snaps } = await stopped();
     await keep(snaps, 3, 2, ['three']);

@@ -184,6 +184,17 @@ describe('a snapshot at start-up', () => {
     expect(store.inner.lastIndex()).toBe(63);
   });
 
+  it('that cannot be read is needed if it is a recovery, also behind a newer one', async () => {
+    const [newest, recovery] = [
+      { index: 10, term: 2 },
+      { index: 5, term: 2 },
+    ];
+    const unreadable = [newest, recovery].map((snapshot) => ({ ...snapshot, fault: 'EIO' }));
+    const snaps = snapshotsOf(...unreadable, { index: 5, term: 1 });
+    const { read } = setUp({ logs: [6, 7, 8, 9, 10].map(afterFive), term: 2, snaps });
+    await expect(read()).rejects.toThrow('snapshot 2-5 cannot be read');
+  });
+
   it('that the FSM refuses is skipped, and the one before it is used (S16)', async () => {
     const snaps = snapshotsOf(
       { index: 10, term: 2, words: ['new'] },

@@ -28,7 +28,7 @@ import {
   type LogStore,
   type MaybePromise,
 } from '../log.ts';
-import { newestSnapshot, type SnapshotMeta } from '../snapshot.ts';
+import { newestSnapshot, type SnapshotAge, type SnapshotMeta } from '../snapshot.ts';
 import {
   type Identity,
   KEY_CATCH_UP_INDEX,
@@ -42,7 +42,11 @@ import {
   type StableStore,
   writeIdentity,
 } from '../stable.ts';
-import { type RestoreSources, restoreNewestSnapshot } from './fsm/restore-fsm.ts';
+import {
+  type ReadableSnapshots,
+  type RestoreSources,
+  restoreNewestSnapshot,
+} from './fsm/restore-fsm.ts';
 import { LIMITS, type Limits } from './limits.ts';
 import { missing, readTermIndex } from './log/read-term-index.ts';
 
@@ -86,7 +90,8 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const snapshotTerm = snapshot?.term ?? 0;
   let terms = await step('failed to read log', () => readTermIndex(logs, snapshotIndex));
   const fits = fitsSnapshot(terms, snapshotIndex, snapshotTerm);
-  checkSkipped(await newestSnapshot(sources.snaps), snapshot, fits ? terms : new TermIndex());
+  const skipped = await skippedSnapshots(sources.snaps, snapshot);
+  checkSkipped(skipped, snapshot, fits ? terms : new TermIndex());
   if (!fits) {
     await logs.deleteRange(terms.firstIndex, terms.lastIndex);
     terms = new TermIndex();
@@ -215,24 +220,36 @@ async function syncEverything(
   }
 }
 
+/** The snapshots that are newer than the one that is used, because they could not be read. */
+export async function skippedSnapshots(
+  snaps: ReadableSnapshots,
+  used: SnapshotMeta | null,
+): Promise<SnapshotAge[]> {
+  const newest = await newestSnapshot(snaps);
+  if (newest === null || newest.id === used?.id) return [];
+  const listed = await snaps.list();
+  const at = listed.findIndex(({ id }) => id === used?.id);
+  return [newest, ...listed.slice(0, Math.max(at, 0))];
+}
+
 /**
- * Throws if the newest snapshot could not be read and the log does not have all that is in it. This
- * node has acknowledged it, and must not vote as if it had not.
+ * Throws if the log does not have all that is in a snapshot that could not be read. This node has
+ * acknowledged it, and must not vote as if it had not.
  *
  * @param used the snapshot that the FSM was restored from
  * @param terms those of the log, if it continues that snapshot
  */
 export function checkSkipped(
-  newest: Pick<SnapshotMeta, 'id' | 'index' | 'term'> | null,
+  skipped: readonly SnapshotAge[],
   used: SnapshotMeta | null,
   terms: TermIndex,
 ): void {
-  if (newest === null || newest.id === used?.id) return;
-  if (terms.termAt(newest.index) === newest.term) return;
+  const lost = skipped.find(({ index, term }) => terms.termAt(index) !== term);
+  if (lost === undefined) return;
   const other = used === null ? 'there is no other' : `the one before it ends at ${used.index}`;
   throw damaged(
-    `snapshot ${newest.id} cannot be read, ${other}, and the log does not have entry ` +
-      `${newest.index} of term ${newest.term}`,
+    `snapshot ${lost.id} cannot be read, ${other}, and the log does not have entry ` +
+      `${lost.index} of term ${lost.term}`,
   );
 }
 

@@ -1,13 +1,14 @@
 import { concatBytes } from '../../internal/bytes.ts';
 import type { FSMSnapshot } from '../../raft/fsm.ts';
 import { SettableFuture, type SnapshotFuture } from '../../raft/future.ts';
-import type { OpenSnapshot, SnapshotMeta } from '../../raft/snapshot.ts';
+import { persistInto } from '../../raft/runtime/fsm/persist.ts';
+import type { OpenSnapshot, SnapshotMeta, SnapshotSink } from '../../raft/snapshot.ts';
 
 /** The bytes that a snapshot writes. */
 export async function persisted(snapshot: FSMSnapshot): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   try {
-    await snapshot.persist({
+    const sink: SnapshotSink = {
       id: () => 'fake',
       write: async (chunk) => {
         chunks.push(chunk.slice());
@@ -15,7 +16,8 @@ export async function persisted(snapshot: FSMSnapshot): Promise<Uint8Array> {
       },
       close: async () => {},
       cancel: async () => {},
-    });
+    };
+    await persistInto(sink, snapshot);
   } finally {
     snapshot.release();
   }

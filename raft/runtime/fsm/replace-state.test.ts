@@ -86,6 +86,15 @@ describe('a snapshot that the state machine cannot restore', () => {
     expect(fatal).toEqual([]);
   });
 
+  it('is not undone with an older snapshot if the newest one cannot be read', async () => {
+    const { snaps, write, restore } = await setUp({ snapshotAt: 2 });
+    const older = snaps.list();
+    const newer = older.map((meta) => ({ ...meta, id: 'unreadable', index: 3 }));
+    snaps.list = () => [...newer, ...older];
+    const undone = restore(await write('no JSON', 9));
+    await expect(undone).rejects.toThrow('its old state cannot be restored either');
+  });
+
   it('is not visible to reads', async () => {
     const { fsm, loop, write, restore } = await setUp({ snapshotAt: 4 });
     const gate = new Gate();
@@ -107,7 +116,7 @@ describe('a snapshot that the state machine cannot restore', () => {
     const { fsm, write, restore } = await setUp({ snapshotAt: 2 });
     fsm.restore = () => Promise.reject(new Error('never'));
     await expect(restore(await write('[]', 9))).rejects.toThrow(
-      /: never; its old state cannot be restored either: no snapshot can be read/,
+      /: never; its old state cannot be restored either: failed to restore .*: never$/,
     );
   });
 

@@ -2,17 +2,14 @@ import { asError, codeOf, performStep, RaftError, wrapError } from '../../errors
 import { checkSnapshot } from '../../fsm.ts';
 import {
   isReadableSnapshotSink,
+  newestSnapshot,
   type OpenSnapshot,
   type SnapshotSink,
   type SnapshotStore,
 } from '../../snapshot.ts';
 import type { Watchdog } from '../log/watchdog.ts';
-import {
-  type ReadableSnapshots,
-  type RestoreSources,
-  restoreFsm,
-  restoreNewestSnapshot,
-} from './restore-fsm.ts';
+import { persistInto } from './persist.ts';
+import { type ReadableSnapshots, type RestoreSources, restoreFsm } from './restore-fsm.ts';
 
 /** A snapshot that replaces the state of an FSM. */
 export interface Replacement {
@@ -46,9 +43,10 @@ export function replacementIn(
   { snaps: store, watchdog }: { readonly snaps: SnapshotStore; readonly watchdog: Watchdog },
 ): Replacement {
   const { index, term } = entry;
-  const snaps: ReadableSnapshots = {
+  const snaps = {
     list: () => watchdog.whileSnapshot('list of snapshots', store.list()),
-    open: (id) => store.open(id),
+    newestByName: () => watchdog.whileSnapshot('list of snapshots', newestSnapshot(store)),
+    open: (id: string) => store.open(id),
   };
   const close = async (): Promise<void> => {
     try {
@@ -73,7 +71,7 @@ export function replacementIn(
 /** True unless the store says that it does not have the snapshot. */
 async function mayHave(snaps: ReadableSnapshots, id: string): Promise<boolean> {
   try {
-    return (await snaps.list()).some((meta) => meta.id === id);
+    return [await newestSnapshot(snaps), ...(await snaps.list())].some((meta) => meta?.id === id);
   } catch {
     return true;
   }
@@ -138,18 +136,20 @@ async function restoreOldState(before: OldState, refused: Error): Promise<number
 async function findOldState(sources: RestoreSources): Promise<OldState | null> {
   const { fsm, snaps, log } = sources;
   try {
-    if ((await snaps.list()).length > 0) {
+    if ((await newestSnapshot(snaps)) !== null) {
       const restore = async () => {
-        const [restored] = (await restoreNewestSnapshot(sources)) ?? [];
-        if (restored === undefined) throw new RaftError('ERR_SNAPSHOT', 'no snapshot can be read');
-        return restored.index;
+        // An older one is no substitute: it may be a restore that was never committed.
+        const newest = await newestSnapshot(snaps);
+        if (newest === null) throw new RaftError('ERR_SNAPSHOT', 'no snapshot can be read');
+        await restoreFsm(sources, await snaps.open(newest.id));
+        return newest.index;
       };
       return { restore, release: () => {} };
     }
     const taken = checkSnapshot(await fsm.snapshot());
     const restore = async () => {
       const { sink, open } = newMemorySink();
-      await taken.persist(sink);
+      await persistInto(sink, taken);
       await restoreFsm(sources, open());
       return null;
     };

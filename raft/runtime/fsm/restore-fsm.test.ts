@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { ListFSM } from '../../../testing/runtime-fixture.ts';
 import { Configuration } from '../../configuration.ts';
 import type { FSM } from '../../fsm.ts';
 import { silentLogger } from '../../logger.ts';
@@ -16,6 +17,24 @@ function knowsMore(
   return 'count' in reader && 'wrappedReadCloser' in reader;
 }
 
+const indexes = { index: 1, term: 1, configurationIndex: 1 };
+const configuration = new Configuration();
+const meta = { version: 1, id: 'a', ...indexes, peers: null, configuration, size: 7 };
+
+it.each([
+  ['returns its error', () => new Error('wrong format'), 'wrong format'],
+  ['ignores a failed read', () => undefined, 'CRC mismatch'],
+])('fails if the FSM %s', async (_, onError: () => void, cause) => {
+  async function* damaged(): AsyncGenerator<Uint8Array> {
+    yield* chunks();
+    throw new Error('CRC mismatch');
+  }
+  const fsm = new ListFSM();
+  fsm.restore = (stream) => ListFSM.prototype.restore.call(fsm, stream).catch(onError);
+  const restored = restoreFsm({ fsm, log: silentLogger }, { meta, reader: damaged() });
+  await expect(restored).rejects.toThrow(`failed to restore snapshot a: ${cause}`);
+});
+
 it('lets an FSM ask how much it has read, and see the stream behind it (S142)', async () => {
   const reader = chunks();
   const counts: number[] = [];
@@ -28,9 +47,6 @@ it('lets an FSM ask how much it has read, and see the stream behind it (S142)', 
       for await (const _chunk of stream) counts.push(stream.count());
     },
   };
-  const configuration = new Configuration();
-  const indexes = { index: 1, term: 1, configurationIndex: 1 };
-  const meta = { version: 1, id: 'a', ...indexes, peers: null, configuration, size: 7 };
   await restoreFsm({ fsm, log: silentLogger }, { meta, reader });
   expect(counts).toEqual([3, 7]);
 });

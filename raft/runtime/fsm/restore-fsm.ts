@@ -21,6 +21,8 @@ class CountedReader implements CountingReader, ReadCloserWrapper {
   readonly #source: AsyncIterable<Uint8Array>;
   readonly #held: HeldReader;
   readonly #progress: SnapshotProgress;
+  /** The first read that failed. */
+  failure: Error | null = null;
 
   constructor(source: AsyncIterable<Uint8Array>, held: HeldReader, progress: SnapshotProgress) {
     this.#source = source;
@@ -40,9 +42,14 @@ class CountedReader implements CountingReader, ReadCloserWrapper {
     const iterator = this.#held[Symbol.asyncIterator]();
     return {
       next: async () => {
-        const next = await iterator.next();
-        if (next.done !== true) this.#progress.count(next.value.length);
-        return next;
+        try {
+          const next = await iterator.next();
+          if (next.done !== true) this.#progress.count(next.value.length);
+          return next;
+        } catch (thrown) {
+          this.failure ??= asError(thrown);
+          throw thrown;
+        }
       },
       return: async () => {
         await this.#held.release();
@@ -83,7 +90,11 @@ export async function restoreFsm(
   const held = new HeldReader(reader);
   const startMs = telemetry.nowMs();
   try {
-    await fsm.restore(new CountedReader(reader, held, progress));
+    const counted = new CountedReader(reader, held, progress);
+    const returned: unknown = await fsm.restore(counted);
+    // An FSM that returns its error as in Go, or ignores a failed read, has a part of the state.
+    if (returned instanceof Error) throw returned;
+    if (counted.failure !== null) throw counted.failure;
     const durationMs = telemetry.nowMs() - startMs;
     telemetry.instruments['raft.fsm.restore'].record(durationMs);
     telemetry.instruments['raft.fsm.lastRestoreDuration'].record(durationMs);

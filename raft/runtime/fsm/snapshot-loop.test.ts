@@ -1,9 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
+import {
+  InmemSnapshotSink,
+  newInmemSnapshotStore,
+} from '../../../snapshot/inmem-snapshot-store.ts';
 import { newContext } from '../../../testing/context-fixture.ts';
 import { newNode, recordingLogger, voters } from '../../../testing/core-fixture.ts';
 import { Gate, ListFSM, turn, VirtualTime } from '../../../testing/runtime-fixture.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
+import type { SnapshotSink } from '../../snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { type CapturedState, FsmLoop } from './fsm-loop.ts';
 import { SnapshotLoop } from './snapshot-loop.ts';
@@ -113,6 +117,29 @@ describe('a requested snapshot', () => {
     expect((await future.error())?.message).toBe('failed to persist snapshot: disk is full');
     await expect(future.open()).rejects.toThrow('no snapshot available');
     expect([snaps.list(), taken, fsm.released]).toEqual([[], [], 1]);
+  });
+
+  it('fails if the FSM returns its error, as in Go', async () => {
+    const { loop, fsm, snaps } = setUp();
+    const persist: () => void = () => new Error('cannot encode');
+    fsm.snapshot = () => ({ persist, release: () => {} });
+    expect((await loop.take().error())?.message).toBe('failed to persist snapshot: cannot encode');
+    expect(snaps.list()).toEqual([]);
+  });
+
+  it.each([
+    [['cancel'], /^failed to persist snapshot: expected persist\(\) of the FSM to throw/, []],
+    [['cancel', 'close'], /after it has cancelled the sink$/, []],
+    [['close', 'cancel'], /^$/, ['10@2']],
+  ] as const)('counts only if it was not cancelled: %o', async (calls, error, expected) => {
+    const { loop, fsm, snaps, taken } = setUp();
+    const persist = async (sink: SnapshotSink): Promise<void> => {
+      expect(sink).toBeInstanceOf(InmemSnapshotSink);
+      for (const call of calls) await sink[call]();
+    };
+    fsm.snapshot = () => ({ persist, release: () => {} });
+    expect((await loop.take().error())?.message ?? '').toMatch(error);
+    expect([snaps.list().length, taken]).toEqual([expected.length, expected]);
   });
 
   it.each([

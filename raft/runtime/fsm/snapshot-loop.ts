@@ -15,6 +15,7 @@ import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../
 import type { NodeContext } from '../context.ts';
 import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';
+import { persistInto } from './persist.ts';
 
 /** The configuration and the cluster ID that a snapshot contains. */
 type SnapshotConfiguration = Pick<
@@ -164,7 +165,7 @@ export class SnapshotLoop {
       createSink(this.#context, { version: SnapshotVersionMax, index, term, ...members }),
     );
     telemetry.took('raft.snapshot.create', startMs);
-    await this.#write(sink, () => snapshot.persist(sink));
+    await this.#write(sink, () => persistInto(sink, snapshot));
     this.#onTaken(index, term);
     node.log.info({ index }, 'snapshot complete up to');
     return sink.id();

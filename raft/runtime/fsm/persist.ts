@@ -1,0 +1,29 @@
+import { RaftError } from '../../errors.ts';
+import type { FSMSnapshot } from '../../fsm.ts';
+import type { SnapshotSink } from '../../snapshot.ts';
+
+/**
+ * Lets an FSM write its snapshot. Also rejects if it cancels the sink or returns an error, as a
+ * port of Go's `sink.Cancel(); return err` does: `close()` would succeed then, and the log would be
+ * compacted without a complete snapshot.
+ */
+export async function persistInto(sink: SnapshotSink, snapshot: FSMSnapshot): Promise<void> {
+  const ends: string[] = [];
+  // A proxy keeps the abilities that only the store and the FSM know of. Its target only
+  // inherits from the sink, because a proxy must not replace the methods of a frozen target.
+  const watched = new Proxy<SnapshotSink>(Object.create(sink), {
+    get(_, name) {
+      const value: unknown = Reflect.get(sink, name);
+      if (typeof value !== 'function') return value;
+      return (...args: unknown[]): unknown => {
+        if (name === 'close' || name === 'cancel') ends.push(name);
+        return Reflect.apply(value, sink, args);
+      };
+    },
+  });
+  const returned: unknown = await snapshot.persist(watched);
+  if (returned instanceof Error) throw returned;
+  if (ends[0] !== 'cancel') return;
+  const text = 'expected persist() of the FSM to throw after it has cancelled the sink';
+  throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);
+}
