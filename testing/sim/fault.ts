@@ -30,6 +30,20 @@ export function isolate({ nodes, world }: SimCluster, { address }: SimNode): voi
   }
 }
 
+/** Messages go within these groups only. */
+export function partition(cluster: SimCluster, ...groups: readonly (readonly SimNode[])[]): void {
+  const { network } = cluster.world;
+  for (const group of groups) {
+    for (const a of group) {
+      for (const b of cluster.nodes) {
+        if (group.includes(b)) continue;
+        network.cut(a.address, b.address);
+        network.cut(b.address, a.address);
+      }
+    }
+  }
+}
+
 /** Whom a fault strikes. */
 export interface Target {
   /** The server. */
@@ -156,7 +170,7 @@ function onFiles(fault: FileFault): Fault {
     // The change that cleans up after a failure may fail, too.
     const after = randomInteger(random, 0, MAX_GOOD_CHANGES);
     node.disk.fileFaults.plan(fault, after, random.next() < 0.3 ? 2 : 1);
-    if (random.next() < 0.3) node.disk.fileFaults.breakListing();
+    if (random.next() < 0.3) node.disk.fileFaults.failRead(randomInteger(random, 1, 8));
   };
 }
 

@@ -7,7 +7,8 @@ export class FileFaults {
   #goodChanges = 0;
   #times = 1;
   #count = 0;
-  #breaksListing = false;
+  /** Reads after the planned fault until one of them fails; 0 for none. */
+  #readsLeft = 0;
 
   /** How many changes have failed so far. */
   get count(): number {
@@ -19,20 +20,21 @@ export class FileFaults {
     this.#times = times;
     this.#next = fault;
     this.#goodChanges = after;
-    this.#breaksListing = false;
+    this.#readsLeft = 0;
   }
 
-  /** After the planned fault, the next listing of a directory fails, too. */
-  breakListing(): void {
-    this.#breaksListing = true;
+  /** After the planned fault, the `nth` listing of a directory or opening of a file fails, too. */
+  failRead(nth: number): void {
+    this.#readsLeft = nth;
   }
 
-  /** True when the current listing of a directory fails. */
-  failsListing(): boolean {
-    if (!this.#breaksListing || this.#next !== null) return false;
-    this.#breaksListing = false;
+  /** Throws if the current listing or opening fails. */
+  mayRead(): void {
+    if (this.#readsLeft === 0 || this.#next !== null) return;
+    this.#readsLeft -= 1;
+    if (this.#readsLeft > 0) return;
     this.#count += 1;
-    return true;
+    throw new Error('EIO: i/o error, read');
   }
 
   /** True when `fault` is injected into the current change. */

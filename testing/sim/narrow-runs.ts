@@ -1,4 +1,5 @@
 import { seededRandom } from '../../internal/random.ts';
+import { LIMITS } from '../../raft/runtime/limits.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import {
   BARE_LOGS,
@@ -26,8 +27,10 @@ import {
 import { forgetAnAcknowledgement, putBackTheLeader, wipeTheFounder } from './old-disks.ts';
 import type { Profile } from './profile.ts';
 import {
+  giveUpRestores,
   readDuringRestores,
   restoreAlone,
+  restoreOnMinority,
   restoreOnSlowDisk,
   restoreTwiceAlone,
 } from './restore-scripts.ts';
@@ -53,9 +56,10 @@ import {
   failToKeepRestores,
   restartAfterOrphans,
   restartAll,
+  restartWithDamage,
 } from './store-scripts.ts';
 import { hashText } from './trace.ts';
-import { transferPastASlowDisk } from './transfer-scripts.ts';
+import { transferBackAndForth, transferPastASlowDisk } from './transfer-scripts.ts';
 
 /** What a narrow run fixes; the rest is drawn as in any other run. */
 type NarrowRun = Pick<SimulationOptions, 'durationMs' | 'faults' | 'profile' | 'script'>;
@@ -141,6 +145,23 @@ const slowRestores = scripted(
   { ...RESTORES_ONLY, restoreMs: 0, applyMs: 0, diskSpeed: { minSyncMs: 1, maxSyncMs: 3 } },
   restoreOnSlowDisk,
 );
+const slowMachines = scripted(
+  {
+    ...WITH_A_NONVOTER,
+    spares: 0,
+    applyMs: 10,
+    workEveryMs: 100_000,
+    limits: LIMITS,
+    maxAppendEntries: 64,
+  },
+  transferBackAndForth,
+);
+const givenUpRestores = scripted({ ...RESTORES_ONLY, restoreMs: 20 }, giveUpRestores);
+const damagedLogs = scripted(
+  { ...LONG_FILES, paddingBytes: 1000, proposalsPerSecond: 60 },
+  restartWithDamage,
+  1600,
+);
 const longFiles = scripted(LONG_FILES, restartAll);
 const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
@@ -189,6 +210,13 @@ const laterRuns: readonly NarrowRun[] = [
   failingRestores,
   failingRestores,
   slowRestores,
+  scripted({ ...RESTORES_ONLY, nodes: 5 }, restoreOnMinority),
+  slowMachines,
+  slowMachines,
+  givenUpRestores,
+  givenUpRestores,
+  damagedLogs,
+  damagedLogs,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

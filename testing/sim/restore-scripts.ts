@@ -1,8 +1,8 @@
 import { type Random, randomInteger } from '../../internal/random.ts';
 import { votersOf } from '../../raft/configuration.ts';
-import { UNLIMITED } from './calls.ts';
+import { type CallLimit, UNLIMITED } from './calls.ts';
 import type { SimCluster } from './cluster.ts';
-import { flood, isolate } from './fault.ts';
+import { flood, isolate, partition } from './fault.ts';
 import { endOf, endOfSnapshot } from './plain-rules.ts';
 import type { SimNode } from './sim-node.ts';
 import { newUserState } from './user-restore.ts';
@@ -18,11 +18,12 @@ function restoreThrough(
   leader: SimNode,
   number: number,
   asked: (index: number) => void = () => {},
+  limit: CallLimit = UNLIMITED,
 ): void {
   leader.process?.deliver(0, async () => {
     if (leader.raft === null) return;
     const { index, restore } = await newUserState(leader.raft, checker, -number);
-    restore(UNLIMITED);
+    restore(limit);
     asked(index);
   });
 }
@@ -98,6 +99,39 @@ export function restoreTwiceAlone(cluster: SimCluster, random: Random): void {
     });
   }
   scheduler.schedule(1700, () => network.heal());
+}
+
+/**
+ * A leader is cut off with one follower as soon as it has a state that a user restores. So that
+ * follower installs a snapshot which is never committed, while the majority goes on without it.
+ */
+export function restoreOnMinority(cluster: SimCluster, random: Random): void {
+  const { scheduler, network } = cluster.world;
+  const cutOff = (leader: SimNode, index: number): void => {
+    if (leader.fsm?.state.index === index) {
+      partition(cluster, [leader, ...cluster.nodes.filter((node) => node !== leader).slice(0, 1)]);
+    } else if (leader.isLeader) scheduler.schedule(0.5, () => cutOff(leader, index));
+  };
+  scheduler.schedule(600, () => {
+    const leader = cluster.someLeader(random);
+    if (leader !== undefined) restoreThrough(cluster, leader, 1, (index) => cutOff(leader, index));
+  });
+  scheduler.schedule(1400, () => network.heal());
+}
+
+/** Users give up their restores at any step: during the copy, the check or the restore itself. */
+export function giveUpRestores(cluster: SimCluster, random: Random): void {
+  const { scheduler, profile } = cluster.world;
+  for (const number of [1, 2, 3, 4]) {
+    scheduler.schedule(200 + 350 * number, () => {
+      const leader = cluster.someLeader(random);
+      if (leader === undefined) return;
+      const controller = new AbortController();
+      const waitMs = random.next() * 2 * profile.restoreMs;
+      const giveUp = () => leader.process?.deliver(waitMs, () => controller.abort());
+      restoreThrough(cluster, leader, number, giveUp, { timeout: 0, signal: controller.signal });
+    });
+  }
 }
 
 /**

@@ -2,7 +2,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../internal/random.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { SimCluster } from './cluster.ts';
-import { flood, isolate } from './fault.ts';
+import { flood, isolate, partition } from './fault.ts';
 import { Moments } from './moments.ts';
 import { isVoter } from './plain-rules.ts';
 import type { SimNode } from './sim-node.ts';
@@ -181,20 +181,6 @@ export function hangTheLeader(cluster: SimCluster, random: Random): void {
     const leader = cluster.someLeader(random);
     if (leader !== undefined) leader.disk.nextFault = 'hang';
   });
-}
-
-/** Messages go within these groups only. */
-function partition(cluster: SimCluster, ...groups: readonly (readonly SimNode[])[]): void {
-  const { network } = cluster.world;
-  for (const group of groups) {
-    for (const a of group) {
-      for (const b of cluster.nodes) {
-        if (group.includes(b)) continue;
-        network.cut(a.address, b.address);
-        network.cut(b.address, a.address);
-      }
-    }
-  }
 }
 
 /**

@@ -70,7 +70,7 @@ export class SimFileSystem implements EditableFileSystem {
   }
 
   async list(path: string): Promise<DirectoryEntry[]> {
-    if (this.#disk.fileFaults.failsListing()) throw new Error('EIO: i/o error, scandir');
+    this.#disk.fileFaults.mayRead();
     return [...this.#files.directory(path).visible].map(([name, entry]) => ({
       name,
       isDirectory: entry instanceof SimDirectory,
@@ -96,6 +96,7 @@ export class SimFileSystem implements EditableFileSystem {
   }
 
   async open(path: string): Promise<ReadableFile> {
+    this.#disk.fileFaults.mayRead();
     const file = this.#files.file(path);
     await this.#process.sleep(READ_MS);
     return this.#reader(file);

@@ -1,6 +1,7 @@
 import { type Random, randomInteger } from '../../internal/random.ts';
 import { UNLIMITED } from './calls.ts';
 import type { SimCluster } from './cluster.ts';
+import { damageEntry } from './damage.ts';
 import type { DiskWrite } from './disk-image.ts';
 import { oneOf } from './one-of.ts';
 import { orphanChanges } from './scripts.ts';
@@ -72,6 +73,14 @@ export function restartAll(cluster: SimCluster): void {
   });
 }
 
+/** A bit changes in the log of a server, which is killed before it has read that entry again. */
+export function restartWithDamage(cluster: SimCluster, random: Random): void {
+  cluster.world.scheduler.schedule(randomInteger(random, 700, 1500), () => {
+    const node = oneOf(random, cluster.nodes);
+    if (node !== undefined && damageEntry(node.disk)) cluster.crash(node, 'kill', 1);
+  });
+}
+
 /** Servers restart with a log in which configurations were replaced. */
 export function restartAfterOrphans(cluster: SimCluster, random: Random): void {
   orphanChanges(cluster, random);
@@ -92,7 +101,7 @@ export function failToKeepRestores(cluster: SimCluster, random: Random): void {
       const { fileFaults } = node.disk;
       if (random.next() < 0.6) fileFaults.plan('sync-fails', randomInteger(random, 1, 2), 2);
       else fileFaults.plan('write-fails', randomInteger(random, 1, 3));
-      if (random.next() < 0.5) fileFaults.breakListing();
+      if (random.next() < 0.5) fileFaults.failRead(oneOf(random, [1, 1, 1, 2, 3, 5, 8]));
       if (random.next() < 0.8) void node.raft.snapshot().error();
       scheduler.schedule(randomInteger(random, 3, 20), () => cluster.crash(node, 'power-loss', 1));
     },

@@ -1,5 +1,6 @@
 import { hasVote } from '../../raft/configuration.ts';
 import type { SimCluster } from './cluster.ts';
+import { flood } from './fault.ts';
 
 /** So slow that requests of several leaders arrive during one write. */
 const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };
@@ -24,4 +25,23 @@ export function transferPastASlowDisk({ nodes, world }: SimCluster): void {
     });
   };
   for (let atMs = 405; atMs < 1900; atMs += 200) world.scheduler.schedule(atMs, transfer);
+}
+
+/**
+ * The leadership goes back and forth while commands arrive faster than state machines apply them.
+ * So a server leads again before it has answered the callers of its last term.
+ */
+export function transferBackAndForth(cluster: SimCluster): void {
+  const { scheduler } = cluster.world;
+  const pair = cluster.nodes.slice(0, 2);
+  for (let atMs = 600; atMs < 1300; atMs += 100) {
+    scheduler.schedule(atMs, () => {
+      const leader = cluster.newestLeader();
+      const target = pair.find((node) => node !== leader);
+      if (leader === undefined || target === undefined) return;
+      flood(leader, 30, `backlog${atMs}.`);
+      const { id, address } = target;
+      leader.process?.deliver(30, () => leader.raft?.leadershipTransferToServer(id, address));
+    });
+  }
 }

@@ -59,7 +59,8 @@ export const snapshotsKeepComing: Invariant = {
         const syncMs = Math.max(before.syncMs, disk.speed.maxSyncMs, stableDisk.speed.maxSyncMs);
         const behind = raft.lastIndex() - appliedIndex;
         const entryMs = profile.readDelayMs + profile.applyMs;
-        const backlogMs = Math.max(before.backlogMs, behind * entryMs);
+        // One batch must end before a snapshot is worth taking, and it waits for the next one.
+        const backlogMs = Math.max(before.backlogMs, 2 * behind * entryMs);
         due.set(id, { sinceMs: before.sinceMs, syncMs, backlogMs });
         const stallMs = disk.hasFailed || stableDisk.hasFailed ? SLOW_WRITE_MS : 0;
         const limitMs = MAX_INTERVALS * intervalMs + MAX_SYNCS * syncMs + stallMs + backlogMs;

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-/** A fourth set of bugs that were planted without knowledge of the simulator. */
+/** Later sets of bugs that were planted without knowledge of the simulator. */
 export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'second-configuration-does-not-commit-the-first',
@@ -94,6 +94,131 @@ export const brokenUnseenLast: readonly Mutant[] = [
       '      this.#failure ??= asError(thrown);\n' +
       '    });',
     replace: 'this.#init.stateFile.sync().catch(() => {});',
+    seeds: 200,
+  },
+  {
+    name: 'cut-cluster-id-is-adopted',
+    title: 'a cluster ID whose entry is the first one that is cut is adopted anyway',
+    file: 'raft/core/cluster-id.ts',
+    find: '(node.proposedClusterID?.index ?? 0) >= from',
+    replace: '(node.proposedClusterID?.index ?? 0) > from',
+    seeds: 500,
+  },
+  {
+    name: 'installed-restore-counts-as-committed',
+    title: 'a follower saves that a restore is committed as soon as it has installed it',
+    file: 'raft/core/interrupted-restore.ts',
+    find: 'node.confirmedIndex < index',
+    replace: 'node.commitIndex < index',
+    seeds: 500,
+  },
+  {
+    name: 'empty-log-behind-snapshot-votes',
+    title: 'a voter whose entries are all in its snapshot votes as if it had none',
+    file: 'raft/core/request-vote.ts',
+    find: 'const { index, term } = lastEntryOf(node);',
+    replace: 'const { lastIndex: index, lastTerm: term } = node.terms;',
+    seeds: 200,
+  },
+  {
+    name: 'stale-replies-lower-in-flight',
+    title: 'replies from before a failure are subtracted from the requests in flight',
+    file: 'raft/core/peer-replies.ts',
+    find: 'if (current) peer.inFlight -= 1;',
+    replace: 'peer.inFlight -= 1;',
+    seeds: 500,
+  },
+  {
+    name: 'long-log-skips-snapshot',
+    title: 'a follower whose log is long enough acknowledges a snapshot without taking it',
+    file: 'raft/core/install-snapshot.ts',
+    find: 'request.lastLogIndex <= node.lastApplied &&',
+    replace: 'request.lastLogIndex <= Math.max(node.lastApplied, node.terms.lastIndex) &&',
+    seeds: 200,
+  },
+  {
+    name: 'rollback-skips-applied-entries',
+    title: 'entries are not applied again after a failed restore went back to a snapshot',
+    file: 'raft/runtime/fsm/replace-state.ts',
+    find: 'return newest.index;',
+    replace: 'return null;',
+    seeds: 200,
+  },
+  {
+    name: 'futures-shift-in-second-leadership',
+    title: 'in a second leadership futures get the results of earlier entries',
+    file: 'raft/runtime/main-lane/pending-replies.ts',
+    find: 'while (this.#lastIndex + 1 < index) this.#add(null, 0);',
+    replace: '',
+    seeds: 200,
+  },
+  {
+    name: 'snapshot-sent-with-latest-members',
+    title: "a snapshot is sent with the leader's newest configuration instead of its own",
+    file: 'raft/runtime/replication/snapshot-sender.ts',
+    find: 'configuration: encodeConfiguration(meta.configuration),',
+    replace: 'configuration: encodeConfiguration(node.configurations.latest),',
+    seeds: 200,
+  },
+  {
+    name: 'abort-cancels-snapshot-being-restored',
+    title: 'a caller that gives up deletes the snapshot that the FSM is just restoring',
+    file: 'raft/runtime/fsm/user-restore.ts',
+    find: 'requested.sink = null;\n' + '    const error =',
+    replace: 'const error =',
+    seeds: 200,
+  },
+  {
+    name: 'frame-has-no-room-for-its-end',
+    title: 'a frame that nearly fills its last sector has no room for its end mark',
+    file: 'store/segment-frame.ts',
+    find: 'nextSector(FRAME_HEAD_BYTES + entriesBytes + KEY_BYTES - 1)',
+    replace: 'nextSector(FRAME_HEAD_BYTES + entriesBytes - 1)',
+    seeds: 500,
+  },
+  {
+    name: 'damage-taken-for-torn-write',
+    title: 'a damaged frame of several sectors is taken for the torn end of the log',
+    file: 'store/segment-frame.ts',
+    find: 'if (frameAt(bytes, start, seed) === null) continue;',
+    replace: 'if (frameAt(bytes, start, seed) === null) break;',
+    seeds: 200,
+  },
+  {
+    name: 'paused-snapshot-is-never-resumed',
+    title: 'a connection that was paused for a snapshot is not resumed when that is read',
+    file: 'transport/server-connection.ts',
+    find: 'new IncomingSnapshot(command.size, () => this.#regulate())',
+    replace: 'new IncomingSnapshot(command.size, () => {})',
+    seeds: 500,
+  },
+  {
+    name: 'second-request-has-no-deadline',
+    title: 'a request that waits behind another one on a connection has no time limit',
+    file: 'transport/client-connection.ts',
+    find:
+      'const next = this.#pending.at(0);\n' +
+      '      if (next !== undefined) this.#startDeadline(next.timeoutMs);',
+    replace: 'this.#deadline.cancel();',
+    seeds: 500,
+  },
+  {
+    name: 'second-snapshot-removes-the-first',
+    title: 'each new snapshot removes as a leftover the one that is still being written',
+    file: 'snapshot/file-snapshot-store.ts',
+    find: 'this.#leftoversRemoved ??= this.#removeLeftovers();',
+    replace: 'this.#leftoversRemoved = this.#removeLeftovers();',
+    seeds: 500,
+  },
+  {
+    name: 'large-snapshot-skips-last-sync',
+    title: 'a snapshot that was synced early is not synced again at its end',
+    file: 'snapshot/file-snapshot-sink.ts',
+    find: 'await stateFile.sync();',
+    replace:
+      'if (this.#sizeBytes < this.#buffersPerSync * this.#buffer.length || this.#unsyncedBuffers > 1) {\n' +
+      '        await stateFile.sync();\n' +
+      '      }',
     seeds: 200,
   },
 ];
