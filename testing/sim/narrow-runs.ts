@@ -46,6 +46,7 @@ import {
   replaceLeaderUnnoticed,
   replacePausedLeader,
   returnBriefly,
+  returnToLargeState,
   sleepThroughElections,
   slowDownTheLeader,
   writeToNeighbours,
@@ -89,7 +90,7 @@ function scripted(
   return { durationMs, faults: [], profile: { ...PLAIN, ...profile }, script };
 }
 
-/** One run of so many is a narrow one. */
+/** One run of so many is one of {@link narrowRuns}. */
 const NARROW_EVERY = 5;
 
 /**
@@ -162,6 +163,19 @@ const damagedLogs = scripted(
   restartWithDamage,
   1600,
 );
+/** A snapshot arrives faster than the disk writes it. */
+const largeState = scripted(
+  {
+    ...SNAPSHOTS,
+    limits: LIMITS,
+    maxAppendEntries: 64,
+    transportBytes: 3000,
+    chunkBytes: 300,
+    readDelayMs: 0,
+    diskSpeed: { minSyncMs: 2, maxSyncMs: 3 },
+  },
+  returnToLargeState,
+);
 const longFiles = scripted(LONG_FILES, restartAll);
 const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
@@ -217,6 +231,7 @@ const laterRuns: readonly NarrowRun[] = [
   givenUpRestores,
   damagedLogs,
   damagedLogs,
+  largeState,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -94,6 +94,17 @@ export function returnBriefly(cluster: SimCluster): void {
   });
 }
 
+/** The state grows to many times the buffers of a transport while a follower is down. */
+export function returnToLargeState(cluster: SimCluster): void {
+  cluster.world.scheduler.schedule(600, () => {
+    const leader = cluster.newestLeader();
+    const follower = cluster.nodes.find((node) => node !== leader);
+    if (leader === undefined || follower === undefined) return;
+    cluster.crash(follower, 'kill', 600);
+    flood(leader, 100, 'one-of-many-long-keys');
+  });
+}
+
 /** Three times the answers of a follower are late: it has more entries than its leader knows. */
 export function delayAnswers(cluster: SimCluster, random: Random): void {
   const { scheduler, network } = cluster.world;

@@ -21,6 +21,7 @@ import { configOf, mixedProfile, type Profile, type SnapshotSettings } from './p
 import { SegmentStore } from './segment-store.ts';
 import { SimFileSystem } from './sim-file-system.ts';
 import { SimTransport } from './sim-transport.ts';
+import { judgedLogger } from './snapshot-errors.ts';
 import type { WriteLine } from './trace-recorder.ts';
 import { type Scheduler, SimProcess } from './virtual-clock.ts';
 import { WatchedTransport } from './watched-transport.ts';
@@ -244,7 +245,7 @@ export class SimNode implements NodeView {
     const logs = profile.cachedEntries === 0 ? store : newLogCache(profile.cachedEntries, store);
     const files = await FileSnapshotStore.open('data', profile.retainedSnapshots, {
       fileSystem: new SimFileSystem(this.disk, process),
-      logger: silentLogger,
+      logger: judgedLogger(this.disk, process, checker),
       clock: process,
       chunkBytes: Math.min(profile.chunkBytes, MAX_CHUNK_BYTES),
       buffersPerSync: profile.buffersPerSync,
