@@ -30,6 +30,7 @@ import {
   giveUpRestores,
   readDuringRestores,
   restoreAlone,
+  restoreOften,
   restoreOnMinority,
   restoreOnSlowDisk,
   restoreTwiceAlone,
@@ -176,6 +177,20 @@ const largeState = scripted(
   },
   returnToLargeState,
 );
+const manySnapshots = scripted(
+  {
+    ...RESTORES_ONLY,
+    nodes: 5,
+    realTransport: true,
+    applyMs: 0,
+    restoreMs: 0,
+    readDelayMs: 0,
+    paddingBytes: 1000,
+    proposalsPerSecond: 200,
+    diskSpeed: { minSyncMs: 0.1, maxSyncMs: 0.5 },
+  },
+  restoreOften,
+);
 const longFiles = scripted(LONG_FILES, restartAll);
 const replacedChanges = scripted(
   { ...ORPHANS, segmentBytes: 16_000, paddingBytes: 0, snapshotThreshold: 1_000_000 },
@@ -232,6 +247,8 @@ const laterRuns: readonly NarrowRun[] = [
   damagedLogs,
   damagedLogs,
   largeState,
+  manySnapshots,
+  manySnapshots,
 ];
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */

@@ -119,6 +119,27 @@ export function restoreOnMinority(cluster: SimCluster, random: Random): void {
   scheduler.schedule(1400, () => network.heal());
 }
 
+/**
+ * A user restores again and again while clients write, so many snapshots go to all followers. Two
+ * of them have slow disks: their bytes wait in memory while the others receive entries.
+ */
+export function restoreOften(cluster: SimCluster, random: Random): void {
+  const { scheduler, profile } = cluster.world;
+  scheduler.schedule(490, () => {
+    const slow = cluster.nodes.filter(({ isLeader }) => !isLeader).slice(0, 2);
+    for (const { disk } of slow) disk.speed = { minSyncMs: 15, maxSyncMs: 20 };
+    scheduler.schedule(1400, () => {
+      for (const { disk } of slow) disk.speed = profile.diskSpeed;
+    });
+  });
+  for (const number of [1, 2, 3, 4]) {
+    scheduler.schedule(200 + 300 * number, () => {
+      const leader = cluster.someLeader(random);
+      if (leader !== undefined) restoreThrough(cluster, leader, number);
+    });
+  }
+}
+
 /** Users give up their restores at any step: during the copy, the check or the restore itself. */
 export function giveUpRestores(cluster: SimCluster, random: Random): void {
   const { scheduler, profile } = cluster.world;

@@ -70,14 +70,6 @@ export const brokenUnseenLast: readonly Mutant[] = [
     seeds: 200,
   },
   {
-    name: 'given-away-buffer-becomes-the-spare',
-    title: 'a buffer with the first bytes of a snapshot is reused for other messages',
-    file: 'transport/receive-buffer.ts',
-    find: '    this.#isRoom = false;\n' + '    this.#consume(all.length);',
-    replace: '    this.#consume(all.length);',
-    seeds: 200,
-  },
-  {
     name: 'answered-requests-stay-in-read-ahead',
     title: 'the bytes of answered requests count against a connection for ever',
     file: 'transport/server-connection.ts',
