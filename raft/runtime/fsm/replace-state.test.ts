@@ -176,7 +176,9 @@ it('a snapshot that fails to close in a store that cannot be listed stops the no
   const { write, restore, snaps } = await setUp();
   const sink = await write('["new"]', 9);
   sink.close = () => {
-    snaps.list = () => Promise.reject(new Error('EIO'));
+    snaps.list = () => {
+      throw new Error('EIO');
+    };
     return Promise.reject(new Error('timeout'));
   };
   await expect(restore(sink)).rejects.toThrow('may have kept it: timeout');

@@ -208,7 +208,8 @@ export const brokenUnseenLast: readonly Mutant[] = [
     file: 'snapshot/file-snapshot-sink.ts',
     find: 'await stateFile.sync();',
     replace:
-      'if (this.#sizeBytes < this.#buffersPerSync * this.#buffer.length || this.#unsyncedBuffers > 1) {\n' +
+      'if (this.#sizeBytes < this.#buffersPerSync * this.#buffer.length ||' +
+      ' this.#unsyncedBuffers > 1) {\n' +
       '        await stateFile.sync();\n' +
       '      }',
     seeds: 200,
