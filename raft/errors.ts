@@ -175,3 +175,8 @@ export async function performStep<T>(
     throw wrapError(code, failure, thrown);
   }
 }
+
+/** Throws what a state machine has returned, if that is an error: code from Go returns them. */
+export function throwIfError(returned: unknown): void {
+  if (returned instanceof Error) throw returned;
+}

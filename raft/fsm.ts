@@ -27,7 +27,8 @@ export interface FSM {
   /**
    * Replaces the whole state by the one in `reader`. No other method runs meanwhile, but a snapshot
    * may still be written. Throwing or rejecting fails the operation that needed it: the start, the
-   * installation of a leader's snapshot, or a user's restore. Go: `FSM.Restore`.
+   * installation of a leader's snapshot, or a user's restore. So does a returned error, or a failed
+   * read of `reader` that is ignored. Go: `FSM.Restore`.
    */
   restore(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
 }
@@ -70,7 +71,8 @@ export interface CheckingFSM extends FSM {
 export interface FSMSnapshot {
   /**
    * Writes the state to the sink, while `apply` continues. It may close the sink, but need not.
-   * The snapshot fails if this throws, rejects or cancels the sink. Go: `FSMSnapshot.Persist`.
+   * The snapshot fails if this throws, rejects, returns an error, or cancels the sink before it is
+   * closed. `sink` is a proxy for the sink of the store. Go: `FSMSnapshot.Persist`.
    */
   persist(sink: SnapshotSink): MaybePromise<void>;
   /**

@@ -180,9 +180,9 @@ export interface RaftNode {
   removeServer(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture;
 
   /**
-   * Transfers the leadership to the voter that lacks the fewest entries (thesis §3.10). Until this
-   * succeeds or fails, the node rejects requests. Needs protocol version 3. Go:
-   * `Raft.LeadershipTransfer`.
+   * Transfers the leadership to the voter that lacks the fewest entries, of those that answer
+   * (thesis §3.10). Until this succeeds or fails, the node rejects requests. Needs protocol version
+   * 3. Go: `Raft.LeadershipTransfer`.
    *
    * @returns resolves when this node is no longer the leader. After `ERR_NO_TRANSFER_TARGET`,
    *   `ERR_TIMEOUT_NOW_FAILED`, `ERR_LEADERSHIP_TRANSFER_TIMEOUT` (each of two steps may take one

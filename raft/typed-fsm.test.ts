@@ -178,6 +178,12 @@ describe('the snapshot of a typed state machine', () => {
     expect([...other.state]).toEqual([...state]);
   });
 
+  it('is not restored if the state machine returns an error', async () => {
+    const restore: () => void = () => new Error('wrong format');
+    const fsm = typedFSM({ ...nothing, restore });
+    await expect(fsm.restore(inPieces(await snapshotOf(fsm), 9))).rejects.toThrow('wrong format');
+  });
+
   it('of an empty state is five bytes, as docs/formats.md says', async () => {
     expect([...(await snapshotOf(typedFSM(nothing)))]).toEqual([1, 0, 0, 0, 0]);
     const example = typedFSM<number, void, unknown>({

@@ -1,6 +1,6 @@
 import { checkMethods, checkParts } from './arguments.ts';
 import type { Configuration } from './configuration.ts';
-import { asError, RaftError, wrapError } from './errors.ts';
+import { asError, RaftError, throwIfError, wrapError } from './errors.ts';
 import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from './fsm.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from './future.ts';
 import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
@@ -160,7 +160,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    * another kind of state machine wrote it, or it is incomplete.
    */
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#machine.restore(this.#items(reader));
+    throwIfError(await this.#machine.restore(this.#items(reader)));
   }
 
   async *#items(reader: AsyncIterable<Uint8Array>): AsyncGenerator<Item, undefined> {

@@ -1,6 +1,6 @@
 import { isPromiseLike } from '../internal/deferred.ts';
 import type { Configuration, ServerID } from '../raft/configuration.ts';
-import { RaftError } from '../raft/errors.ts';
+import { RaftError, throwIfError } from '../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../raft/fsm.ts';
 import { framesOf } from '../raft/item-frames.ts';
 import type { Log, MaybePromise } from '../raft/log.ts';
@@ -122,7 +122,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     const others = [...this.#machines.keys()].filter((name) => !machines.includes(name));
     for (const [place, name] of [...machines, ...others].entries()) {
       const { parseItem = (item: unknown) => item } = this.#given(name);
-      await this.#given(name).restore(items.of(place, parseItem));
+      throwIfError(await this.#given(name).restore(items.of(place, parseItem)));
       await items.skip(place);
     }
     this.#sessions.replace(sessions);

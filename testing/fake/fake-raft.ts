@@ -18,6 +18,7 @@ import {
   ErrNotLeader,
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
+  throwIfError,
 } from '../../raft/errors.ts';
 import { type FSM, isBatchingFSM, isConfigurationStore } from '../../raft/fsm.ts';
 import {
@@ -228,7 +229,7 @@ export class FakeRaft implements RaftNode {
 
   restore(_meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>): Future {
     return this.#propose(LogType.LogNoop, {}, async () => {
-      await this.#fsm.restore(reader);
+      throwIfError(await this.#fsm.restore(reader));
     });
   }
 

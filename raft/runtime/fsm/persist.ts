@@ -1,4 +1,4 @@
-import { RaftError } from '../../errors.ts';
+import { RaftError, throwIfError } from '../../errors.ts';
 import type { FSMSnapshot } from '../../fsm.ts';
 import type { SnapshotSink } from '../../snapshot.ts';
 
@@ -12,17 +12,17 @@ export async function persistInto(sink: SnapshotSink, snapshot: FSMSnapshot): Pr
   // A proxy keeps the abilities that only the store and the FSM know of. Its target only
   // inherits from the sink, because a proxy must not replace the methods of a frozen target.
   const watched = new Proxy<SnapshotSink>(Object.create(sink), {
+    set: (_, name, value) => Reflect.set(sink, name, value),
     get(_, name) {
       const value: unknown = Reflect.get(sink, name);
-      if (typeof value !== 'function') return value;
+      if (typeof value !== 'function' || name === 'constructor') return value;
       return (...args: unknown[]): unknown => {
         if (name === 'close' || name === 'cancel') ends.push(name);
         return Reflect.apply(value, sink, args);
       };
     },
   });
-  const returned: unknown = await snapshot.persist(watched);
-  if (returned instanceof Error) throw returned;
+  throwIfError(await snapshot.persist(watched));
   if (ends[0] !== 'cancel') return;
   const text = 'expected persist() of the FSM to throw after it has cancelled the sink';
   throw new RaftError('ERR_SNAPSHOT_CANCELLED', text);

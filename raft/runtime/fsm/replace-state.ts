@@ -130,8 +130,9 @@ async function restoreOldState(before: OldState, refused: Error): Promise<number
 }
 
 /**
- * Finds the old state: the newest snapshot in the store, as after a restart. If there is none,
- * takes a snapshot now, because nothing can empty an FSM; null when the FSM provides none.
+ * Finds the old state: the newest snapshot in the store. If there is none, takes a snapshot now,
+ * because nothing can empty an FSM; null when the FSM provides none. If the newest one cannot be
+ * restored, the node stops: only a start checks whether an older one may be used.
  */
 async function findOldState(sources: RestoreSources): Promise<OldState | null> {
   const { fsm, snaps, log } = sources;

@@ -1,6 +1,6 @@
 import { type Clock, systemClock } from '../../../internal/clock.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
-import { asError, wrapError } from '../../errors.ts';
+import { asError, throwIfError, wrapError } from '../../errors.ts';
 import type { FSM } from '../../fsm.ts';
 import type { Logger } from '../../logger.ts';
 import type {
@@ -91,9 +91,8 @@ export async function restoreFsm(
   const startMs = telemetry.nowMs();
   try {
     const counted = new CountedReader(reader, held, progress);
-    const returned: unknown = await fsm.restore(counted);
-    // An FSM that returns its error as in Go, or ignores a failed read, has a part of the state.
-    if (returned instanceof Error) throw returned;
+    throwIfError(await fsm.restore(counted));
+    // An FSM that ignores a failed read has only a part of the state.
     if (counted.failure !== null) throw counted.failure;
     const durationMs = telemetry.nowMs() - startMs;
     telemetry.instruments['raft.fsm.restore'].record(durationMs);

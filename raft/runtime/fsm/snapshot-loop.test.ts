@@ -135,6 +135,8 @@ describe('a requested snapshot', () => {
     const { loop, fsm, snaps, taken } = setUp();
     const persist = async (sink: SnapshotSink): Promise<void> => {
       expect(sink).toBeInstanceOf(InmemSnapshotSink);
+      expect(sink.constructor).toBe(InmemSnapshotSink);
+      expect(Object.assign(sink, { label: 'mine' }).label).toBe('mine');
       for (const call of calls) await sink[call]();
     };
     fsm.snapshot = () => ({ persist, release: () => {} });
