@@ -232,6 +232,9 @@ it('a follower gets entries at once when a late snapshot has replaced its longer
   runCleanly({ seed: 1953686820, strikes: [] }));
 
 describe('a seed on which an invariant was wrong', () => {
+  it('lets a follower dial its leader at the address by which that names itself', () =>
+    runCleanly({ seed: 1726590737, strikes: [3, 6, 11, 12, 15, 16, 19, 20, 21] }));
+
   it('lets a removed leader shut down although it is added again', () =>
     runCleanly({ seed: 1140232056, ...ORDINARY, strikes: [1, 2, 3] }));
 

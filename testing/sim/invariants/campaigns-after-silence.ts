@@ -1,9 +1,12 @@
+import { utf8ToString } from '../../../internal/bytes.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { Invariant, NodeView } from '../invariant-checker.ts';
 
 /** The newest request that a server has answered as a follower. */
 interface Heard {
   readonly leader: NodeView | undefined;
+  /** The address by which it names itself: a follower may look for it there. */
+  readonly address: Uint8Array | null;
   readonly sentMs: number;
   readonly term: number;
 }
@@ -24,10 +27,13 @@ export const campaignsAfterSilence: Invariant = {
         if (request.kind === 'TimeoutNowRequest') heard.delete(id);
         if (request.kind !== 'AppendEntriesRequest' || !('success' in reply)) return;
         const sentMs = facts.answers.sentMsOf(request, facts.nowMs);
-        if (reply.success) heard.set(id, { leader, sentMs, term: request.term });
+        const address = request.rpcHeader.addr;
+        if (reply.success) heard.set(id, { leader, address, sentMs, term: request.term });
       },
       dialRefused({ id }, to) {
-        if (to !== undefined && heard.get(id)?.leader === to) heard.delete(id);
+        const last = heard.get(id);
+        if (last === undefined || to === undefined) return;
+        if (last.leader === to || utf8ToString(last.address) === to.address) heard.delete(id);
       },
       requestSent({ id, profile }, request) {
         const { kind } = request;

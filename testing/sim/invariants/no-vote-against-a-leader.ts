@@ -6,6 +6,8 @@ interface Heard {
   /** When the leader of this term sent what was heard last; virtual milliseconds. */
   readonly sentMs: number;
   readonly leader: Uint8Array | null;
+  /** The address by which it names itself: a follower may look for it there. */
+  readonly address: Uint8Array | null;
   /** When the leader refused a connection after that; -1 for never. */
   refusedMs: number;
 }
@@ -31,8 +33,9 @@ export const noVoteAgainstALeader: Invariant = {
       },
       dialRefused({ id }, to) {
         const last = heard.get(id);
-        if (last !== undefined && utf8ToString(last.leader) === to?.id)
-          last.refusedMs = facts.nowMs;
+        if (last === undefined || to === undefined) return;
+        const isNamed = utf8ToString(last.address) === to.address;
+        if (isNamed || utf8ToString(last.leader) === to.id) last.refusedMs = facts.nowMs;
       },
       replySent({ id, profile }, request, reply) {
         const { rpcHeader } = request;
@@ -47,6 +50,7 @@ export const noVoteAgainstALeader: Invariant = {
               term,
               sentMs,
               leader: rpcHeader.id,
+              address: rpcHeader.addr,
               refusedMs: -1,
             });
         }
