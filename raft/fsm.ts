@@ -26,9 +26,9 @@ export interface FSM {
   snapshot(): MaybePromise<FSMSnapshot>;
   /**
    * Replaces the whole state by the one in `reader`. No other method runs meanwhile, but a snapshot
-   * may still be written. Throwing or rejecting fails the operation that needed it: the start, the
-   * installation of a leader's snapshot, or a user's restore. So does a returned error, or a failed
-   * read of `reader` that is ignored. Go: `FSM.Restore`.
+   * may still be written. It fails if it throws, rejects, returns an error, or ignores a failed
+   * read of `reader`. Then the operation that needed it fails: the start, the installation of a
+   * leader's snapshot, or a user's restore. Go: `FSM.Restore`.
    */
   restore(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
 }

@@ -106,9 +106,9 @@ export interface RaftNode {
    * Writes the first configuration of a cluster: on one of its servers, or the same one on all. Go:
    * `Raft.BootstrapCluster`.
    *
-   * @returns fails with `ErrCantBootstrap` if this node has any state, `ErrNotVoter` if the
-   *   configuration gives it no vote, `ERR_INVALID_CONFIGURATION` or `ErrRaftShutdown`. Throws
-   *   `ERR_INVALID_ARGUMENT`
+   * @returns fails with `ErrCantBootstrap` once the node has an entry, a snapshot, a vote or a term
+   *   above 1, or is no follower; with `ErrNotVoter` if the configuration gives it no vote; with
+   *   `ERR_INVALID_CONFIGURATION` or `ErrRaftShutdown`. Throws `ERR_INVALID_ARGUMENT`
    */
   bootstrapCluster(configuration: Configuration): Future;
 

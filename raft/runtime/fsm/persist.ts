@@ -3,14 +3,14 @@ import type { FSMSnapshot } from '../../fsm.ts';
 import type { SnapshotSink } from '../../snapshot.ts';
 
 /**
- * Lets an FSM write its snapshot. Also rejects if it cancels the sink or returns an error, as a
- * port of Go's `sink.Cancel(); return err` does: `close()` would succeed then, and the log would be
- * compacted without a complete snapshot.
+ * Lets an FSM write its snapshot. Also rejects if the FSM cancels the sink or returns an error, as
+ * code ported from Go does. Otherwise the log would be compacted without a complete snapshot,
+ * because `close()` of a cancelled sink succeeds.
  */
 export async function persistInto(sink: SnapshotSink, snapshot: FSMSnapshot): Promise<void> {
   const ends: string[] = [];
-  // A proxy keeps the abilities that only the store and the FSM know of. Its target only
-  // inherits from the sink, because a proxy must not replace the methods of a frozen target.
+  // A proxy also passes on methods that `SnapshotSink` does not name, such as `writeInWorker`.
+  // Its target inherits from the sink: a proxy cannot replace the methods of a frozen target.
   const watched = new Proxy<SnapshotSink>(Object.create(sink), {
     set: (_, name, value) => Reflect.set(sink, name, value),
     get(_, name) {

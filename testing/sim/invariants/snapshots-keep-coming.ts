@@ -59,7 +59,7 @@ export const snapshotsKeepComing: Invariant = {
         const syncMs = Math.max(before.syncMs, disk.speed.maxSyncMs, stableDisk.speed.maxSyncMs);
         const behind = raft.lastIndex() - appliedIndex;
         const entryMs = profile.readDelayMs + profile.applyMs;
-        // One batch must end before a snapshot is worth taking, and it waits for the next one.
+        // A snapshot waits for up to two batches: one with new entries, and the one begun since.
         const backlogMs = Math.max(before.backlogMs, 2 * behind * entryMs);
         due.set(id, { sinceMs: before.sinceMs, syncMs, backlogMs });
         const stallMs = disk.hasFailed || stableDisk.hasFailed ? SLOW_WRITE_MS : 0;

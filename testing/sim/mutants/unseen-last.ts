@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-/** Later sets of bugs that were planted without knowledge of the simulator. */
+/** More bugs that were planted without knowledge of the simulator. */
 export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'second-configuration-does-not-commit-the-first',
