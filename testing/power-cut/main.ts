@@ -16,10 +16,13 @@ await runCheck('power cuts', async () => {
   const program = fileURLToPath(new URL('./recorded-node.js', import.meta.url));
   const scratch = await makeScratch();
   let [cuts, failed] = [0, 0];
+  console.log(`seed ${seed}`);
   try {
     for (const role of ['leader', 'follower'] as const) {
       const recording = await record(role, program, scratch);
-      const result = await cut(recording, scratch, { points: Math.ceil(points / 2), seed });
+      // The recording of the leader has fewer moments, so the follower gets the remaining points.
+      const share = role === 'leader' ? Math.ceil(points / 2) : points - cuts;
+      const result = await cut(recording, scratch, { points: share, seed });
       const { disks, acknowledgements, failures } = result;
       cuts += result.points;
       failed += failures.length;

@@ -21,7 +21,7 @@ import {
 import { bootstrapCluster } from '../../raft/recover.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/new-file-snapshot-store.ts';
 import { newWALStore } from '../../store/wal-store.ts';
-import { type InmemTransport, newInmemTransport } from '../../transport/index.ts';
+import { type InmemTransport, newInmemTransportWithTimeout } from '../../transport/index.ts';
 import type { AcknowledgedEntry, Acknowledgement } from './acknowledged.ts';
 
 const [role = '', directory = ''] = process.argv.slice(2);
@@ -158,8 +158,9 @@ class Peer {
 
 const store = await newWALStore({ path: `${directory}/raft` });
 const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
-const [, trans] = newInmemTransport('node');
-const [, peerTrans] = newInmemTransport('peer');
+// Under strace on a busy machine, an answer can take longer than any usual timeout.
+const [, trans] = newInmemTransportWithTimeout('node', NO_LIMIT_MS);
+const [, peerTrans] = newInmemTransportWithTimeout('peer', NO_LIMIT_MS);
 peerTrans.connect('node', trans);
 const timeoutMs = role === 'leader' ? 50 : NO_LIMIT_MS;
 const config = {
@@ -170,6 +171,7 @@ const config = {
   leaderLeaseTimeout: 50,
   trailingLogs: 4,
   snapshotInterval: NO_LIMIT_MS,
+  diskTimeout: NO_LIMIT_MS,
   logger: silentLogger,
 };
 const voter = (id: string) => ({ suffrage: ServerSuffrage.Voter, id, address: id });
