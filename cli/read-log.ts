@@ -152,11 +152,13 @@ async function* entriesOf(
     }
   }
   let found = 0;
-  for (let start = 0; start < bytes.length; ) {
+  // Stops at the last entry: the rest of a torn write can look like earlier entries.
+  for (let start = 0, hasLast = false; start < bytes.length && !hasLast; ) {
     const frame = frameAt(bytes, start, seed);
     for (const { index, record } of frame?.entries ?? []) {
       if (index < first || index > end) continue;
       found += 1;
+      hasLast ||= index === end;
       yield { file, key: encodeUint64(index), record, seed };
     }
     start = frame?.end ?? nextSector(start);
