@@ -1,4 +1,4 @@
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { utf8 } from '../internal/bytes.ts';
@@ -61,4 +61,22 @@ it('says what to do without a snapshot, and writes to no data of a node', async 
   await expect(backUp(node, target)).rejects.toThrow(/there is none yet; let the node take one/);
   await snapshot(4);
   await expect(backUp(node, node)).rejects.toThrow(/expected a directory for backups, got /);
+});
+
+it('writes to the top of a mounted disk, although it cannot read lost+found', async () => {
+  await snapshot(4);
+  await mkdir(target);
+  await symlink('lost+found', join(target, 'lost+found'));
+  expect(await backUp(node, target)).toMatch('copied snapshot');
+});
+
+it('writes to no directory that has several stores, or one that cannot be read', async () => {
+  await snapshot(4);
+  for (const name of ['a', 'b']) await (await newWALStore({ path: join(target, name) })).close();
+  await expect(backUp(node, target)).rejects.toThrow(/expected a directory for backups, got /);
+  const unreadable = join(base, 'unreadable');
+  await mkdir(unreadable);
+  await symlink('data.mdb', join(unreadable, 'data.mdb'));
+  await expect(backUp(node, unreadable)).rejects.toThrow('ELOOP');
+  expect([await readdir(target), await readdir(unreadable)]).toEqual([['a', 'b'], ['data.mdb']]);
 });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { asError } from '../raft/errors.ts';
 import { newestFirst } from '../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../store/data-files.ts';
-import { findPlaces, NotADataDirectory } from './places.ts';
+import { findPlaces, findStores, NotADataDirectory } from './places.ts';
 import { checkState, readMeta } from './read-snapshots.ts';
 
 /** A running node may delete a snapshot during the copy; then there is a newer one. */
@@ -52,8 +52,8 @@ async function copySnapshot(from: string, to: string, id: string): Promise<void>
  */
 export async function backUp(directory: string, target: string): Promise<string> {
   const { snapshots } = await findPlaces(directory);
-  const { store } = await findPlaces(target).catch(() => ({ store: null }));
-  if (store !== null) {
+  const [store] = await findStores(target);
+  if (store !== undefined) {
     throw new NotADataDirectory(`expected a directory for backups, got ${target} with ${store}`);
   }
   let failure = 'there is none yet';

@@ -5,7 +5,7 @@
  * when all is well, with 1 when data are damaged, with 2 when it could not do what it was asked.
  */
 import process from 'node:process';
-import { asError } from '../raft/errors.ts';
+import { asError, codeOf } from '../raft/errors.ts';
 import { backUp } from './backup.ts';
 import { NotADataDirectory } from './places.ts';
 import { verify } from './verify.ts';
@@ -21,7 +21,8 @@ backup   Copies the newest snapshot of a node into TARGET. The node may run. To 
 DIR has the store and the snapshots of the node in it or below it.
 
 Ends with 0 when all is well, with 1 when the data are damaged, with 2 when it could not do what it
-was asked: there are no data, a node writes to them, or the arguments are wrong.`;
+was asked: there are no data, they cannot be read, a node writes to them, or the arguments are
+wrong.`;
 
 async function run(args: readonly string[]): Promise<number | null> {
   const [command, directory, target] = args;
@@ -52,7 +53,9 @@ async function main(args: readonly string[]): Promise<number> {
     if (code !== null) return code;
     console.error(`${USAGE}, got ${args.length === 0 ? 'nothing' : args.join(' ')}`);
   } catch (error) {
-    console.error(error instanceof NotADataDirectory ? error.message : asError(error).stack);
+    // An error of the file system has a code, and its text names the path. Any other is a bug.
+    const isExpected = error instanceof NotADataDirectory || codeOf(error) !== '';
+    console.error(isExpected ? asError(error).message : asError(error).stack);
   }
   return 2;
 }

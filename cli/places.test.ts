@@ -1,4 +1,4 @@
-import { cp, rm, writeFile } from 'node:fs/promises';
+import { cp, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -81,4 +81,19 @@ it('refuses what is no data directory, or more than one, in one line', async () 
   await compactedNode('other');
   const two = /expected the data directory of one node, got .*other.*, .*raft/;
   await expect(verify(directory)).rejects.toThrow(two);
+});
+
+it.each(['raft/data.mdb', 'raft', 'snapshots'])('does not skip an unreadable %s', async (name) => {
+  await compactedNode();
+  const path = join(directory, name);
+  await rm(path, { recursive: true });
+  // Even root cannot read a link to itself.
+  await symlink(path, path);
+  await expect(verify(directory)).rejects.toThrow('ELOOP');
+});
+
+it('is not disturbed by an unreadable directory beside those of the node', async () => {
+  await compactedNode();
+  await symlink('secrets', join(directory, 'secrets'));
+  expect((await verify(directory)).isGood).toBe(true);
 });

@@ -1,9 +1,12 @@
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
+import { codeOf } from '../raft/errors.ts';
 import { DATA_FILE, hasSegments } from '../store/data-files.ts';
 import { LOG_DIRECTORY } from '../store/segment-log.ts';
 
 const SNAPSHOTS = 'snapshots';
+/** At the top of a mounted disk; only root may read it. */
+const LOST_AND_FOUND = 'lost+found';
 
 /** The command cannot start: the path is not a data directory, or a node has it open. */
 export class NotADataDirectory extends Error {}
@@ -16,30 +19,48 @@ export interface Places {
   readonly snapshots: string | null;
 }
 
+/** Throws if that cannot be found out. */
 async function isThere(path: string, kind: 'file' | 'directory'): Promise<boolean> {
-  const found = await stat(path).catch(() => null);
-  return kind === 'file' ? found?.isFile() === true : found?.isDirectory() === true;
+  try {
+    const found = await stat(path);
+    return kind === 'file' ? found.isFile() : found.isDirectory();
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes(codeOf(error))) return false;
+    throw error;
+  }
 }
 
-/** Finds `name` in a directory, or else in its subdirectories. */
+/**
+ * Finds `name` in a directory, or else in its subdirectories. Throws if it finds none, and one of
+ * them cannot be read.
+ */
 async function find(directory: string, name: string, kind: 'file' | 'directory') {
   const inside = join(directory, name);
   if (await isThere(inside, kind)) return [inside];
   const found: string[] = [];
-  for (const below of await readdir(directory).catch(() => [])) {
+  const errors: unknown[] = [];
+  for (const below of await readdir(directory)) {
+    if (below === LOST_AND_FOUND) continue;
     const path = join(directory, below, name);
-    if (await isThere(path, kind)) found.push(path);
+    try {
+      if (await isThere(path, kind)) found.push(path);
+    } catch (error) {
+      errors.push(error);
+    }
   }
+  if (found.length === 0 && errors.length > 0) throw errors[0];
   return found;
 }
 
-/** Where a data file is missing: beside the files of a log. */
-async function findLost(directory: string): Promise<string[]> {
-  const lost: string[] = [];
+/** The data files in a directory or below it; also missing ones beside the files of a log. */
+export async function findStores(directory: string): Promise<string[]> {
+  if (!(await isThere(directory, 'directory'))) return [];
+  const stores = await find(directory, DATA_FILE, 'file');
+  if (stores.length > 0) return stores;
   for (const log of await find(directory, LOG_DIRECTORY, 'directory')) {
-    if (await hasSegments(dirname(log))) lost.push(join(dirname(log), DATA_FILE));
+    if (await hasSegments(dirname(log))) stores.push(join(dirname(log), DATA_FILE));
   }
-  return lost;
+  return stores;
 }
 
 /**
@@ -55,8 +76,7 @@ export async function findPlaces(directory: string): Promise<Places> {
   const path = resolve(directory);
   const isSnapshots = basename(path) === SNAPSHOTS;
   const home = isSnapshots ? dirname(path) : path;
-  let stores = await find(home, DATA_FILE, 'file');
-  if (stores.length === 0) stores = await findLost(home);
+  let stores = await findStores(home);
   let snapshots = isSnapshots ? [path] : await find(path, SNAPSHOTS, 'directory');
   // These snapshots do not belong to any of several stores.
   if (isSnapshots && stores.length > 1) stores = [];

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cp, mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
@@ -387,5 +387,8 @@ describe('npx quorate', () => {
     const nowhere = join(directory, 'none');
     const stderr = `expected a directory, got ${nowhere}\n`;
     expect(await run('verify', nowhere)).toMatchObject({ code: 2, stderr });
+    await symlink(nowhere, nowhere);
+    const oneLine = expect.stringMatching(/^ELOOP: .*none'\n$/);
+    expect(await run('verify', nowhere)).toMatchObject({ code: 2, stderr: oneLine });
   });
 });
