@@ -184,6 +184,18 @@ describe('the snapshot of a typed state machine', () => {
     await expect(fsm.restore(inPieces(await snapshotOf(fsm), 9))).rejects.toThrow('wrong format');
   });
 
+  it('is not restored if the state machine ignores that an item cannot be read', async () => {
+    const restore = async (items: AsyncIterable<unknown>) => {
+      try {
+        for await (const _ of items);
+      } catch {}
+    };
+    const fsm = typedFSM({ ...nothing, snapshot: () => [1, 2], restore });
+    const cut = (await snapshotOf(fsm)).subarray(0, -5);
+    const code = 'ERR_MALFORMED_SNAPSHOT';
+    await expect(fsm.restore(inPieces(cut, 9))).rejects.toMatchObject({ code });
+  });
+
   it('of an empty state is five bytes, as docs/formats.md says', async () => {
     expect([...(await snapshotOf(typedFSM(nothing)))]).toEqual([1, 0, 0, 0, 0]);
     const example = typedFSM<number, void, unknown>({

@@ -85,6 +85,28 @@ function excerpt(data: Uint8Array): string {
   return `${data.length} bytes (${hex.join(' ')}${data.length > 16 ? ' ...' : ''})`;
 }
 
+/**
+ * Restores a state machine. Also rejects if it returns an error, or ignores that an item could not
+ * be read: then it has only a part of the state.
+ */
+export async function restoreItems<Item>(
+  machine: Pick<TypedStateMachine<unknown, unknown, Item>, 'restore'>,
+  items: AsyncGenerator<Item, undefined>,
+): Promise<void> {
+  const failures: unknown[] = [];
+  const watched: AsyncIterableIterator<Item> = {
+    [Symbol.asyncIterator]: () => watched,
+    next: () =>
+      items.next().catch((thrown: unknown) => {
+        failures.push(thrown);
+        throw thrown;
+      }),
+    return: () => items.return(undefined),
+  };
+  throwIfError(await machine.restore(watched));
+  if (failures.length > 0) throw failures[0];
+}
+
 /** The result of {@link typedFSM}: pass it to `newRaft` and to {@link typed}. */
 export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM {
   /** Set if the state machine applies batches. */
@@ -160,7 +182,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    * another kind of state machine wrote it, or it is incomplete.
    */
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    throwIfError(await this.#machine.restore(this.#items(reader)));
+    await restoreItems(this.#machine, this.#items(reader));
   }
 
   async *#items(reader: AsyncIterable<Uint8Array>): AsyncGenerator<Item, undefined> {

@@ -83,3 +83,31 @@ it('an answer can be anything, as it is in no snapshot and leaves no process', a
   await snapshot.persist({ id: () => 'one', write, close: async () => {}, cancel: async () => {} });
   expect(size).toBeLessThan(200);
 });
+
+const returnError: () => void = () => new Error('not mine');
+
+it.each<[string, StateMachine['restore'], RegExp]>([
+  ['returns an error', returnError, /not mine/],
+  [
+    'ignores that an item cannot be read',
+    async (items) => {
+      try {
+        for await (const _ of items);
+      } catch {}
+    },
+    /snapshot/,
+  ],
+])('a restore fails if a state machine %s', async (_name, restore, reason) => {
+  const { fsm } = newFSM({ apply: () => {}, snapshot: () => [1, 2, 3], restore });
+  const bytes: number[] = [];
+  const write = async (chunk: Uint8Array) => {
+    bytes.push(...chunk);
+    return chunk.length;
+  };
+  const snapshot = await fsm.snapshot();
+  await snapshot.persist({ id: () => 'one', write, close: async () => {}, cancel: async () => {} });
+  async function* withoutItsEnd() {
+    yield Uint8Array.from(bytes.slice(0, -5));
+  }
+  await expect(fsm.restore(withoutItsEnd())).rejects.toThrow(reason);
+});

@@ -1,11 +1,16 @@
 import { isPromiseLike } from '../internal/deferred.ts';
 import type { Configuration, ServerID } from '../raft/configuration.ts';
-import { RaftError, throwIfError } from '../raft/errors.ts';
+import { RaftError } from '../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../raft/fsm.ts';
 import { framesOf } from '../raft/item-frames.ts';
 import type { Log, MaybePromise } from '../raft/log.ts';
 import type { Logger } from '../raft/logger.ts';
-import { type SnapshotItems, TypedFSM, type TypedStateMachine } from '../raft/typed-fsm.ts';
+import {
+  restoreItems,
+  type SnapshotItems,
+  TypedFSM,
+  type TypedStateMachine,
+} from '../raft/typed-fsm.ts';
 import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
 import type { Outcome, SessionInput } from './client-session.ts';
 import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
@@ -122,7 +127,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     const others = [...this.#machines.keys()].filter((name) => !machines.includes(name));
     for (const [place, name] of [...machines, ...others].entries()) {
       const { parseItem = (item: unknown) => item } = this.#given(name);
-      throwIfError(await this.#given(name).restore(items.of(place, parseItem)));
+      await restoreItems(this.#given(name), items.of(place, parseItem));
       await items.skip(place);
     }
     this.#sessions.replace(sessions);
@@ -208,7 +213,7 @@ class ItemReader {
   }
 
   /** The items of the state machine at `place`. */
-  async *of(place: number, parse: (item: unknown) => unknown): AsyncGenerator<unknown, void> {
+  async *of(place: number, parse: (item: unknown) => unknown): AsyncGenerator<unknown, undefined> {
     while (this.#next?.[0] === place) {
       yield parse(this.#next[1]);
       await this.#advance();

@@ -221,6 +221,15 @@ describe('FakeRaft', () => {
     expect(fsm.logs()).toHaveLength(1);
   });
 
+  it('fails a restore if the state machine returns an error', async () => {
+    const taken = new FakeRaft(new MockFSM()).snapshot();
+    await taken;
+    const { meta, reader } = await taken.open();
+    const restore: () => void = () => new Error('not mine');
+    const raft = new FakeRaft(Object.assign(new MockFSM(), { restore }));
+    await expect(raft.restore(meta, reader)).rejects.toThrow('not mine');
+  });
+
   it('refuses everything after shutdown, and closes its channel', async () => {
     const raft = new FakeRaft(new MockFSM());
     await raft.shutdown();
