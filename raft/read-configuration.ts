@@ -1,18 +1,12 @@
 import { checkParts } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { Configuration } from './configuration.ts';
-import { TermIndex } from './core/term-index.ts';
 import type { FSM } from './fsm.ts';
 import type { LogStore } from './log.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
 import { selfOf } from './runtime/self.ts';
-import {
-  checkSkipped,
-  fitsSnapshot,
-  readConfigurations,
-  skippedSnapshots,
-} from './runtime/startup.ts';
+import { logAfter, readConfigurations } from './runtime/startup.ts';
 import type { SnapshotStore } from './snapshot.ts';
 import type { StableStore } from './stable.ts';
 import type { Transport } from './transport.ts';
@@ -42,11 +36,9 @@ export async function getConfiguration(
   validateConfig(conf);
   checkParts({ logs, snaps, trans });
   const [newest = null] = await snaps.list();
-  const { index, term } = newest ?? { index: 0, term: 0 };
   const sources = { logs: new CheckedLogs(logs), self: selfOf(conf, trans) };
-  const stored = await readTermIndex(sources.logs, index);
-  const terms = fitsSnapshot(stored, index, term) ? stored : new TermIndex();
-  checkSkipped(await skippedSnapshots(snaps, newest), newest, terms);
+  const stored = await readTermIndex(sources.logs, newest?.index ?? 0);
+  const terms = await logAfter(newest, stored, snaps);
   const { latest } = await readConfigurations(sources, terms, newest);
   return latest;
 }

@@ -4,8 +4,7 @@ import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/cluster-id.ts';
 import type { ClusterID } from './core/state.ts';
-import { TermIndex } from './core/term-index.ts';
-import { performStep, RaftError } from './errors.ts';
+import { codeOf, performStep, RaftError, wrapError } from './errors.ts';
 import { checkSnapshot, type FSM } from './fsm.ts';
 import { type Log, type LogStore, LogType, type MaybePromise } from './log.ts';
 import { hasExistingState } from './recover.ts';
@@ -13,12 +12,7 @@ import { persistInto } from './runtime/fsm/persist.ts';
 import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
-import {
-  checkSkipped,
-  fitsSnapshot,
-  newestWithClusterID,
-  skippedSnapshots,
-} from './runtime/startup.ts';
+import { logAfter, newestWithClusterID } from './runtime/startup.ts';
 import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './snapshot.ts';
 import {
   KEY_CATCH_UP_INDEX,
@@ -67,13 +61,13 @@ async function replay(
 ): Promise<Position> {
   const from = snapshot ?? { index: 0, term: 0 };
   const last = await step('failed to find last log', () => logs.lastIndex());
-  const terms = await readTermIndex(logs, from.index);
-  const fits = fitsSnapshot(terms, from.index, from.term);
-  const newer = await step('failed to list snapshots', () => skippedSnapshots(snaps, snapshot));
-  // The node would not start beside a newer snapshot that it cannot read.
-  checkSkipped(newer, snapshot, fits ? terms : new TermIndex());
+  const stored = await readTermIndex(logs, from.index);
+  const terms = await logAfter(snapshot, stored, snaps).catch((thrown: unknown) => {
+    if (codeOf(thrown) === 'ERR_STATE_DAMAGED') throw thrown;
+    throw wrapError('ERR_RECOVER', 'failed to list snapshots', thrown);
+  });
   // The log conflicts with the snapshot, which was about to replace it when the node crashed.
-  if (!fits) return from;
+  if (terms !== stored) return from;
   let at = from;
   for (let index = from.index + 1; index <= last; index += 1) {
     const failure = `failed to get log at index ${index}`;

@@ -8,6 +8,7 @@ import { Configuration } from '../configuration.ts';
 import type { BatchingFSM, ConfigurationStore } from '../fsm.ts';
 import { parsePeersJSON } from '../peers-json.ts';
 import { recoverCluster } from '../recover-cluster.ts';
+import type { SnapshotSink } from '../snapshot.ts';
 import { KEY_CURRENT_TERM } from '../stable.ts';
 
 function recover(node: TestNode, configuration: Configuration, fsm = node.fsm): Promise<void> {
@@ -262,6 +263,16 @@ describe('recoverCluster', () => {
     node.renew();
     await recover(node, voters('a', 'c'));
     expect([node.applied.length, store.lastIndex()]).toEqual([3, 0]);
+  });
+
+  it.each<[string, (sink: SnapshotSink) => void]>([
+    ['cancels its sink', (sink) => sink.cancel()],
+    ['returns an error', () => new Error('bad')],
+  ])('keeps the log if persist() %s', async (_name, persist) => {
+    const { node, store, snaps } = await stopped();
+    node.fsm.snapshot = () => ({ persist, release: () => {} });
+    await expect(recover(node, voters('a', 'c'))).rejects.toThrow('failed to persist snapshot');
+    expect([await snaps.list(), store.lastIndex()]).toEqual([[], 4]);
   });
 
   it('can be repeated when the log could not be emptied (S21)', async () => {

@@ -88,14 +88,9 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const snapshot = snapshots[0] ?? null;
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
-  let terms = await step('failed to read log', () => readTermIndex(logs, snapshotIndex));
-  const fits = fitsSnapshot(terms, snapshotIndex, snapshotTerm);
-  const skipped = await skippedSnapshots(sources.snaps, snapshot);
-  checkSkipped(skipped, snapshot, fits ? terms : new TermIndex());
-  if (!fits) {
-    await logs.deleteRange(terms.firstIndex, terms.lastIndex);
-    terms = new TermIndex();
-  }
+  const stored = await step('failed to read log', () => readTermIndex(logs, snapshotIndex));
+  const terms = await logAfter(snapshot, stored, sources.snaps);
+  if (terms !== stored) await logs.deleteRange(stored.firstIndex, stored.lastIndex);
   const lastTerm = Math.max(terms.lastTerm, snapshotTerm);
   if (currentTerm < lastTerm) {
     throw damaged(
@@ -220,8 +215,29 @@ async function syncEverything(
   }
 }
 
+/**
+ * The log that continues the snapshot `used`: `stored`, or an empty one if the snapshot has
+ * replaced that. Throws if it lacks something of a newer snapshot that could not be read: this
+ * node has acknowledged that, and must not vote as if it had not.
+ */
+export async function logAfter(
+  used: SnapshotMeta | null,
+  stored: TermIndex,
+  snaps: ReadableSnapshots,
+): Promise<TermIndex> {
+  const terms = fitsSnapshot(stored, used?.index ?? 0, used?.term ?? 0) ? stored : new TermIndex();
+  const skipped = await skippedSnapshots(snaps, used);
+  const lost = skipped.find(({ index, term }) => terms.termAt(index) !== term);
+  if (lost === undefined) return terms;
+  const other = used === null ? 'there is no other' : `the one before it ends at ${used.index}`;
+  throw damaged(
+    `snapshot ${lost.id} cannot be read, ${other}, and the log does not have entry ` +
+      `${lost.index} of term ${lost.term}`,
+  );
+}
+
 /** The snapshots that are newer than the one that is used, because they could not be read. */
-export async function skippedSnapshots(
+async function skippedSnapshots(
   snaps: ReadableSnapshots,
   used: SnapshotMeta | null,
 ): Promise<SnapshotAge[]> {
@@ -233,35 +249,10 @@ export async function skippedSnapshots(
 }
 
 /**
- * Throws if the log does not have all that is in a snapshot that could not be read. This node has
- * acknowledged it, and must not vote as if it had not.
- *
- * @param used the snapshot that the FSM was restored from
- * @param terms those of the log, if it continues that snapshot
- */
-export function checkSkipped(
-  skipped: readonly SnapshotAge[],
-  used: SnapshotMeta | null,
-  terms: TermIndex,
-): void {
-  const lost = skipped.find(({ index, term }) => terms.termAt(index) !== term);
-  if (lost === undefined) return;
-  const other = used === null ? 'there is no other' : `the one before it ends at ${used.index}`;
-  throw damaged(
-    `snapshot ${lost.id} cannot be read, ${other}, and the log does not have entry ` +
-      `${lost.index} of term ${lost.term}`,
-  );
-}
-
-/**
  * True if the log continues the snapshot. If a crash happened between the rename of a snapshot and
  * the deletion of the log it replaces, the log must still be deleted (rule 8).
  */
-export function fitsSnapshot(
-  terms: TermIndex,
-  snapshotIndex: number,
-  snapshotTerm: number,
-): boolean {
+function fitsSnapshot(terms: TermIndex, snapshotIndex: number, snapshotTerm: number): boolean {
   const { firstIndex, lastIndex } = terms;
   if (lastIndex === 0) return true;
   // Terms never fall along a log, so these entries followed the restore that the snapshot replaced.
