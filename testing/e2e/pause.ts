@@ -4,7 +4,8 @@ import type { Setup } from '../torture/setup.ts';
 import { underLoad } from '../torture/under-load.ts';
 import { check, nodes, numbersOf, runCheck } from './run-check.ts';
 
-const PAUSE_MS = 5000;
+/** A client waits 2 s each time that it chooses the paused node, so it needs several chances. */
+const PAUSE_MS = 9000;
 /** What the others answer while the leader is paused. */
 const ANSWERS_MEANWHILE = 20;
 
