@@ -1,4 +1,4 @@
-import { mkdir, readdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { utf8 } from '../internal/bytes.ts';
@@ -63,11 +63,25 @@ it('says what to do without a snapshot, and writes to no data of a node', async 
   await expect(backUp(node, node)).rejects.toThrow(/expected a directory for backups, got /);
 });
 
-it('writes to the top of a mounted disk, although it cannot read lost+found', async () => {
+it('writes to a directory with subdirectories that it cannot read', async () => {
   await snapshot(4);
   await mkdir(target);
-  await symlink('lost+found', join(target, 'lost+found'));
+  await symlink('theirs', join(target, 'theirs'));
   expect(await backUp(node, target)).toMatch('copied snapshot');
+});
+
+it('does not take an older snapshot because it cannot open the newest', async () => {
+  await snapshot(4);
+  const file = join(node, 'snapshots', await snapshot(7), 'meta.json');
+  await rm(file);
+  await symlink(file, file);
+  await expect(backUp(node, target)).rejects.toThrow('ELOOP');
+});
+
+it('names the target if it cannot write there', async () => {
+  await snapshot(4);
+  await writeFile(target, '');
+  await expect(backUp(node, target)).rejects.toThrow(/^ENOTDIR.*backups/);
 });
 
 it('writes to no directory that has several stores, or one that cannot be read', async () => {

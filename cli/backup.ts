@@ -1,9 +1,11 @@
 import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asError } from '../raft/errors.ts';
+import type { SnapshotMeta } from '../raft/snapshot.ts';
 import { newestFirst } from '../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../store/data-files.ts';
-import { findPlaces, findStores, NotADataDirectory } from './places.ts';
+import { throwUnlessDamage } from './findings.ts';
+import { findPlaces, findStores, LOST_AND_FOUND, NotADataDirectory } from './places.ts';
 import { checkState, readMeta } from './read-snapshots.ts';
 
 /** A running node may delete a snapshot during the copy; then there is a newer one. */
@@ -15,19 +17,23 @@ async function syncFile(path: string): Promise<void> {
 }
 
 /** The snapshots of a directory, newest first, by what their names and descriptions say. */
-async function list(directory: string) {
-  const names = (await readdir(directory)).filter((name) => !name.endsWith('.tmp'));
-  const metas = await Promise.all(
-    names.map((name) => readMeta(join(directory, name, 'meta.json'), name).catch(() => null)),
-  );
-  return metas.flatMap((stored) => (stored === null ? [] : [stored.meta])).sort(newestFirst);
+async function list(directory: string): Promise<SnapshotMeta[]> {
+  const metas: SnapshotMeta[] = [];
+  for (const name of await readdir(directory)) {
+    if (name.endsWith('.tmp') || name === LOST_AND_FOUND) continue;
+    try {
+      metas.push((await readMeta(join(directory, name, 'meta.json'), name)).meta);
+    } catch (error) {
+      throwUnlessDamage(error);
+    }
+  }
+  return metas.sort(newestFirst);
 }
 
 /** Copies a snapshot completely or not at all: it gets its name after its checksum was verified. */
 async function copySnapshot(from: string, to: string, id: string): Promise<void> {
   const temporary = join(to, `${id}.tmp`);
   try {
-    await mkdir(to, { recursive: true });
     await rm(temporary, { recursive: true, force: true });
     await cp(join(from, id), temporary, { recursive: true });
     const stored = await readMeta(join(temporary, 'meta.json'), id);
@@ -51,18 +57,23 @@ async function copySnapshot(from: string, to: string, id: string): Promise<void>
  * @throws NotADataDirectory when there is no snapshot, or `target` has the store of a node
  */
 export async function backUp(directory: string, target: string): Promise<string> {
-  const { snapshots } = await findPlaces(directory);
-  const [store] = await findStores(target);
+  const { snapshots, unreadable } = await findPlaces(directory);
+  if (snapshots === null && unreadable.length > 0) throw unreadable[0];
+  // A directory for backups may also have subdirectories of other users.
+  const [store] = await findStores(target, []);
   if (store !== undefined) {
     throw new NotADataDirectory(`expected a directory for backups, got ${target} with ${store}`);
   }
+  const to = join(target, 'snapshots');
   let failure = 'there is none yet';
   for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
     for (const { id, index, size } of await list(snapshots)) {
+      await mkdir(to, { recursive: true });
       try {
-        await copySnapshot(snapshots, join(target, 'snapshots'), id);
+        await copySnapshot(snapshots, to, id);
         return `copied snapshot ${id}: the state up to entry ${index}, ${size} bytes`;
       } catch (error) {
+        throwUnlessDamage(error);
         failure = asError(error).message;
       }
     }

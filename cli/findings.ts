@@ -1,3 +1,8 @@
+import { codeOf } from '../raft/errors.ts';
+
+/** A file is missing, or the disk cannot read it. */
+const DAMAGE_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
+
 /** What an operator must do about damage. */
 export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release';
 
@@ -31,4 +36,14 @@ export function remedyFor(code: string): Remedy {
   return code === 'ERR_STORE_VERSION' || code === 'ERR_UNSUPPORTED_SNAPSHOT'
     ? 'newer-release'
     : 'replace-node';
+}
+
+/** True for an error of the operating system. Its text names the path. */
+export function isSystemError(error: unknown): boolean {
+  return error instanceof Error && 'syscall' in error;
+}
+
+/** Throws an error that says nothing about the data, such as a missing permission. */
+export function throwUnlessDamage(error: unknown): void {
+  if (isSystemError(error) && !DAMAGE_CODES.includes(codeOf(error))) throw error;
 }

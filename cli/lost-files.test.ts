@@ -1,4 +1,4 @@
-import { readdir, rm, truncate } from 'node:fs/promises';
+import { readdir, rm, symlink, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { newWALStore } from '../store/wal-store.ts';
@@ -22,6 +22,11 @@ it('finds that a file of the log ends too early, or that its list is gone', asyn
   const cut = await verify(directory);
   expect(cut.isGood).toBe(false);
   expect(cut.lines.join('\n')).toMatch(/^bad: .*expected 5 entries from 1 on, found 4/m);
+
+  // A file that cannot be opened may be whole, so there is no advice.
+  await rm(join(path, 'log', name));
+  await symlink(name, join(path, 'log', name));
+  await expect(verify(directory)).rejects.toThrow('ELOOP');
 
   await rm(join(path, 'data.mdb'));
   const lost = await verify(directory);

@@ -5,8 +5,9 @@
  * when all is well, with 1 when data are damaged, with 2 when it could not do what it was asked.
  */
 import process from 'node:process';
-import { asError, codeOf } from '../raft/errors.ts';
+import { asError } from '../raft/errors.ts';
 import { backUp } from './backup.ts';
+import { isSystemError } from './findings.ts';
 import { NotADataDirectory } from './places.ts';
 import { verify } from './verify.ts';
 
@@ -53,8 +54,7 @@ async function main(args: readonly string[]): Promise<number> {
     if (code !== null) return code;
     console.error(`${USAGE}, got ${args.length === 0 ? 'nothing' : args.join(' ')}`);
   } catch (error) {
-    // An error of the file system has a code, and its text names the path. Any other is a bug.
-    const isExpected = error instanceof NotADataDirectory || codeOf(error) !== '';
+    const isExpected = error instanceof NotADataDirectory || isSystemError(error);
     console.error(isExpected ? asError(error).message : asError(error).stack);
   }
   return 2;

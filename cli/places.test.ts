@@ -1,4 +1,4 @@
-import { cp, rm, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -95,5 +95,21 @@ it.each(['raft/data.mdb', 'raft', 'snapshots'])('does not skip an unreadable %s'
 it('is not disturbed by an unreadable directory beside those of the node', async () => {
   await compactedNode();
   await symlink('secrets', join(directory, 'secrets'));
+  expect((await verify(directory)).isGood).toBe(true);
+});
+
+it.each(['meta.json', 'state.bin'])('does not call an unreadable %s damaged', async (name) => {
+  await compactedNode();
+  const [id = ''] = await readdir(join(directory, 'snapshots'));
+  const path = join(directory, 'snapshots', id, name);
+  await rm(path);
+  expect((await verify(directory)).isGood).toBe(false);
+  await symlink(path, path);
+  await expect(verify(directory)).rejects.toThrow('ELOOP');
+});
+
+it('takes lost+found for no snapshot', async () => {
+  await compactedNode();
+  await mkdir(join(directory, 'snapshots', 'lost+found'));
   expect((await verify(directory)).isGood).toBe(true);
 });

@@ -6,7 +6,7 @@ import { LOG_DIRECTORY } from '../store/segment-log.ts';
 
 const SNAPSHOTS = 'snapshots';
 /** At the top of a mounted disk; only root may read it. */
-const LOST_AND_FOUND = 'lost+found';
+export const LOST_AND_FOUND = 'lost+found';
 
 /** The command cannot start: the path is not a data directory, or a node has it open. */
 export class NotADataDirectory extends Error {}
@@ -17,6 +17,8 @@ export interface Places {
   readonly store: string | null;
   /** The directory of its snapshots; `null` when there is none. */
   readonly snapshots: string | null;
+  /** The errors of subdirectories that could not be searched: what is missing may be there. */
+  readonly unreadable: readonly unknown[];
 }
 
 /** Throws if that cannot be found out. */
@@ -30,34 +32,34 @@ async function isThere(path: string, kind: 'file' | 'directory'): Promise<boolea
   }
 }
 
-/**
- * Finds `name` in a directory, or else in its subdirectories. Throws if it finds none, and one of
- * them cannot be read.
- */
-async function find(directory: string, name: string, kind: 'file' | 'directory') {
+/** Finds `name` in a directory, or else in its subdirectories, whose errors go to `unreadable`. */
+async function find(
+  directory: string,
+  name: string,
+  kind: 'file' | 'directory',
+  unreadable: unknown[],
+): Promise<string[]> {
   const inside = join(directory, name);
   if (await isThere(inside, kind)) return [inside];
   const found: string[] = [];
-  const errors: unknown[] = [];
   for (const below of await readdir(directory)) {
     if (below === LOST_AND_FOUND) continue;
     const path = join(directory, below, name);
     try {
       if (await isThere(path, kind)) found.push(path);
     } catch (error) {
-      errors.push(error);
+      unreadable.push(error);
     }
   }
-  if (found.length === 0 && errors.length > 0) throw errors[0];
   return found;
 }
 
 /** The data files in a directory or below it; also missing ones beside the files of a log. */
-export async function findStores(directory: string): Promise<string[]> {
+export async function findStores(directory: string, unreadable: unknown[]): Promise<string[]> {
   if (!(await isThere(directory, 'directory'))) return [];
-  const stores = await find(directory, DATA_FILE, 'file');
+  const stores = await find(directory, DATA_FILE, 'file', unreadable);
   if (stores.length > 0) return stores;
-  for (const log of await find(directory, LOG_DIRECTORY, 'directory')) {
+  for (const log of await find(directory, LOG_DIRECTORY, 'directory', unreadable)) {
     if (await hasSegments(dirname(log))) stores.push(join(dirname(log), DATA_FILE));
   }
   return stores;
@@ -76,8 +78,9 @@ export async function findPlaces(directory: string): Promise<Places> {
   const path = resolve(directory);
   const isSnapshots = basename(path) === SNAPSHOTS;
   const home = isSnapshots ? dirname(path) : path;
-  let stores = await findStores(home);
-  let snapshots = isSnapshots ? [path] : await find(path, SNAPSHOTS, 'directory');
+  const unreadable: unknown[] = [];
+  let stores = await findStores(home, unreadable);
+  let snapshots = isSnapshots ? [path] : await find(path, SNAPSHOTS, 'directory', unreadable);
   // These snapshots do not belong to any of several stores.
   if (isSnapshots && stores.length > 1) stores = [];
   const isStore = stores[0] === join(path, DATA_FILE);
@@ -94,10 +97,11 @@ export async function findPlaces(directory: string): Promise<Places> {
   }
   const [store = null] = stores;
   if (store === null && snapshots.length === 0) {
+    if (unreadable.length > 0) throw unreadable[0];
     const text = `expected ${DATA_FILE} or ${SNAPSHOTS} in ${directory} or below it, found neither`;
     throw new NotADataDirectory(`${text}: name the data directory of a node`);
   }
-  return { store, snapshots: snapshots[0] ?? null };
+  return { store, snapshots: snapshots[0] ?? null, unreadable };
 }
 
 /** Changes whenever a node writes to one of its files or takes a snapshot. */

@@ -20,7 +20,7 @@ import {
   type ListedSegment,
   LOG_DIRECTORY,
 } from '../store/segment-log.ts';
-import { type Finding, remedyFor } from './findings.ts';
+import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
 import { LMDBFile } from './lmdb-file.ts';
 import { NotADataDirectory } from './places.ts';
 
@@ -201,6 +201,7 @@ export async function readLog(
 ): Promise<StoredLog | null> {
   let isWhole = true;
   const report: Report = (where, thrown) => {
+    throwUnlessDamage(thrown);
     isWhole = false;
     const error = asError(thrown);
     const remedy = remedyFor(codeOf(error));

@@ -7,6 +7,8 @@ import { type SnapshotMeta, SnapshotVersionMax } from '../raft/snapshot.ts';
 import { checksumOf, readSmallFile } from '../snapshot/file-snapshot-reader.ts';
 import { decodeMetaOf, type StoredSnapshotMeta } from '../snapshot/snapshot-meta-codec.ts';
 import { newestFirst } from '../snapshot/snapshot-name.ts';
+import { throwUnlessDamage } from './findings.ts';
+import { LOST_AND_FOUND } from './places.ts';
 
 const META_LIMIT_BYTES = 16 * 1024 * 1024;
 
@@ -70,7 +72,7 @@ export async function readSnapshots(directory: string): Promise<StoredSnapshots>
   const bad: BadSnapshot[] = [];
   const unfinished: string[] = [];
   for (const entry of await readdir(directory, { withFileTypes: true })) {
-    if (!entry.isDirectory()) continue;
+    if (!entry.isDirectory() || entry.name === LOST_AND_FOUND) continue;
     if (entry.name.endsWith('.tmp')) {
       unfinished.push(entry.name);
       continue;
@@ -82,6 +84,7 @@ export async function readSnapshots(directory: string): Promise<StoredSnapshots>
       await checkState(path, stored);
       good.push(stored.meta);
     } catch (error) {
+      throwUnlessDamage(error);
       bad.push({ path, error: asError(error) });
     }
   }

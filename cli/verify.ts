@@ -108,7 +108,8 @@ function describe(log: StoredLog | null, { good, bad, unfinished }: StoredSnapsh
  */
 export async function verify(directory: string): Promise<Verdict> {
   const places = await findPlaces(directory);
-  const { store: path } = places;
+  const { store: path, unreadable } = places;
+  if ((path === null || places.snapshots === null) && unreadable.length > 0) throw unreadable[0];
   const findings: Finding[] = [];
   const before = await lastWrites(places);
   const log = path === null ? null : await readLog(path, (one) => findings.push(one));
