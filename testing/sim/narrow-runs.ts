@@ -24,7 +24,12 @@ import {
   TRANSFERS,
   WITH_A_NONVOTER,
 } from './narrow-profiles.ts';
-import { forgetAnAcknowledgement, putBackTheLeader, wipeTheFounder } from './old-disks.ts';
+import {
+  FOUNDER_RUN_MS,
+  forgetAnAcknowledgement,
+  putBackTheLeader,
+  wipeTheFounder,
+} from './old-disks.ts';
 import type { Profile } from './profile.ts';
 import {
   giveUpRestores,
@@ -102,8 +107,8 @@ const NARROW_EVERY = 5;
 const narrowRuns: readonly NarrowRun[] = [
   scripted(OLD_DISKS, forgetAnAcknowledgement),
   scripted(OLD_DISKS, forgetAnAcknowledgement),
-  scripted(GROWN_FROM_ONE, wipeTheFounder, 4000),
-  scripted(GROWN_FROM_ONE, wipeTheFounder, 4000),
+  scripted(GROWN_FROM_ONE, wipeTheFounder, FOUNDER_RUN_MS),
+  scripted(GROWN_FROM_ONE, wipeTheFounder, FOUNDER_RUN_MS),
   scripted({ ...OLD_DISKS, nodes: 3 }, putBackTheLeader),
   scripted(PROMOTIONS, promoteAfterLoss, 3000),
   scripted(LATE_ANSWERS, answerLate),

@@ -4,6 +4,9 @@ import { DiskImage } from './disk-image.ts';
 import { flood } from './fault.ts';
 import type { SimNode } from './sim-node.ts';
 
+/** How long the load lasts in a run with {@link wipeTheFounder}. */
+export const FOUNDER_RUN_MS = 4000;
+
 /** Ends a node and starts it again on an older state of its disk. */
 function putBack(cluster: SimCluster, node: SimNode, image: DiskImage): void {
   node.crash('kill');
@@ -99,7 +102,8 @@ export function wipeTheFounder(cluster: SimCluster, random: Random): void {
       raft?.getConfiguration().configuration().servers.length === cluster.nodes.length &&
       disk.durable.lastIndex >= lastIndex;
     if (!others.every(hasAll)) {
-      scheduler.schedule(10, wipe);
+      // No fault may come after the load, when the run checks liveness and shuts down.
+      if (scheduler.nowMs + 10 < FOUNDER_RUN_MS) scheduler.schedule(10, wipe);
       return;
     }
     founder.crash('kill');

@@ -232,6 +232,8 @@ it('a follower gets entries at once when a late snapshot has replaced its longer
   runCleanly({ seed: 1953686820, strikes: [] }));
 
 describe('a seed on which an invariant was wrong', () => {
+  it('wipes no disk during the shutdown', () => runCleanly({ seed: 1695740257, strikes: [] }));
+
   it('lets a follower dial its leader at the address by which that names itself', () =>
     runCleanly({ seed: 1726590737, strikes: [3, 6, 11, 12, 15, 16, 19, 20, 21] }));
 
