@@ -231,6 +231,11 @@ describe('a seed that found a bug', () => {
 it('a follower gets entries at once when a late snapshot has replaced its longer log', () =>
   runCleanly({ seed: 1953686820, strikes: [] }));
 
+it('a node applies nothing after it has failed to keep a snapshot that it restored', () => {
+  const strikes = [2, 4, 7, 8, 11, 17, 18, 20, 21, 22, 43, 44, 47, 49, 50, 65, 66, 82];
+  return runCleanly({ seed: 1607879541, strikes });
+});
+
 describe('a seed on which an invariant was wrong', () => {
   it('wipes no disk during the shutdown', () => runCleanly({ seed: 1695740257, strikes: [] }));
 

@@ -223,6 +223,8 @@ export class FsmLoop {
         if (task !== undefined && task.after <= this.#finished) {
           this.#tasks.shift();
           await task.run();
+          // A restore has lost the old state, and the node stops: no entry fits the state now.
+          if (this.#isReplaced) this.#stopped ??= ErrRaftShutdown;
         } else if (this.#finished < this.#enqueued) {
           const pending = this.#applyBatch();
           if (pending !== undefined) await pending;

@@ -4,7 +4,7 @@ import { newContext } from '../../../testing/context-fixture.ts';
 import { configurationEntry, newNode, voters } from '../../../testing/core-fixture.ts';
 import { AbleHookedStore, Gate, ListFSM, logOf, turn } from '../../../testing/runtime-fixture.ts';
 import { Configuration } from '../../configuration.ts';
-import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
+import { ErrNothingNewToSnapshot, ErrRaftShutdown, RaftError } from '../../errors.ts';
 import { type Log, LogType } from '../../log.ts';
 import type { OpenSnapshot } from '../../snapshot.ts';
 import { FsmLoop } from './fsm-loop.ts';
@@ -208,4 +208,13 @@ describe('stopping', () => {
     await stopped;
     expect(fsm.indexes).toEqual([1]);
   });
+});
+
+it('applies nothing more after a restore has lost the old state', async () => {
+  const { loop, fsm } = setUp({ count: 3, appliedIndex: 3 });
+  const keep = () => Promise.reject(new RaftError('ERR_STORE_FAILED', 'EIO'));
+  const restored = loop.restore({ ...replacing(9, 1, snapshotOf(['new'])), keep });
+  await expect(restored).rejects.toThrow('EIO');
+  await turn();
+  expect(fsm.applied).toEqual(['new']);
 });
