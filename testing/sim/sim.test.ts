@@ -237,6 +237,9 @@ it('a node applies nothing after it has failed to keep a snapshot that it restor
 });
 
 describe('a seed on which an invariant was wrong', () => {
+  it('lets a leader look for its target at the address by which that names itself', () =>
+    runCleanly({ seed: 1036754513, strikes: [1, 5, 6, 7, 9, 12] }));
+
   it('wipes no disk during the shutdown', () => runCleanly({ seed: 1695740257, strikes: [] }));
 
   it('lets a follower dial its leader at the address by which that names itself', () =>
