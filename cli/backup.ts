@@ -54,7 +54,8 @@ async function copySnapshot(from: string, to: string, id: string): Promise<void>
  * of its store are not touched.
  *
  * @returns what was copied, in one line
- * @throws NotADataDirectory when there is no snapshot, or `target` has the store of a node
+ * @throws NotADataDirectory when there is no snapshot, or `target` has the store of a node; the
+ *   error of the system if a file may not be read or written
  */
 export async function backUp(directory: string, target: string): Promise<string> {
   const { snapshots, unreadable } = await findPlaces(directory);

@@ -21,7 +21,7 @@ export interface Places {
   readonly unreadable: readonly unknown[];
 }
 
-/** Throws if that cannot be found out. */
+/** True if `path` is of that kind. Throws if it cannot be read, as without a permission. */
 async function isThere(path: string, kind: 'file' | 'directory'): Promise<boolean> {
   try {
     const found = await stat(path);

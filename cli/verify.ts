@@ -104,7 +104,8 @@ function describe(log: StoredLog | null, { good, bad, unfinished }: StoredSnapsh
 /**
  * Reads a data directory and says what is wrong with it. Nothing is changed.
  *
- * @throws NotADataDirectory when there is nothing to read, or a node writes to it
+ * @throws NotADataDirectory when there is nothing to read, or a node writes to it; the error of the
+ *   system if a file may not be read
  */
 export async function verify(directory: string): Promise<Verdict> {
   const places = await findPlaces(directory);

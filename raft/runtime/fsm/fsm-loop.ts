@@ -223,7 +223,7 @@ export class FsmLoop {
         if (task !== undefined && task.after <= this.#finished) {
           this.#tasks.shift();
           await task.run();
-          // A restore has lost the old state, and the node stops: no entry fits the state now.
+          // Still set if a restore has rejected: the old state is lost, so no entry may follow.
           if (this.#isReplaced) this.#stopped ??= ErrRaftShutdown;
         } else if (this.#finished < this.#enqueued) {
           const pending = this.#applyBatch();

@@ -13,10 +13,10 @@ export const transferToCompleteLog: Invariant = {
   source: "Ongaro's thesis, §3.10 (the leader brings the target's log up to date, then tells it)",
   watch(facts, violated) {
     /** The address by which each server named itself last. */
-    const names = new Map<NodeView, string>();
+    const names = new Map<NodeView, Uint8Array | null>();
     return {
       requestSent(from, { kind, rpcHeader }, to) {
-        names.set(from, utf8ToString(rpcHeader.addr));
+        names.set(from, rpcHeader.addr);
         if (kind !== 'TimeoutNowRequest' || to === undefined) return;
         const { id, disk } = from;
         const { index, term } = endOf(disk.issued);
@@ -27,7 +27,7 @@ export const transferToCompleteLog: Invariant = {
         };
         if (hasAll(to)) return;
         for (const [server, name] of names) {
-          if (server !== from && name === to.address && hasAll(server)) return;
+          if (server !== from && utf8ToString(name) === to.address && hasAll(server)) return;
         }
         violated(
           `${id} transfers its leadership to ${to.id}, which lacks entry ${index} of term ${term}`,
