@@ -6,17 +6,17 @@
 import { RaftError } from './raft/errors.ts';
 
 export { GossipError } from './gossip/wire/errors.ts';
+export { isLoggerLike, named } from './internal/log/logger.ts';
 export { newObserver, Observer } from './observer/observer.ts';
 export { openTelemetryMeter } from './observer/open-telemetry.ts';
-export { isLoggerLike, named } from './raft/logger.ts';
 export { CowMap, CowMapSnapshot, newCowMap } from './snapshot/cow-map.ts';
 export {
   DiscardSnapshotSink,
   DiscardSnapshotStore,
   newDiscardSnapshotStore,
 } from './snapshot/discard-snapshot-store.ts';
-export { FileSnapshotSink } from './snapshot/file-snapshot-sink.ts';
-export { FileSnapshotStore } from './snapshot/file-snapshot-store.ts';
+export { FileSnapshotSink } from './snapshot/file/file-snapshot-sink.ts';
+export { FileSnapshotStore } from './snapshot/file/file-snapshot-store.ts';
 export {
   InmemSnapshotSink,
   InmemSnapshotStore,
@@ -35,17 +35,17 @@ export {
   newInmemTransport,
   newInmemTransportWithTimeout,
 } from './transport/inmem-transport.ts';
-export { Mux, newMux } from './transport/mux.ts';
-export { NetworkTransport } from './transport/network-transport.ts';
+export { NetworkTransport } from './transport/network/network-transport.ts';
 export {
   DefaultMaxRPCsInFlight,
   DefaultTimeoutScale,
-} from './transport/network-transport-config.ts';
+} from './transport/network/network-transport-config.ts';
 export {
   newNetworkTransport,
   newNetworkTransportWithConfig,
   newNetworkTransportWithLogger,
-} from './transport/new-network-transport.ts';
+} from './transport/network/new-network-transport.ts';
+export { Mux, newMux } from './transport/stream/mux.ts';
 
 /** Returns a function or class that fails when it is used. @__NO_SIDE_EFFECTS__ */
 function needsNode(name: string, instead: string): () => never {

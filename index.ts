@@ -26,26 +26,29 @@
  * @packageDocumentation
  */
 
+import { newLineLogger } from './internal/log/line-logger.ts';
+import { named } from './internal/log/logger.ts';
+import { supportsLogger } from './internal/log/part-logger.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, validateConfig } from './raft/config.ts';
-import type { FSM } from './raft/fsm.ts';
-import type { Codec, ItemFormat } from './raft/item-frames.ts';
-import { newLineLogger } from './raft/line-logger.ts';
-import type { LogStore } from './raft/log.ts';
-import { named } from './raft/logger.ts';
-import { supportsLogger } from './raft/part-logger.ts';
+import type { FSM } from './raft/ports/fsm.ts';
+import type { LogStore } from './raft/ports/log.ts';
+import type { SnapshotStore } from './raft/ports/snapshot.ts';
+import type { StableStore } from './raft/ports/stable.ts';
+import type { Transport } from './raft/ports/transport.ts';
 import { type Raft, newRaft as startRaft } from './raft/raft.ts';
-import type { SnapshotStore } from './raft/snapshot.ts';
-import type { StableStore } from './raft/stable.ts';
-import type { Transport } from './raft/transport.ts';
-import { TypedFSM, type TypedStateMachine } from './raft/typed-fsm.ts';
+import type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
+import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
 import { msgpackCodec } from './snapshot/msgpack-codec.ts';
 
 export { Channel, ChannelClosedError } from './internal/channel.ts';
-export { type Clock, systemClock, type TimerHandle } from './internal/clock.ts';
+export type { LineOutput } from './internal/log/line-logger.ts';
+export { type LogFields, type Logger, type LogLevel, silentLogger } from './internal/log/logger.ts';
 export { type Random, seededRandom, systemRandom } from './internal/random.ts';
-export { Timestamp } from './internal/timestamp.ts';
+export { type Clock, systemClock, type TimerHandle } from './internal/time/clock.ts';
+export { Timestamp } from './internal/time/timestamp.ts';
+export { bootstrapCluster, hasExistingState } from './raft/bootstrap.ts';
 export {
   type Config,
   defaultConfig,
@@ -85,13 +88,6 @@ export {
   RaftError,
 } from './raft/errors.ts';
 export type {
-  BatchingFSM,
-  CheckingFSM,
-  ConfigurationStore,
-  FSM,
-  FSMSnapshot,
-} from './raft/fsm.ts';
-export type {
   ApplyFuture,
   ApplyOutcome,
   ConfigurationFuture,
@@ -100,53 +96,6 @@ export type {
   LeadershipTransferFuture,
   SnapshotFuture,
 } from './raft/future.ts';
-export type { Codec, ItemFormat } from './raft/item-frames.ts';
-export type { LineOutput } from './raft/line-logger.ts';
-export {
-  type CommitTrackingLogStore,
-  type ConfigurationTrackingLogStore,
-  type Log,
-  type LogStore,
-  LogType,
-  logTypeToString,
-  type MaybePromise,
-  type MonotonicLogStore,
-  type RangeReadingLogStore,
-  type TailReplacingLogStore,
-} from './raft/log.ts';
-export { type LogFields, type Logger, type LogLevel, silentLogger } from './raft/logger.ts';
-export {
-  AppendEntriesRequest,
-  AppendEntriesResponse,
-  InstallSnapshotRequest,
-  InstallSnapshotResponse,
-  type ProtocolVersion,
-  ProtocolVersionMax,
-  ProtocolVersionMin,
-  RequestPreVoteRequest,
-  RequestPreVoteResponse,
-  RequestVoteRequest,
-  RequestVoteResponse,
-  type RPCHeader,
-  type RPCReply,
-  type RPCRequest,
-  TimeoutNowRequest,
-  TimeoutNowResponse,
-  type WithRPCHeader,
-} from './raft/messages.ts';
-export {
-  type Counter,
-  type InstrumentAdvice,
-  type InstrumentOptions,
-  METRICS,
-  type Meter,
-  type MetricLabels,
-  type MetricName,
-  type MetricSpec,
-  type Recorder,
-  silentMeter,
-  type WithMeter,
-} from './raft/metrics.ts';
 export type {
   AddVoterOptions,
   LeaderInfo,
@@ -169,10 +118,57 @@ export type {
   RequestVoteObservation,
   ResumedHeartbeatObservation,
 } from './raft/observation.ts';
-export { Raft } from './raft/raft.ts';
-export { getConfiguration } from './raft/read-configuration.ts';
-export { bootstrapCluster, hasExistingState } from './raft/recover.ts';
-export { recoverCluster } from './raft/recover-cluster.ts';
+export type {
+  BatchingFSM,
+  CheckingFSM,
+  ConfigurationStore,
+  FSM,
+  FSMSnapshot,
+} from './raft/ports/fsm.ts';
+export {
+  type CommitTrackingLogStore,
+  type ConfigurationTrackingLogStore,
+  type Log,
+  type LogStore,
+  LogType,
+  logTypeToString,
+  type MaybePromise,
+  type MonotonicLogStore,
+  type RangeReadingLogStore,
+  type TailReplacingLogStore,
+} from './raft/ports/log.ts';
+export {
+  AppendEntriesRequest,
+  AppendEntriesResponse,
+  InstallSnapshotRequest,
+  InstallSnapshotResponse,
+  type ProtocolVersion,
+  ProtocolVersionMax,
+  ProtocolVersionMin,
+  RequestPreVoteRequest,
+  RequestPreVoteResponse,
+  RequestVoteRequest,
+  RequestVoteResponse,
+  type RPCHeader,
+  type RPCReply,
+  type RPCRequest,
+  TimeoutNowRequest,
+  TimeoutNowResponse,
+  type WithRPCHeader,
+} from './raft/ports/messages.ts';
+export {
+  type Counter,
+  type InstrumentAdvice,
+  type InstrumentOptions,
+  METRICS,
+  type Meter,
+  type MetricLabels,
+  type MetricName,
+  type MetricSpec,
+  type Recorder,
+  silentMeter,
+  type WithMeter,
+} from './raft/ports/metrics.ts';
 export {
   type CountingReader,
   type OpenSnapshot,
@@ -184,10 +180,8 @@ export {
   type SnapshotVersion,
   SnapshotVersionMax,
   SnapshotVersionMin,
-} from './raft/snapshot.ts';
-export type { AtomicStableStore, StableStore, StableWrite } from './raft/stable.ts';
-export { RaftState, raftStateToString } from './raft/state.ts';
-export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
+} from './raft/ports/snapshot.ts';
+export type { AtomicStableStore, StableStore, StableWrite } from './raft/ports/stable.ts';
 export {
   type AppendFuture,
   type AppendPipeline,
@@ -202,7 +196,13 @@ export {
   type WithDisconnectHandler,
   type WithPeers,
   type WithPreVote,
-} from './raft/transport.ts';
+} from './raft/ports/transport.ts';
+export { Raft } from './raft/raft.ts';
+export { getConfiguration } from './raft/read-configuration.ts';
+export { recoverCluster } from './raft/recover-cluster.ts';
+export { RaftState, raftStateToString } from './raft/state.ts';
+export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
+export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 export {
   type CommandEncoder,
   type SnapshotItems,
@@ -212,7 +212,7 @@ export {
   TypedRaft,
   type TypedStateMachine,
   typed,
-} from './raft/typed-fsm.ts';
+} from './raft/typed/typed-fsm.ts';
 
 /**
  * Starts a node on its stores; it continues where it stopped. A node that was neither bootstrapped

@@ -1,18 +1,34 @@
 import { defineConfig } from 'vitest/config';
 
-/** Nothing here is measured in seconds; the limits only end a test that hangs. */
+/** No test measures seconds; the limits only end a test that hangs. */
 const MINUTE_MS = 60_000;
 
-// Tests that need more than Node have runs of their own: those of interop/ need Go (`npm run
-// test:interop`), `*.browser.test.ts` need browsers (`npm run test:browser`).
-const never = ['**/node_modules/**', 'dist/**', 'interop/**', '**/*.browser.test.ts'];
-
+const NEVER = ['**/node_modules/**', 'dist/**'];
+/** These need Go or a browser, and have a config of their own. */
+const ELSEWHERE = ['dev/interop/**', '**/*.browser.test.ts'];
+const LINT = ['dev/{lint,parity}/**/*.test.ts'];
+const SLOW = ['**/*.slow.test.ts'];
+const LONG = ['**/*.long.test.ts'];
 /** Tests that keep nothing outside of themselves: a process for each file would only cost time. */
-const together = [
-  '{raft,internal,transport,gossip,observer,bench}/**/*.test.ts',
+const TOGETHER = [
+  '{raft,internal,transport,gossip,observer,autopilot}/**/*.test.ts',
   '{snapshot,examples}/*.test.ts',
-  'testing/{check,conformance,fake,kit,readme,tidy}/*.test.ts',
+  'snapshot/file/*.test.ts',
+  'testing/{check,conformance,fake,kit}/*.test.ts',
+  'dev/bench/**/*.test.ts',
 ];
+
+function project(name: string, include: string[], exclude: string[], minutes: number) {
+  const test = {
+    name,
+    include,
+    exclude: [...NEVER, ...ELSEWHERE, ...exclude],
+    isolate: include !== TOGETHER && include !== LINT,
+    testTimeout: minutes * MINUTE_MS,
+    hookTimeout: minutes * MINUTE_MS,
+  };
+  return { extends: true, test } as const;
+}
 
 export default defineConfig({
   test: {
@@ -21,57 +37,20 @@ export default defineConfig({
     pool: 'forks',
     // On two cores one of three mostly waits, for elections in real time.
     maxWorkers: 3,
-    dangerouslyIgnoreUnhandledErrors: false,
-    // Rules and loops are held by their own tests, `npm run coverage`; the simulator comes on top.
+    // Rules and loops are held by their own tests; the simulator comes on top.
     coverage: {
       provider: 'v8',
       include: ['raft/**/*.ts'],
       exclude: ['**/*.test.ts'],
-      reporter: ['text', 'json-summary'],
+      reporter: ['text-summary'],
       thresholds: { branches: 95 },
     },
     projects: [
-      {
-        extends: true,
-        test: {
-          name: 'unit',
-          include: together,
-          exclude: never,
-          isolate: false,
-          testTimeout: MINUTE_MS,
-          hookTimeout: MINUTE_MS,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'apart',
-          include: ['**/*.test.ts'],
-          exclude: [...never, 'testing/sim/**', 'testing/e2e/**', ...together],
-          testTimeout: MINUTE_MS,
-          hookTimeout: MINUTE_MS,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'sim',
-          include: ['testing/sim/**/*.test.ts'],
-          exclude: never,
-          testTimeout: 5 * MINUTE_MS,
-          hookTimeout: MINUTE_MS,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'e2e',
-          include: ['testing/e2e/**/*.test.ts'],
-          exclude: never,
-          testTimeout: 3 * MINUTE_MS,
-          hookTimeout: MINUTE_MS,
-        },
-      },
+      project('quick', TOGETHER, [...SLOW, ...LONG], 3),
+      project('quick-apart', ['**/*.test.ts'], [...TOGETHER, ...LINT, ...SLOW, ...LONG], 3),
+      project('lint', LINT, [], 3),
+      project('slow', SLOW, [], 5),
+      project('long', LONG, [], 15),
     ],
   },
 });

@@ -1,8 +1,8 @@
-import { type Clock, systemClock } from '../internal/clock.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { checkParts } from '../raft/arguments.ts';
 import type { ServerID } from '../raft/configuration.ts';
-import type { MaybePromise } from '../raft/log.ts';
 import type { RaftNode } from '../raft/node.ts';
+import type { MaybePromise } from '../raft/ports/log.ts';
 import { RaftState } from '../raft/state.ts';
 import type { AutopilotConfig } from './config.ts';
 import type { AutopilotServer, AutopilotState, ServerStats } from './servers.ts';

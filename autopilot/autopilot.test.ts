@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { Clock } from '../internal/clock.ts';
+import { silentLogger } from '../internal/log/logger.ts';
 import { seededRandom } from '../internal/random.ts';
+import type { Clock } from '../internal/time/clock.ts';
 import { ServerSuffrage } from '../raft/configuration.ts';
 import { ErrNotLeader } from '../raft/errors.ts';
-import { silentLogger } from '../raft/logger.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { ObservationSink } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';

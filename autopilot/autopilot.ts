@@ -1,5 +1,8 @@
-import { type Clock, systemClock } from '../internal/clock.ts';
-import { checkMethods, checkParts } from '../raft/arguments.ts';
+import { checkMethods } from '../internal/checks.ts';
+import { newLineLogger } from '../internal/log/line-logger.ts';
+import type { Logger } from '../internal/log/logger.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
+import { checkParts } from '../raft/arguments.ts';
 import {
   type ServerAddress,
   type ServerID,
@@ -8,8 +11,6 @@ import {
   votersOf,
 } from '../raft/configuration.ts';
 import { ErrNotLeader, RaftError } from '../raft/errors.ts';
-import { newLineLogger } from '../raft/line-logger.ts';
-import type { Logger } from '../raft/logger.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { ObservationSink } from '../raft/observation.ts';
 import { RaftState } from '../raft/state.ts';

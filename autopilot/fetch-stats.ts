@@ -1,5 +1,5 @@
 import { onAbort } from '../internal/abort.ts';
-import type { Clock } from '../internal/clock.ts';
+import type { Clock } from '../internal/time/clock.ts';
 import type { ServerID } from '../raft/configuration.ts';
 import type { ApplicationIntegration } from './application.ts';
 import type { AutopilotServer, ServerStats } from './servers.ts';

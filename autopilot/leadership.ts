@@ -1,6 +1,6 @@
-import type { Clock } from '../internal/clock.ts';
+import type { Logger } from '../internal/log/logger.ts';
+import type { Clock } from '../internal/time/clock.ts';
 import type { IndexFuture } from '../raft/future.ts';
-import type { Logger } from '../raft/logger.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { ApplicationIntegration } from './application.ts';
 import { type AutopilotConfig, withDefaults } from './config.ts';

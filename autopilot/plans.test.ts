@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { clusterOf } from '../testing/autopilot-fixture.ts';
+import { clusterOf } from '../dev/fixtures/autopilot.ts';
 import { type AutopilotConfig, withDefaults } from './config.ts';
 import { type RaftChanges, StablePromoter } from './promoter.ts';
 import { planRemovals } from './removal.ts';

@@ -1,4 +1,4 @@
-import type { Clock } from '../internal/clock.ts';
+import type { Clock } from '../internal/time/clock.ts';
 import type { ServerID } from '../raft/configuration.ts';
 import type { ObservationData } from '../raft/observation.ts';
 

@@ -1,13 +1,13 @@
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../dev/fixtures/machine.ts';
 import { utf8 } from '../internal/bytes.ts';
+import { silentLogger } from '../internal/log/logger.ts';
 import { Configuration } from '../raft/configuration.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { newFileSnapshotStoreWithLogger } from '../snapshot/new-file-snapshot-store.ts';
-import { newWALStore } from '../store/wal-store.ts';
+import { newFileSnapshotStoreWithLogger } from '../snapshot/file/new-file-snapshot-store.ts';
+import { newWALStore } from '../store/wal/index.ts';
 import { addressTransport } from '../testing/conformance/snapshot-store.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
 import { backUp } from './backup.ts';
 import { verify } from './verify.ts';
 

@@ -1,7 +1,7 @@
 import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asError } from '../raft/errors.ts';
-import type { SnapshotMeta } from '../raft/snapshot.ts';
+import type { SnapshotMeta } from '../raft/ports/snapshot.ts';
 import { newestFirst } from '../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../store/data-files.ts';
 import { throwUnlessDamage } from './findings.ts';

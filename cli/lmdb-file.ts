@@ -17,7 +17,7 @@ import {
   TREE_BYTES,
   type Tree,
   treeAt,
-} from '../store/lmdb-pages.ts';
+} from '../store/lmdb/lmdb-pages.ts';
 
 /** A key and its value. */
 export interface Record {

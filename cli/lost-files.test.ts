@@ -1,9 +1,9 @@
 import { readdir, rm, symlink, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { newWALStore } from '../store/wal-store.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
-import { logOf } from '../testing/runtime-fixture.ts';
+import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { logOf } from '../dev/fixtures/runtime.ts';
+import { newWALStore } from '../store/wal/index.ts';
 import { verify } from './verify.ts';
 
 const SECTOR_BYTES = 512;

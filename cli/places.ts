@@ -2,7 +2,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { codeOf } from '../raft/errors.ts';
 import { DATA_FILE, hasSegments } from '../store/data-files.ts';
-import { LOG_DIRECTORY } from '../store/segment-log.ts';
+import { LOG_DIRECTORY } from '../store/wal/segment-log.ts';
 
 const SNAPSHOTS = 'snapshots';
 /** At the top of a mounted disk; only root may read it. */

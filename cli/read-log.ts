@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
 import { decodeConfiguration } from '../raft/configuration-codec.ts';
 import { asError, codeOf, RaftError } from '../raft/errors.ts';
-import { LogType } from '../raft/log.ts';
+import { LogType } from '../raft/ports/log.ts';
 import { checkNothingLost, STORE_FORMATS } from '../store/data-files.ts';
 import {
   corrupt,
@@ -12,14 +12,14 @@ import {
   decodeValue,
   encodeUint64,
 } from '../store/entry-codec.ts';
-import { checkPages } from '../store/lmdb-check.ts';
-import { frameAt, nextSector, readSegment, seedOf } from '../store/segment-frame.ts';
+import { checkPages } from '../store/lmdb/lmdb-check.ts';
+import { frameAt, nextSector, readSegment, seedOf } from '../store/wal/segment-frame.ts';
 import {
   decodeSegmentList,
   KEY_SEGMENTS,
   type ListedSegment,
   LOG_DIRECTORY,
-} from '../store/segment-log.ts';
+} from '../store/wal/segment-log.ts';
 import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
 import { LMDBFile } from './lmdb-file.ts';
 import { NotADataDirectory } from './places.ts';

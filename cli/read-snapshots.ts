@@ -1,11 +1,11 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
-import { nodeFileSystem } from '../internal/node-file-system.ts';
+import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { asError, RaftError } from '../raft/errors.ts';
-import { type SnapshotMeta, SnapshotVersionMax } from '../raft/snapshot.ts';
-import { checksumOf, readSmallFile } from '../snapshot/file-snapshot-reader.ts';
-import { decodeMetaOf, type StoredSnapshotMeta } from '../snapshot/snapshot-meta-codec.ts';
+import { type SnapshotMeta, SnapshotVersionMax } from '../raft/ports/snapshot.ts';
+import { checksumOf, readSmallFile } from '../snapshot/file/file-snapshot-reader.ts';
+import { decodeMetaOf, type StoredSnapshotMeta } from '../snapshot/file/snapshot-meta-codec.ts';
 import { newestFirst } from '../snapshot/snapshot-name.ts';
 import { throwUnlessDamage } from './findings.ts';
 import { LOST_AND_FOUND } from './places.ts';

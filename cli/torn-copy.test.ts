@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { utf8 } from '../internal/bytes.ts';
-import { newLMDBStore } from '../store/lmdb-store.ts';
+import { newLMDBStore } from '../store/lmdb/index.ts';
 import { verify } from './verify.ts';
 
 const META_PAGES_BYTES = 2 * 4096;

@@ -1,12 +1,12 @@
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { Timestamp } from '../internal/timestamp.ts';
-import { KEY_CURRENT_TERM } from '../raft/stable.ts';
-import { SECTOR_BYTES } from '../store/segment-frame.ts';
-import { newWALStore } from '../store/wal-store.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
-import { logOf } from '../testing/runtime-fixture.ts';
+import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { logOf } from '../dev/fixtures/runtime.ts';
+import { Timestamp } from '../internal/time/timestamp.ts';
+import { KEY_CURRENT_TERM } from '../raft/ports/stable.ts';
+import { newWALStore } from '../store/wal/index.ts';
+import { SECTOR_BYTES } from '../store/wal/segment-frame.ts';
 import { verify } from './verify.ts';
 
 it('reads no entries from a torn write, before and after the next start', async () => {

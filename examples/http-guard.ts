@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, Server } from 'node:http';
 import { isIP } from 'node:net';
-import { maxIncomingConnections } from '../transport/open-files.ts';
+import { maxIncomingConnections } from '../transport/network/open-files.ts';
 
 /** Connections at a time, over all callers: what their requests hold in memory is bounded. */
 const MAX_CONNECTIONS = 256;

@@ -3,9 +3,9 @@ import { readFile } from 'node:fs/promises';
 import net from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '../../interop/suite/wait.ts';
-import { buildFirst } from './program.ts';
-import { example, ThreeProcesses } from './three-processes.ts';
+import { buildFirst } from '../dev/processes/cluster/program.ts';
+import { example, ThreeProcesses } from '../dev/processes/cluster/three-processes.ts';
+import { waitFor } from '../dev/processes/cluster/wait.ts';
 
 beforeAll(buildFirst);
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { silentLogger } from '../raft/logger.ts';
+import { silentLogger } from '../internal/log/logger.ts';
 import { parseAddress } from './core/address.ts';
 import { createGossip } from './create-gossip.ts';
 import type { Gossip } from './gossip.ts';

@@ -1,5 +1,5 @@
+import { PartLogger } from '../internal/log/part-logger.ts';
 import { systemRandom } from '../internal/random.ts';
-import { PartLogger } from '../raft/part-logger.ts';
 import { parseAddress } from './core/address.ts';
 import { newGossipNode } from './core/node.ts';
 import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from './core/versions.ts';

@@ -1,6 +1,6 @@
-import { systemClock } from '../internal/clock.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import type { PartLogger } from '../raft/part-logger.ts';
+import type { PartLogger } from '../internal/log/part-logger.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import { type Endpoint, isSameEndpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
@@ -10,8 +10,8 @@ import type { GossipKeys } from './keyring.ts';
 import { LocalState } from './local-state.ts';
 import type { StateValue } from './member-state.ts';
 import type { GossipNetwork } from './network.ts';
-import { NodeRunner } from './node-runner.ts';
 import { type Peer, peerOf } from './peer.ts';
+import { NodeRunner } from './runner.ts';
 import { resolveAddress, tendSeeds } from './seeds.ts';
 import { encodeTags, type Tags } from './tags.ts';
 import { GossipError } from './wire/errors.ts';

@@ -1,5 +1,5 @@
 import { bytesEqual } from '../internal/bytes.ts';
-import { checkArray } from '../raft/arguments.ts';
+import { checkArray } from '../internal/checks.ts';
 import { keyBytes } from './options.ts';
 import { GossipError } from './wire/errors.ts';
 import { nodeCipher } from './wire/node-cipher.ts';

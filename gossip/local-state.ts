@@ -1,5 +1,5 @@
 import { encodeState, isCurrent, type StateEntries, type StateValue } from './member-state.ts';
-import type { NodeRunner } from './node-runner.ts';
+import type { NodeRunner } from './runner.ts';
 
 /** The state of members, as the application reads and writes it. */
 export class LocalState {

@@ -1,4 +1,4 @@
-import type { PartLogger } from '../raft/part-logger.ts';
+import type { PartLogger } from '../internal/log/part-logger.ts';
 import type { Endpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
 import type { WireOptions } from './messages.ts';

@@ -1,5 +1,5 @@
 import { formatEndpoint } from './core/address.ts';
-import type { Member } from './core/member.ts';
+import type { Member } from './core/members/member.ts';
 import type { MemberStatus } from './messages.ts';
 import { decodeTags, type Tags } from './tags.ts';
 

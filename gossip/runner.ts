@@ -1,6 +1,6 @@
-import type { Clock } from '../internal/clock.ts';
-import { DeadlineTimer } from '../internal/deadline-timer.ts';
 import { RingBuffer } from '../internal/ring-buffer.ts';
+import type { Clock } from '../internal/time/clock.ts';
+import { DeadlineTimer } from '../internal/time/deadline-timer.ts';
 import type { Effects, GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
 import type { GossipNode } from './core/node.ts';

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { onAbort } from '../internal/abort.ts';
-import type { Clock } from '../internal/clock.ts';
-import { hostLookup } from '../transport/host-lookup.ts';
+import type { Clock } from '../internal/time/clock.ts';
+import { hostLookup } from '../transport/stream/host-lookup.ts';
 import { type Endpoint, formatEndpoint, parseAddress } from './core/address.ts';
 import { splitAddress } from './options.ts';
 

@@ -10,7 +10,7 @@
  *
  * @packageDocumentation
  */
-export { isLoggerLike, named } from '../raft/logger.ts';
+export { isLoggerLike, named } from '../internal/log/logger.ts';
 export { type LoggerOptions, type LogOutput, newLogger } from './logger.ts';
 export { newObserver, Observer } from './observer.ts';
 export { openTelemetryMeter } from './open-telemetry.ts';

@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
-import { Timestamp } from '../internal/timestamp.ts';
-import { isLoggerLike, type LogLevel, named, silentLogger } from '../raft/logger.ts';
-import { bundleProgram } from '../testing/bundled-program.ts';
+import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
+import { isLoggerLike, type LogLevel, named, silentLogger } from '../internal/log/logger.ts';
+import { Timestamp } from '../internal/time/timestamp.ts';
 import { type LoggerOptions, newLogger } from './logger.ts';
 
 const clock = { wallTime: () => new Timestamp(1_795_214_119, 22e6) };

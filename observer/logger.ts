@@ -1,14 +1,14 @@
 import { type DestinationStream, type Logger as PinoLogger, pino } from 'pino';
-import { type Clock, systemClock } from '../internal/clock.ts';
+import { checkObject } from '../internal/checks.ts';
 import {
   formatHclogJSON,
   formatHclogLine,
   type LogRecord,
   writesAsHclog,
-} from '../internal/hclog.ts';
-import { harmlessOutput, standardError } from '../internal/log-output.ts';
-import { checkObject } from '../raft/arguments.ts';
-import type { LogLevel } from '../raft/logger.ts';
+} from '../internal/log/hclog.ts';
+import { harmlessOutput, standardError } from '../internal/log/log-output.ts';
+import type { LogLevel } from '../internal/log/logger.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
 
 /** How {@link newLogger} logs. Every field may be left out. */
 export interface LoggerOptions {

@@ -1,5 +1,5 @@
 import type { Channel } from '../internal/channel.ts';
-import { checkMethods } from '../raft/arguments.ts';
+import { checkMethods } from '../internal/checks.ts';
 import type { FilterFn, Observation, ObservationSink } from '../raft/observation.ts';
 
 /** Observations in the queue of a blocking observer. */

@@ -1,8 +1,8 @@
 import { metrics } from '@opentelemetry/api';
 import { afterEach, expect, it } from 'vitest';
-import { METRICS } from '../raft/metrics.ts';
-import { MeasuringSdk } from '../testing/metrics-fixture.ts';
-import { TestCluster } from '../testing/runtime-fixture.ts';
+import { MeasuringSdk } from '../dev/fixtures/metrics.ts';
+import { TestCluster } from '../dev/fixtures/runtime.ts';
+import { METRICS } from '../raft/ports/metrics.ts';
 import { openTelemetryMeter } from './open-telemetry.ts';
 
 afterEach(() => metrics.disable());

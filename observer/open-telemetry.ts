@@ -1,5 +1,5 @@
 import { createNoopMeter, type MeterProvider, metrics } from '@opentelemetry/api';
-import { type LateMeter, type Meter, silentMeter } from '../raft/metrics.ts';
+import { type LateMeter, type Meter, silentMeter } from '../raft/ports/metrics.ts';
 
 /** The instrumentation scope. */
 const SCOPE = 'quorate';

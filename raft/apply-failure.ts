@@ -1,7 +1,7 @@
-import { crc32 } from '../internal/crc32.ts';
+import { crc32 } from '../internal/checksum/crc32.ts';
+import type { Logger } from '../internal/log/logger.ts';
 import { asError, RaftError, wrapError } from './errors.ts';
-import { type Log, logTypeToString } from './log.ts';
-import type { Logger } from './logger.ts';
+import { type Log, logTypeToString } from './ports/log.ts';
 
 /** The format of {@link nameOfEntry}. */
 const ENTRY_NAME = /^[1-9]\d*@[1-9]\d*:[0-9a-f]{8}$/;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { TestCluster } from '../testing/runtime-fixture.ts';
+import { TestCluster } from '../dev/fixtures/runtime.ts';
 import type { Raft } from './raft.ts';
 
 const voter = { suffrage: 0, id: 'a', address: 'a:1' };

@@ -1,28 +1,12 @@
 import { utf8, utf8ToString } from '../internal/bytes.ts';
-import { hasMethod } from '../internal/has-method.ts';
+import { checkMethods, describe, throwInvalid } from '../internal/checks.ts';
 import { Configuration, MAX_SERVERS, type Server, ServerSuffrage } from './configuration.ts';
 import { RaftError } from './errors.ts';
-
-/** Describes a value for an error message: its type, and the value if that is short. */
-export function describe(value: unknown): string {
-  if (value === null) return 'null';
-  if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object';
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, 40));
-  if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
-  return String(value);
-}
 
 /** The error for a user's store that returned something impossible. */
 export function invalidAnswer(call: string, expected: string, answer: unknown): RaftError {
   const text = `expected ${call} of the store to give ${expected}, got ${describe(answer)}`;
   return new RaftError('ERR_STORE_ANSWER', text);
-}
-
-function throwInvalid(name: string, expected: string, value: unknown): never {
-  throw new RaftError(
-    'ERR_INVALID_ARGUMENT',
-    `${name} must be ${expected}, got ${describe(value)}`,
-  );
 }
 
 /** Throws unless `timeout` is a valid number of milliseconds. */
@@ -38,27 +22,6 @@ export function isUnchecked(options: unknown): boolean {
   return typeof unchecked === 'boolean'
     ? unchecked
     : throwInvalid('unchecked', 'a boolean', unchecked);
-}
-
-/** Throws unless `value` is bytes. */
-export function checkBytes(name: string, value: unknown): void {
-  if (!(value instanceof Uint8Array)) throwInvalid(name, 'a Uint8Array', value);
-}
-
-/** Throws unless `value` is an object. */
-export function checkObject(name: string, expected: string, value: unknown): void {
-  if (typeof value !== 'object' || value === null) throwInvalid(name, expected, value);
-}
-
-/** Throws unless `value` is an array. */
-export function checkArray(name: string, value: unknown): void {
-  if (!Array.isArray(value)) throwInvalid(name, 'an array', value);
-}
-
-/** Throws unless `value` has these methods. */
-export function checkMethods(name: string, value: unknown, methods: readonly string[]): void {
-  const missing = methods.find((method) => !hasMethod(value, method));
-  if (missing !== undefined) throwInvalid(name, `an object with ${missing}()`, value);
 }
 
 const stateMachine = ['apply', 'snapshot', 'restore'];
@@ -88,11 +51,6 @@ export function checkParts(parts: { readonly [Name in keyof typeof partMethods]?
   }
 }
 
-/** Throws unless `value` is a string. */
-export function checkString(name: string, value: unknown): void {
-  if (typeof value !== 'string') throwInvalid(name, 'a string', value);
-}
-
 /** Longest id or address of a server, in bytes of UTF-8. */
 export const MAX_NAME_BYTES = 512;
 
@@ -120,12 +78,6 @@ export function isIndex(value: unknown): boolean {
 export function checkIndex(name: string, value: unknown): void {
   if (isIndex(value)) return;
   throwInvalid(name, 'a whole number from 0 to 2^53 - 1', value);
-}
-
-/** Throws unless `value` looks like a stream of bytes. */
-export function checkStream(name: string, value: unknown): void {
-  if (typeof value === 'object' && value !== null && Symbol.asyncIterator in value) return;
-  throwInvalid(name, 'an AsyncIterable of Uint8Array', value);
 }
 
 /** The metadata that a restore needs; throws if the numbers are invalid. */

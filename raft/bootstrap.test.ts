@@ -1,14 +1,15 @@
 import { describe, expect, it } from 'vitest';
+import { server, voters } from '../dev/fixtures/core.ts';
+import { HookedStore } from '../dev/fixtures/hooked-store.ts';
+import { TestCluster, type TestNode } from '../dev/fixtures/runtime.ts';
 import { utf8ToString } from '../internal/bytes.ts';
-import { Timestamp } from '../internal/timestamp.ts';
-import { server, voters } from '../testing/core-fixture.ts';
-import { HookedStore, TestCluster, type TestNode } from '../testing/runtime-fixture.ts';
+import { Timestamp } from '../internal/time/timestamp.ts';
+import { bootstrapCluster, hasExistingState } from './bootstrap.ts';
 import { Configuration, ServerSuffrage } from './configuration.ts';
 import { decodeConfiguration, decodePeers } from './configuration-codec.ts';
 import { ErrCantBootstrap } from './errors.ts';
-import { LogType } from './log.ts';
-import { bootstrapCluster, hasExistingState } from './recover.ts';
-import { KEY_CURRENT_TERM } from './stable.ts';
+import { LogType } from './ports/log.ts';
+import { KEY_CURRENT_TERM } from './ports/stable.ts';
 
 function bootstrap(node: TestNode, configuration = voters('a', 'b'), config = node.config) {
   const { store, snaps, transport } = node;

@@ -1,20 +1,20 @@
-import { ZERO_TIME } from '../internal/timestamp.ts';
+import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { checkParts, serversOf } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
-import { configurationProposal } from './core/configurations.ts';
+import { configurationProposal } from './core/membership/configurations.ts';
 import { ErrCantBootstrap, performStep } from './errors.ts';
-import type { LogStore, MaybePromise } from './log.ts';
-import { CheckedLogs } from './runtime/log/checked-stores.ts';
-import type { SnapshotStore } from './snapshot.ts';
+import type { LogStore, MaybePromise } from './ports/log.ts';
+import type { SnapshotStore } from './ports/snapshot.ts';
 import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   readBytes,
   readUint64,
   type StableStore,
-} from './stable.ts';
-import type { Transport } from './transport.ts';
+} from './ports/stable.ts';
+import type { Transport } from './ports/transport.ts';
+import { CheckedLogs } from './runtime/log/checked-stores.ts';
 
 /**
  * False for term 1 without a vote, which only a bootstrap writes. If its entry is missing too, a

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../internal/clock.ts';
+import { silentLogger } from '../internal/log/logger.ts';
 import { systemRandom } from '../internal/random.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import { type Config, clockOf, defaultConfig, randomOf, validateConfig } from './config.ts';
 import { RaftError } from './errors.ts';
-import { silentLogger } from './logger.ts';
-import { silentMeter } from './metrics.ts';
+import { silentMeter } from './ports/metrics.ts';
 
 function config(changes: Partial<Config> = {}): Config {
   return { ...defaultConfig(), localID: 'a', ...changes };

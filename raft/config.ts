@@ -1,19 +1,20 @@
 import type { Channel } from '../internal/channel.ts';
-import { type Clock, hasFakeTimers, systemClock } from '../internal/clock.ts';
-import { formatDuration } from '../internal/duration.ts';
+import { describe } from '../internal/checks.ts';
 import { editDistance } from '../internal/edit-distance.ts';
 import { hasMethod } from '../internal/has-method.ts';
+import type { LineOutput } from '../internal/log/line-logger.ts';
+import { type Logger, type LogLevel, logLevels, silentLogger } from '../internal/log/logger.ts';
+import { PartLogger } from '../internal/log/part-logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { type Random, systemRandom } from '../internal/random.ts';
+import { type Clock, hasFakeTimers, systemClock } from '../internal/time/clock.ts';
+import { formatDuration } from '../internal/time/duration.ts';
 import { isEntryName } from './apply-failure.ts';
-import { describe, nameFault } from './arguments.ts';
+import { nameFault } from './arguments.ts';
 import type { ServerID } from './configuration.ts';
 import { RaftError } from './errors.ts';
-import type { LineOutput } from './line-logger.ts';
-import { type Logger, type LogLevel, logLevels, silentLogger } from './logger.ts';
-import { type ProtocolVersion, ProtocolVersionMax } from './messages.ts';
-import { isMeter, type Meter } from './metrics.ts';
-import { PartLogger } from './part-logger.ts';
+import { type ProtocolVersion, ProtocolVersionMax } from './ports/messages.ts';
+import { isMeter, type Meter } from './ports/metrics.ts';
 
 /**
  * Larger commands slow down replication; a recommendation, not a limit. In bytes. Go:

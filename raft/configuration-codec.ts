@@ -1,8 +1,9 @@
+import { checkBytes } from '../internal/checks.ts';
 import { Decoder } from '../internal/msgpack/decode.ts';
 import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
 import { type Draft, type Field, name, Struct } from '../internal/msgpack/struct.ts';
-import { checkBytes, serversOf } from './arguments.ts';
+import { serversOf } from './arguments.ts';
 import {
   Configuration,
   type Server,

@@ -1,6 +1,6 @@
 import type { Configuration } from './configuration.ts';
 import { asError, throwToCaller } from './errors.ts';
-import type { OpenSnapshot } from './snapshot.ts';
+import type { OpenSnapshot } from './ports/snapshot.ts';
 
 /**
  * The result of an operation. `error()` is Go's: it resolves with the error or `null` and never

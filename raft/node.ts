@@ -1,7 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import type { ReloadableConfig } from './config.ts';
 import type { Configuration, ServerAddress, ServerID } from './configuration.ts';
-import type { CheckingFSM } from './fsm.ts';
 import type {
   ApplyFuture,
   ConfigurationFuture,
@@ -10,7 +9,8 @@ import type {
   SnapshotFuture,
 } from './future.ts';
 import type { ObservationSink } from './observation.ts';
-import type { SnapshotMeta } from './snapshot.ts';
+import type { CheckingFSM } from './ports/fsm.ts';
+import type { SnapshotMeta } from './ports/snapshot.ts';
 import type { RaftState } from './state.ts';
 import type { Timeout, TimeoutOptions } from './timeout.ts';
 

@@ -1,5 +1,5 @@
 import type { Server, ServerAddress, ServerID } from './configuration.ts';
-import type { RequestPreVoteRequest, RequestVoteRequest } from './messages.ts';
+import type { RequestPreVoteRequest, RequestVoteRequest } from './ports/messages.ts';
 import type { RaftState } from './state.ts';
 
 /** The node's state changed. Go sends the bare `RaftState`. */

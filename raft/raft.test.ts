@@ -1,12 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { AbleHookedStore } from '../dev/fixtures/hooked-store.ts';
+import { Gate, TestCluster, type TestNode, type TestNodeOptions } from '../dev/fixtures/runtime.ts';
 import { utf8 } from '../internal/bytes.ts';
-import {
-  AbleHookedStore,
-  Gate,
-  TestCluster,
-  type TestNode,
-  type TestNodeOptions,
-} from '../testing/runtime-fixture.ts';
+import { hasExistingState } from './bootstrap.ts';
 import { Configuration, ServerSuffrage } from './configuration.ts';
 import {
   ErrCantBootstrap,
@@ -18,7 +14,6 @@ import {
 } from './errors.ts';
 import type { ApplyFuture } from './future.ts';
 import { newRaft } from './raft.ts';
-import { hasExistingState } from './recover.ts';
 import { RaftState } from './state.ts';
 
 /** A cluster of `count` voters, its leader and the others. */

@@ -1,11 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
-import {
-  checkBytes,
-  checkedMeta,
-  checkObject,
-  checkStream,
-  copyConfiguration,
-} from './arguments.ts';
+import { checkBytes, checkObject, checkStream } from '../internal/checks.ts';
+import { checkedMeta, copyConfiguration } from './arguments.ts';
 import {
   type Config,
   guardTimers,
@@ -19,8 +14,7 @@ import {
   type ServerAddress,
   type ServerID,
 } from './configuration.ts';
-import { describeNode } from './core/node.ts';
-import type { FSM } from './fsm.ts';
+import { describeNode } from './core/new-node.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,
@@ -30,18 +24,19 @@ import {
   KnownConfiguration,
   type SnapshotFuture,
 } from './future.ts';
-import { type LogStore, LogType } from './log.ts';
 import type { AddVoterOptions, LeaderInfo, LogInput, RaftNode, ShutdownOptions } from './node.ts';
 import type { ObservationSink } from './observation.ts';
+import type { FSM } from './ports/fsm.ts';
+import { type LogStore, LogType } from './ports/log.ts';
+import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
+import type { StableStore } from './ports/stable.ts';
+import type { Transport } from './ports/transport.ts';
 import { LIMITS } from './runtime/limits.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
 import { NodeRunner } from './runtime/node-runner.ts';
 import type { Parts } from './runtime/self.ts';
-import type { SnapshotMeta, SnapshotStore } from './snapshot.ts';
-import type { StableStore } from './stable.ts';
 import type { RaftState } from './state.ts';
 import type { Timeout } from './timeout.ts';
-import type { Transport } from './transport.ts';
 
 /** One node of a cluster. Made by {@link newRaft}; {@link RaftNode} documents it. Go: `Raft`. */
 export class Raft implements RaftNode {

@@ -1,15 +1,15 @@
 import { checkParts } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { Configuration } from './configuration.ts';
-import type { FSM } from './fsm.ts';
-import type { LogStore } from './log.ts';
+import type { FSM } from './ports/fsm.ts';
+import type { LogStore } from './ports/log.ts';
+import type { SnapshotStore } from './ports/snapshot.ts';
+import type { StableStore } from './ports/stable.ts';
+import type { Transport } from './ports/transport.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
 import { selfOf } from './runtime/self.ts';
 import { logAfter, readConfigurations } from './runtime/startup.ts';
-import type { SnapshotStore } from './snapshot.ts';
-import type { StableStore } from './stable.ts';
-import type { Transport } from './transport.ts';
 
 /**
  * Reads the latest configuration, committed or not, from the stores of a stopped node. Changes

@@ -1,19 +1,14 @@
 import { SkippedEntries } from './apply-failure.ts';
 import { checkParts, serversOf } from './arguments.ts';
+import { hasExistingState } from './bootstrap.ts';
 import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
-import { recoveredClusterID } from './core/cluster-id.ts';
+import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state.ts';
 import { codeOf, performStep, RaftError, wrapError } from './errors.ts';
-import { checkSnapshot, type FSM } from './fsm.ts';
-import { type Log, type LogStore, LogType, type MaybePromise } from './log.ts';
-import { hasExistingState } from './recover.ts';
-import { persistInto } from './runtime/fsm/persist.ts';
-import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
-import { CheckedLogs } from './runtime/log/checked-stores.ts';
-import { readTermIndex } from './runtime/log/read-term-index.ts';
-import { logAfter, newestWithClusterID } from './runtime/startup.ts';
-import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './snapshot.ts';
+import { checkSnapshot, type FSM } from './ports/fsm.ts';
+import { type Log, type LogStore, LogType, type MaybePromise } from './ports/log.ts';
+import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './ports/snapshot.ts';
 import {
   KEY_CATCH_UP_INDEX,
   KEY_CURRENT_TERM,
@@ -21,8 +16,13 @@ import {
   readUint64,
   type StableStore,
   writeIdentity,
-} from './stable.ts';
-import type { Transport } from './transport.ts';
+} from './ports/stable.ts';
+import type { Transport } from './ports/transport.ts';
+import { persistInto } from './runtime/fsm/persist.ts';
+import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
+import { CheckedLogs } from './runtime/log/checked-stores.ts';
+import { readTermIndex } from './runtime/log/read-term-index.ts';
+import { logAfter, newestWithClusterID } from './runtime/startup.ts';
 
 /** The last entry that an FSM has applied. */
 interface Position {

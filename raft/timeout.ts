@@ -1,5 +1,6 @@
 import { onAbort } from '../internal/abort.ts';
-import { checkTimeout, describe } from './arguments.ts';
+import { describe } from '../internal/checks.ts';
+import { checkTimeout } from './arguments.ts';
 import { RaftError } from './errors.ts';
 
 /**

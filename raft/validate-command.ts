@@ -1,7 +1,7 @@
 import { DEFAULT_MAX_COMMAND_BYTES } from './config.ts';
 import { RaftError, wrapError } from './errors.ts';
-import { type FSM, isCheckingFSM } from './fsm.ts';
-import type { Log } from './log.ts';
+import { type FSM, isCheckingFSM } from './ports/fsm.ts';
+import type { Log } from './ports/log.ts';
 
 /** Validates the size of a command: an error, or null. */
 export function validateCommandSize(

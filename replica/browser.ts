@@ -3,13 +3,13 @@
  *
  * @packageDocumentation
  */
-import { isCommitTracking } from '../raft/log.ts';
-import { invalid, openReplica, type Platform, type ReplicaOptions } from './open-replica.ts';
+import { isCommitTracking } from '../raft/ports/log.ts';
+import { invalid, openReplica, type Platform, type ReplicaOptions } from './assemble.ts';
+import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { Replica } from './replica.ts';
-import type { StateMachine } from './replicated-fsm.ts';
 
+export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export { Replica } from './replica.ts';
-export { ReplicatedMap, replicatedMap } from './replicated-map.ts';
 
 const browser: Platform = {
   isVoter: false,

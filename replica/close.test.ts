@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
+import { Register } from '../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
 import { rejectedFuture } from '../raft/future.ts';
 import { RaftState } from '../raft/state.ts';
-import { Register } from '../testing/replica/register.ts';
-import { SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
 
 async function running() {
   const ids = ['a', 'b', 'c'];

@@ -1,10 +1,10 @@
 import { build } from 'esbuild';
 import { pino } from 'pino';
 import { describe, expect, it, vi } from 'vitest';
-import { silentLogger } from '../raft/logger.ts';
+import { silentLogger } from '../internal/log/logger.ts';
 import { newInmemSnapshotStore } from '../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../store/inmem-store.ts';
-import { newTCPStreamLayer } from '../transport/tcp-stream-layer.ts';
+import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import * as browser from './browser.ts';
 import * as node from './index.ts';
 

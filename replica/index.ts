@@ -29,16 +29,19 @@
  * @packageDocumentation
  */
 
-export type { DiscoverOptions } from './discovery.ts';
+export type { ReplicaOptions, ReplicaStore } from './assemble.ts';
+export type { StateMachine } from './commands/replicated-fsm.ts';
 export type {
   AppliedCommand,
   ReplicaEvents,
   ReplicaListener,
   ReplicaListeners,
-} from './events.ts';
-export type { Lock, LockOptions, OnceOptions } from './locks.ts';
-export type { MapChange, WatchOptions } from './map-history.ts';
-export type { ReplicaOptions, ReplicaStore } from './open-replica.ts';
+} from './events/listeners.ts';
+export type { SnapshotStream, WebStream } from './events/snapshot-stream.ts';
+export type { Lock, LockOptions, OnceOptions } from './locks/locks.ts';
+export type { MapChange, WatchOptions } from './map/map-history.ts';
+export { type MapCommand, ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
+export type { DiscoverOptions } from './membership/discovery.ts';
 export {
   type Applier,
   type CommandOf,
@@ -46,7 +49,4 @@ export {
   type ReplicaStatus,
   type ResponseOf,
 } from './replica.ts';
-export type { StateMachine } from './replicated-fsm.ts';
-export { type MapCommand, ReplicatedMap, replicatedMap } from './replicated-map.ts';
-export type { SnapshotStream, WebStream } from './snapshot-stream.ts';
 export { startReplica } from './start-replica.ts';

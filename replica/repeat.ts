@@ -1,6 +1,6 @@
 import { onAbort } from '../internal/abort.ts';
-import type { Clock, TimerHandle } from '../internal/clock.ts';
 import { newDeferred } from '../internal/deferred.ts';
+import type { Clock, TimerHandle } from '../internal/time/clock.ts';
 import { asError, RaftError } from '../raft/errors.ts';
 import { abortedBy, limitsOf, type Timeout } from '../raft/timeout.ts';
 

@@ -8,11 +8,11 @@ import {
 import type { Raft } from '../raft/raft.ts';
 import { raftStateToString } from '../raft/state.ts';
 import type { Timeout } from '../raft/timeout.ts';
-import type { Tick } from './cluster-clock.ts';
-import type { ReplicaEvents, ReplicaListener } from './events.ts';
-import type { Lock, LockOptions, Locks, OnceOptions } from './locks.ts';
-import type { ReplicaNode } from './replica-node.ts';
-import type { StateMachine } from './replicated-fsm.ts';
+import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { ReplicaEvents, ReplicaListener } from './events/listeners.ts';
+import type { Lock, LockOptions, Locks, OnceOptions } from './locks/locks.ts';
+import type { ReplicaNode } from './runner.ts';
+import type { Tick } from './time/cluster-clock.ts';
 
 /** The commands of a state machine. */
 export type CommandOf<M extends StateMachine> = Exclude<Parameters<M['apply']>[0], Tick>;

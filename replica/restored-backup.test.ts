@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { restoreBackup, takeBackup } from '../testing/replica/backups.ts';
+import { restoreBackup, takeBackup } from '../dev/sim/replica/backups.ts';
 import {
   interruptRestore,
   raftOf,
   readAfterRestore,
   running,
-} from '../testing/replica/interrupted-restore.ts';
-import { Register } from '../testing/replica/register.ts';
+} from '../dev/sim/replica/interrupted-restore.ts';
+import { Register } from '../dev/sim/replica/register.ts';
 
 // The log of the next leader ends before, at or after the index of the backup.
 it.each([7, 8, 9])('a read shows no backup up to %s that no majority has', async (backupIndex) => {

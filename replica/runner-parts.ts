@@ -1,16 +1,16 @@
+import type { Logger } from '../internal/log/logger.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import type { LogStore } from '../raft/log.ts';
-import type { Logger } from '../raft/logger.ts';
+import type { LogStore } from '../raft/ports/log.ts';
+import type { SnapshotStore } from '../raft/ports/snapshot.ts';
+import type { StableStore } from '../raft/ports/stable.ts';
+import type { ServerAddressProvider, Transport } from '../raft/ports/transport.ts';
 import type { newRaft } from '../raft/raft.ts';
-import type { SnapshotStore } from '../raft/snapshot.ts';
-import type { StableStore } from '../raft/stable.ts';
-import type { ServerAddressProvider, Transport } from '../raft/transport.ts';
-import type { StreamLayer } from '../transport/stream-layer.ts';
-import type { Discovery } from './discovered-founding.ts';
-import type { ReplicaListeners } from './events.ts';
+import type { StreamLayer } from '../transport/stream/stream-layer.ts';
+import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { ReplicaListeners } from './events/listeners.ts';
 import type { ReplicaLimits } from './limits.ts';
-import type { StateMachine } from './replicated-fsm.ts';
+import type { Discovery } from './membership/discovered-founding.ts';
 
 /** What a replica is made of. Tests and the simulator bring their own. */
 export interface ReplicaParts {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { Register } from '../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
 import { RaftState } from '../raft/state.ts';
-import { Register } from '../testing/replica/register.ts';
-import { SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
-import type { StateMachine } from './replicated-fsm.ts';
+import type { StateMachine } from './commands/replicated-fsm.ts';
 
 const IDS = ['a', 'b', 'c'];
 

@@ -1,9 +1,11 @@
 import { onAbort } from '../internal/abort.ts';
-import { type Clock, systemClock } from '../internal/clock.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
+import type { Logger } from '../internal/log/logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
-import { isWithin } from '../internal/wait.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
+import { isWithin } from '../internal/time/wait.ts';
+import { bootstrapCluster, hasExistingState } from '../raft/bootstrap.ts';
 import {
   Configuration,
   inConfiguration,
@@ -12,27 +14,25 @@ import {
   serverOf,
 } from '../raft/configuration.ts';
 import { asError, ErrLeadershipTransferInProgress, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
 import type { Observation } from '../raft/observation.ts';
+import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
-import { bootstrapCluster, hasExistingState } from '../raft/recover.ts';
 import { RaftState } from '../raft/state.ts';
 import type { Timeout } from '../raft/timeout.ts';
-import { supportsClose, type Transport } from '../raft/transport.ts';
-import { ClientSession } from './client-session.ts';
-import { Commands } from './commands.ts';
-import { removeDeadReplicas, removeSilentNonvoters } from './dead-replicas.ts';
-import { endFormerSessions, LeaderDuties } from './leader-duties.ts';
-import { Members } from './members.ts';
-import { Membership } from './membership.ts';
-import { NodeEvents } from './node-events.ts';
+import { ClientSession } from './commands/client-session.ts';
+import { ReplicatedFSM, type StateMachine } from './commands/replicated-fsm.ts';
+import { Commands } from './commands/session-runner.ts';
+import { NodeEvents } from './events/node-events.ts';
+import { snapshotUpTo } from './events/snapshot-stream.ts';
+import { ReplicatedMap } from './map/replicated-map.ts';
+import { Members } from './membership/add-and-remove.ts';
+import { removeDeadReplicas, removeSilentNonvoters } from './membership/dead-replicas.ts';
+import { Membership } from './membership/joining.ts';
+import { endFormerSessions, LeaderDuties } from './membership/leader-duties.ts';
+import { Replicas } from './peers/peer-requests.ts';
 import { repeat } from './repeat.ts';
-import type { ReplicaParts } from './replica-parts.ts';
-import { Replicas } from './replicas.ts';
-import { ReplicatedFSM, type StateMachine } from './replicated-fsm.ts';
-import { ReplicatedMap } from './replicated-map.ts';
-import { snapshotUpTo } from './snapshot-stream.ts';
-import { isTimed, Ticker } from './ticker.ts';
+import type { ReplicaParts } from './runner-parts.ts';
+import { isTimed, Ticker } from './time/ticker.ts';
 
 /**
  * The largest command that any config allows, and room for others that are sent with it. So a

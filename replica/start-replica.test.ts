@@ -2,16 +2,16 @@ import net from 'node:net';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { systemClock } from '../internal/clock.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { TestAuthority } from '../testing/certificates.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
-import { newMux } from '../transport/mux.ts';
-import { newTCPStreamLayer } from '../transport/tcp-stream-layer.ts';
-import { newTLSStreamLayer } from '../transport/tls-stream-layer.ts';
-import { PROTOCOL_HEADER, RequestKind } from './frames.ts';
+import { TestAuthority } from '../dev/fixtures/certificates.ts';
+import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { silentLogger } from '../internal/log/logger.ts';
+import { systemClock } from '../internal/time/clock.ts';
+import { newMux } from '../transport/stream/mux.ts';
+import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
+import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { type ReplicatedMap, replicatedMap, startReplica } from './index.ts';
-import { PeerClient } from './peer-client.ts';
+import { PROTOCOL_HEADER, RequestKind } from './peers/frames.ts';
+import { PeerClient } from './peers/peer-client.ts';
 
 let directory = '';
 beforeEach(async () => {

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
-import { newFileSnapshotStore } from '../snapshot/new-file-snapshot-store.ts';
-import { newWALStore } from '../store/wal-store.ts';
-import { newTCPStreamLayer } from '../transport/tcp-stream-layer.ts';
-import { newTLSStreamLayer } from '../transport/tls-stream-layer.ts';
-import { checkKeys, GossipDiscovery } from './discovery.ts';
-import { invalid, openReplica, type Platform, type ReplicaOptions } from './open-replica.ts';
+import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
+import { newWALStore } from '../store/wal/index.ts';
+import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
+import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
+import { invalid, openReplica, type Platform, type ReplicaOptions } from './assemble.ts';
+import type { StateMachine } from './commands/replicated-fsm.ts';
+import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { Replica } from './replica.ts';
-import type { StateMachine } from './replicated-fsm.ts';
 
 const RETAINED_SNAPSHOTS = 2;
 

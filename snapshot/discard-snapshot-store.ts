@@ -6,8 +6,8 @@ import type {
   SnapshotSink,
   SnapshotStore,
   SnapshotVersion,
-} from '../raft/snapshot.ts';
-import type { Transport } from '../raft/transport.ts';
+} from '../raft/ports/snapshot.ts';
+import type { Transport } from '../raft/ports/transport.ts';
 
 /**
  * Takes snapshots and forgets them. A follower that has fallen behind the log can then never catch

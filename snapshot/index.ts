@@ -17,28 +17,28 @@ export type {
   FileSystem,
   ReadableFile,
   WritableFile,
-} from '../internal/file-system.ts';
-export { nodeFileSystem } from '../internal/node-file-system.ts';
+} from '../internal/files/file-system.ts';
+export { nodeFileSystem } from '../internal/files/node-file-system.ts';
 export { CowMap, CowMapSnapshot, newCowMap } from './cow-map.ts';
 export {
   DiscardSnapshotSink,
   DiscardSnapshotStore,
   newDiscardSnapshotStore,
 } from './discard-snapshot-store.ts';
-export { FileSnapshotSink, type FileSnapshotSinkInit } from './file-snapshot-sink.ts';
-export { FileSnapshotStore, type FileSnapshotStoreInit } from './file-snapshot-store.ts';
-export {
-  InmemSnapshotSink,
-  InmemSnapshotStore,
-  newInmemSnapshotStore,
-} from './inmem-snapshot-store.ts';
+export { FileSnapshotSink, type FileSnapshotSinkInit } from './file/file-snapshot-sink.ts';
+export { FileSnapshotStore, type FileSnapshotStoreInit } from './file/file-snapshot-store.ts';
 export {
   newFileSnapshotStore,
   newFileSnapshotStoreWithLogger,
-} from './new-file-snapshot-store.ts';
+} from './file/new-file-snapshot-store.ts';
 export type {
   FileWorkers,
   StateFile,
   WorkerSnapshotSink,
   WriteStateFile,
-} from './state-file.ts';
+} from './file/state-file.ts';
+export {
+  InmemSnapshotSink,
+  InmemSnapshotStore,
+  newInmemSnapshotStore,
+} from './inmem-snapshot-store.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
-import { Timestamp } from '../internal/timestamp.ts';
+import { Timestamp } from '../internal/time/timestamp.ts';
 import { Configuration } from '../raft/configuration.ts';
-import type { SnapshotSink, SnapshotStore } from '../raft/snapshot.ts';
+import type { SnapshotSink, SnapshotStore } from '../raft/ports/snapshot.ts';
 import {
   addressTransport,
   snapshotStoreConformance,

@@ -1,4 +1,4 @@
-import { type Clock, systemClock } from '../internal/clock.ts';
+import { type Clock, systemClock } from '../internal/time/clock.ts';
 import type { Configuration } from '../raft/configuration.ts';
 import { RaftError } from '../raft/errors.ts';
 import type {
@@ -7,8 +7,8 @@ import type {
   SnapshotMeta,
   SnapshotStore,
   SnapshotVersion,
-} from '../raft/snapshot.ts';
-import type { Transport } from '../raft/transport.ts';
+} from '../raft/ports/snapshot.ts';
+import type { Transport } from '../raft/ports/transport.ts';
 import { newestFirst, newSnapshotMeta, snapshotName } from './snapshot-name.ts';
 
 interface HeldSnapshot {

@@ -1,7 +1,7 @@
 // These two sub-paths load no native code, unlike the package's root.
 import { Packr } from 'msgpackr/pack';
 import { Unpackr } from 'msgpackr/unpack';
-import type { Codec } from '../raft/item-frames.ts';
+import type { Codec } from '../raft/typed/item-frames.ts';
 
 // Without records every value is plain msgpack, which other languages read as well.
 const packr = new Packr({ useRecords: false, variableMapSize: true });

@@ -1,7 +1,7 @@
 import { encodePeers } from '../raft/configuration-codec.ts';
 import { RaftError } from '../raft/errors.ts';
-import { type SnapshotMeta, SnapshotVersionMax } from '../raft/snapshot.ts';
-import type { Transport } from '../raft/transport.ts';
+import { type SnapshotMeta, SnapshotVersionMax } from '../raft/ports/snapshot.ts';
+import type { Transport } from '../raft/ports/transport.ts';
 
 type Beginning = Omit<SnapshotMeta, 'id' | 'peers' | 'size'>;
 

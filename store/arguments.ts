@@ -1,5 +1,5 @@
 import { RaftError } from '../raft/errors.ts';
-import type { Log } from '../raft/log.ts';
+import type { Log } from '../raft/ports/log.ts';
 
 /** Throws for an invalid argument. */
 export function throwInvalid(message: string): never {

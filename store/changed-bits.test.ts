@@ -4,12 +4,12 @@ import { cp, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { utf8 } from '../internal/bytes.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { LogType } from '../raft/log.ts';
-import { bundleProgram } from '../testing/bundled-program.ts';
-import { newLMDBStore } from './lmdb-store.ts';
-import { newWALStore } from './wal-store.ts';
+import { ZERO_TIME } from '../internal/time/timestamp.ts';
+import { LogType } from '../raft/ports/log.ts';
+import { newLMDBStore } from './lmdb/index.ts';
+import { newWALStore } from './wal/index.ts';
 
 const KEYS = ['ClusterID', 'CurrentTerm', 'LastVoteTerm'];
 const OPENERS = { newWALStore, newLMDBStore };

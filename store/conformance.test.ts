@@ -2,15 +2,15 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, it } from 'vitest';
-import type { LogStore } from '../raft/log.ts';
+import type { LogStore } from '../raft/ports/log.ts';
 import type { StoreFactory } from '../testing/conformance/conformance.ts';
 import { logStoreConformance } from '../testing/conformance/log-store.ts';
 import { stableStoreConformance } from '../testing/conformance/stable-store.ts';
 import { MockMonotonicLogStore } from '../testing/kit/mock-monotonic-log-store.ts';
 import { newInmemCommitTrackingStore, newInmemStore } from './inmem-store.ts';
-import { type LMDBStore, newLMDBStore } from './lmdb-store.ts';
+import { type LMDBStore, newLMDBStore } from './lmdb/index.ts';
 import { newLogCache } from './log-cache.ts';
-import { newWALStore, type WALStore } from './wal-store.ts';
+import { newWALStore, type WALStore } from './wal/index.ts';
 
 let home = '';
 const places = new Map<LogStore, string>();

@@ -4,12 +4,12 @@ import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
+import { temporaryDirectory } from '../dev/fixtures/machine.ts';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { randomInteger, seededRandom } from '../internal/random.ts';
-import { bundleProgram } from '../testing/bundled-program.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
-import { newLMDBStore } from './lmdb-store.ts';
-import { newWALStore } from './wal-store.ts';
+import { newLMDBStore } from './lmdb/index.ts';
+import { newWALStore } from './wal/index.ts';
 
 /**
  * A process of its own, which can be killed. Batch k has k % 7 + 1 entries that say

@@ -3,7 +3,7 @@ import { chmod, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { bundleProgram } from '../testing/bundled-program.ts';
+import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 
 /** Opens stores as a user for whom permissions count: root may list every directory. */
 const PROGRAM = `

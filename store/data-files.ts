@@ -1,11 +1,11 @@
 import { access, constants, open, readdir, stat, statfs, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncDirectory as syncNames } from '../internal/sync-directory.ts';
+import { syncDirectory as syncNames } from '../internal/files/sync-directory.ts';
 import { codeOf, RaftError } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
-import { checkPages } from './lmdb-check.ts';
-import { readMeta } from './lmdb-pages.ts';
-import { isSegmentName, LOG_DIRECTORY } from './segment-log.ts';
+import { checkPages } from './lmdb/lmdb-check.ts';
+import { readMeta } from './lmdb/lmdb-pages.ts';
+import { isSegmentName, LOG_DIRECTORY } from './wal/segment-log.ts';
 
 /** The file in which LMDB keeps everything. */
 export const DATA_FILE = 'data.mdb';

@@ -4,8 +4,8 @@ import { readFile, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { bundleProgram } from '../testing/bundled-program.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
+import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
+import { temporaryDirectory } from '../dev/fixtures/machine.ts';
 import { OWNER_FILE } from './directory-lock.ts';
 
 /** Does what it is told, line by line, and says how each ended. */

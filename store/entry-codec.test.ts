@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { concatBytes, copyBytes, utf8 } from '../internal/bytes.ts';
-import { Timestamp, ZERO_TIME } from '../internal/timestamp.ts';
-import { type Log, LogType } from '../raft/log.ts';
+import { Timestamp, ZERO_TIME } from '../internal/time/timestamp.ts';
+import { type Log, LogType } from '../raft/ports/log.ts';
 import {
   decodeRecord,
   decodeUint64,

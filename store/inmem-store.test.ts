@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../internal/bytes.ts';
 import { randomInteger, seededRandom } from '../internal/random.ts';
-import { Timestamp, ZERO_TIME } from '../internal/timestamp.ts';
+import { Timestamp, ZERO_TIME } from '../internal/time/timestamp.ts';
 import { ErrKeyNotFound, ErrLogNotFound } from '../raft/errors.ts';
-import { isMonotonicStore, type Log, LogType } from '../raft/log.ts';
+import { isMonotonicStore, type Log, LogType } from '../raft/ports/log.ts';
 import { InmemStore, newInmemStore } from './inmem-store.ts';
 
 function entry(index: number, term = 1): Log {

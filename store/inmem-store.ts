@@ -5,8 +5,8 @@ import type {
   Log,
   RangeReadingLogStore,
   TailReplacingLogStore,
-} from '../raft/log.ts';
-import type { AtomicStableStore, StableWrite } from '../raft/stable.ts';
+} from '../raft/ports/log.ts';
+import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
 import { checkInteger, checkLogs, checkRange, collectRange } from './arguments.ts';
 import { StagedCommitIndex } from './staged-commit-index.ts';
 

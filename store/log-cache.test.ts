@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
+import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { ErrLogNotFound, RaftError } from '../raft/errors.ts';
 import {
   isMonotonicStore,
@@ -10,7 +10,7 @@ import {
   type LogStore,
   LogType,
   type MaybePromise,
-} from '../raft/log.ts';
+} from '../raft/ports/log.ts';
 import { newInmemStore } from './inmem-store.ts';
 import { LogCache, newLogCache } from './log-cache.ts';
 

@@ -14,8 +14,8 @@ import {
   type MonotonicLogStore,
   type RangeReadingLogStore,
   type TailReplacingLogStore,
-} from '../raft/log.ts';
-import { type Meter, supportsMeter, type WithMeter } from '../raft/metrics.ts';
+} from '../raft/ports/log.ts';
+import { type Meter, supportsMeter, type WithMeter } from '../raft/ports/metrics.ts';
 import { collectRange, throwInvalid } from './arguments.ts';
 
 /** Wraps an error like hashicorp/raft; keeps the code of the cause, which callers compare. */

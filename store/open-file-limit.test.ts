@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { bundleProgram } from '../testing/bundled-program.ts';
+import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 
 /** Writes, reads and deletes while other code takes each descriptor as soon as it is free. */
 const PROGRAM = `

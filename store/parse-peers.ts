@@ -1,5 +1,10 @@
-import { Configuration, checkConfiguration, type Server, ServerSuffrage } from './configuration.ts';
-import { RaftError, wrapError } from './errors.ts';
+import {
+  Configuration,
+  checkConfiguration,
+  type Server,
+  ServerSuffrage,
+} from '../raft/configuration.ts';
+import { RaftError, wrapError } from '../raft/errors.ts';
 
 function malformed(what: string, expected: string, got: unknown): RaftError {
   const shown = typeof got === 'string' ? got : (JSON.stringify(got) ?? String(got));

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Configuration } from '../raft/configuration.ts';
 import { asError, RaftError } from '../raft/errors.ts';
-import { parseConfigJSON, parsePeersJSON } from '../raft/peers-json.ts';
+import { parseConfigJSON, parsePeersJSON } from './parse-peers.ts';
 
 async function readText(path: string): Promise<string> {
   try {

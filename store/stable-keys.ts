@@ -1,8 +1,8 @@
 import { utf8ToString } from '../internal/bytes.ts';
 import { asError, codeOf, ErrKeyNotFound, RaftError, wrapError } from '../raft/errors.ts';
-import type { Log } from '../raft/log.ts';
-import { type Meter, silentMeter, type WithMeter } from '../raft/metrics.ts';
-import type { AtomicStableStore, StableWrite } from '../raft/stable.ts';
+import type { Log } from '../raft/ports/log.ts';
+import { type Meter, silentMeter, type WithMeter } from '../raft/ports/metrics.ts';
+import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
 import { checkInteger, throwInvalid } from './arguments.ts';
 import {
   corrupt,

@@ -1,4 +1,4 @@
-import type { Log } from '../raft/log.ts';
+import type { Log } from '../raft/ports/log.ts';
 import { checkInteger } from './arguments.ts';
 
 /**

@@ -1,5 +1,5 @@
-import type { Log } from '../raft/log.ts';
-import { type Instruments, instrumentsOf, type Meter } from '../raft/metrics.ts';
+import type { Log } from '../raft/ports/log.ts';
+import { type Instruments, instrumentsOf, type Meter } from '../raft/ports/metrics.ts';
 
 const NAMES = [
   'raft.boltdb.getLog',

@@ -77,7 +77,7 @@ export {
 } from './kit/mock-fsm.ts';
 export { MockMonotonicLogStore } from './kit/mock-monotonic-log-store.ts';
 export { newVirtualClock, VirtualClock } from './kit/virtual-clock.ts';
-export { type FaultKind, faultKinds } from './sim/fault-kinds.ts';
+export { type FaultKind, faultKinds } from './sim/faults/fault-kinds.ts';
 export {
   type CommandOf,
   type HuntOptions,

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { silentLogger } from '../raft/logger.ts';
-import { supportsClose } from '../raft/transport.ts';
-import { TestAuthority } from '../testing/certificates.ts';
+import { TestAuthority } from '../dev/fixtures/certificates.ts';
+import { silentLogger } from '../internal/log/logger.ts';
+import { supportsClose } from '../raft/ports/transport.ts';
 import {
   type TransportFactory,
   type TransportPair,
@@ -9,10 +9,10 @@ import {
 } from '../testing/conformance/transport.ts';
 import { newInmemTransportWithTimeout } from './inmem-transport.ts';
 import { newMessageStreamLayer } from './message/index.ts';
-import { newNetworkTransport } from './new-network-transport.ts';
-import type { StreamLayer } from './stream-layer.ts';
-import { newTCPTransport, newTCPTransportWithConfig } from './tcp-stream-layer.ts';
-import { newTLSTransport, type TLSCredentials } from './tls-stream-layer.ts';
+import { newNetworkTransport } from './network/new-network-transport.ts';
+import type { StreamLayer } from './stream/stream-layer.ts';
+import { newTCPTransport, newTCPTransportWithConfig } from './stream/tcp-stream-layer.ts';
+import { newTLSTransport, type TLSCredentials } from './stream/tls-stream-layer.ts';
 
 async function close({ caller, server }: TransportPair): Promise<void> {
   for (const end of [caller, server]) if (supportsClose(end)) await end.close();

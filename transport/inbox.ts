@@ -1,5 +1,5 @@
 import { Channel } from '../internal/channel.ts';
-import type { RPC } from '../raft/transport.ts';
+import type { RPC } from '../raft/ports/transport.ts';
 
 interface Waiting {
   readonly rpc: RPC;

@@ -13,7 +13,7 @@
  * @packageDocumentation
  */
 
-export type { LineOutput } from '../raft/line-logger.ts';
+export type { LineOutput } from '../internal/log/line-logger.ts';
 export {
   InmemTransport,
   type InmemTransportOptions,
@@ -21,27 +21,27 @@ export {
   newInmemTransport,
   newInmemTransportWithTimeout,
 } from './inmem-transport.ts';
-export { Mux, newMux } from './mux.ts';
-export { NetworkTransport } from './network-transport.ts';
+export { NetworkTransport } from './network/network-transport.ts';
 export {
   DefaultMaxRPCsInFlight,
   DefaultTimeoutScale,
   type NetworkTransportConfig,
-} from './network-transport-config.ts';
+} from './network/network-transport-config.ts';
 export {
   newNetworkTransport,
   newNetworkTransportWithConfig,
   newNetworkTransportWithLogger,
-} from './new-network-transport.ts';
-export { SocketConnection, type SocketLike } from './socket-connection.ts';
-export type { StreamConnection, StreamHandler, StreamLayer } from './stream-layer.ts';
+} from './network/new-network-transport.ts';
+export { Mux, newMux } from './stream/mux.ts';
+export { SocketConnection, type SocketLike } from './stream/socket-connection.ts';
+export type { StreamConnection, StreamHandler, StreamLayer } from './stream/stream-layer.ts';
 export {
   newTCPStreamLayer,
   newTCPTransport,
   newTCPTransportWithConfig,
   newTCPTransportWithLogger,
   TCPStreamLayer,
-} from './tcp-stream-layer.ts';
+} from './stream/tcp-stream-layer.ts';
 export {
   newTLSStreamLayer,
   newTLSTransport,
@@ -49,4 +49,4 @@ export {
   type TLSCredentials,
   type TLSOptions,
   TLSStreamLayer,
-} from './tls-stream-layer.ts';
+} from './stream/tls-stream-layer.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { VirtualTime } from '../dev/fixtures/runtime.ts';
 import { seededRandom } from '../internal/random.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
+import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { ErrPipelineShutdown } from '../raft/errors.ts';
 import {
   AppendEntriesRequest,
@@ -10,14 +11,13 @@ import {
   RequestVoteRequest,
   RequestVoteResponse,
   TimeoutNowRequest,
-} from '../raft/messages.ts';
+} from '../raft/ports/messages.ts';
 import {
   type LoopbackTransport,
   supportsClose,
   supportsPreVote,
   type Transport,
-} from '../raft/transport.ts';
-import { VirtualTime } from '../testing/runtime-fixture.ts';
+} from '../raft/ports/transport.ts';
 import {
   type InmemTransport,
   newInmemAddr,

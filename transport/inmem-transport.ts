@@ -1,8 +1,9 @@
 import { copyBytes, utf8, utf8ToString } from '../internal/bytes.ts';
 import type { Channel } from '../internal/channel.ts';
-import { type Clock, systemClock, type TimerHandle } from '../internal/clock.ts';
+import { checkMethods, checkString } from '../internal/checks.ts';
 import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
-import { checkMethods, checkString, checkTimeout } from '../raft/arguments.ts';
+import { type Clock, systemClock, type TimerHandle } from '../internal/time/clock.ts';
+import { checkTimeout } from '../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import { ErrPipelineShutdown, ErrTransportShutdown, RaftError } from '../raft/errors.ts';
 import {
@@ -18,7 +19,7 @@ import {
   type RPCRequest,
   type TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../raft/messages.ts';
+} from '../raft/ports/messages.ts';
 import {
   type AppendPipeline,
   type LoopbackTransport,
@@ -27,10 +28,10 @@ import {
   type RPCResponse,
   type Transport,
   type WithDisconnectHandler,
-} from '../raft/transport.ts';
+} from '../raft/ports/transport.ts';
 import { atMost } from './at-most.ts';
 import { Inbox } from './inbox.ts';
-import { type AppendDone, BoundedPipeline } from './pipeline.ts';
+import { type AppendDone, BoundedPipeline } from './network/pipeline.ts';
 
 /** Requests in the queue of a transport, before senders must wait. */
 const CONSUMER_CAPACITY = 16;

@@ -1,6 +1,6 @@
-import { type LineOutput, newLineLogger } from '../raft/line-logger.ts';
-import type { Logger } from '../raft/logger.ts';
-import { PartLogger } from '../raft/part-logger.ts';
+import { type LineOutput, newLineLogger } from '../internal/log/line-logger.ts';
+import type { Logger } from '../internal/log/logger.ts';
+import { PartLogger } from '../internal/log/part-logger.ts';
 
 /** The logger of a transport: `logger`, or that of its node. */
 export function newNetLogger(logger: Logger | undefined): PartLogger {

@@ -1,6 +1,6 @@
-import type { Line } from '../interop/suite/peer-process.ts';
-import { ProcessCluster } from '../interop/suite/process-cluster.ts';
-import { waitFor } from '../interop/suite/wait.ts';
+import type { Line } from '../processes/cluster/peer-process.ts';
+import { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 import type { Contender, LogLength } from './contenders.ts';
 import type { Runner } from './measure.ts';
 

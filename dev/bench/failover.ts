@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ProcessCluster } from '../interop/suite/process-cluster.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import type { Contender } from './contenders.ts';
 import { besideRounds, startCluster } from './contest.ts';
 import type { Runner } from './measure.ts';

@@ -1,15 +1,15 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import process from 'node:process';
-import { killChildren } from '../interop/suite/child-process.ts';
+import { killChildren } from '../processes/cluster/child-process.ts';
 import { type ContenderName, contenders } from './contenders.ts';
 import { DISCOVERY, measureDiscovery } from './discovery.ts';
 import { roundsOf, secondsOf } from './estimate.ts';
 import { lookAtMachine } from './machine.ts';
 import { newRunner, type Runner, type Sample } from './measure.ts';
 import { DISCOVERY_FACTOR, type Plan, planOf, secondsOfRun, USAGE } from './plan.ts';
-import { detailsOf, originOf, summaryOf } from './report.ts';
-import type { Results, RowResult } from './results.ts';
+import { detailsOf, originOf, summaryOf } from './report/report.ts';
+import type { Results, RowResult } from './report/results.ts';
 import type { Row } from './rows.ts';
 import { checkSameResults } from './same-results.ts';
 

@@ -1,7 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ProcessCluster } from '../interop/suite/process-cluster.ts';
-import { waitFor } from '../interop/suite/wait.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 import type { Contender } from './contenders.ts';
 import { besideRounds, caughtUp, fill, numberIn, startCluster } from './contest.ts';
 import { failoverRunner } from './failover.ts';

@@ -10,7 +10,7 @@ export const USAGE = `npm run bench -- [OPTIONS]
   --only TEXT  only rows with this text in their name, or with one of several such texts
   --rounds N   rounds of each contender, 5 by default; up to ten times as many failovers
   --seconds N  length of a round under load, 5 by default, 10 with processes that just started
-  --json FILE  where the figures go, by default those of a whole run to bench/results/DATE.json`;
+  --json FILE  where the figures go, by default those of a whole run to dev/bench/results/DATE.json`;
 
 const QUICK_SECONDS = 0.5;
 /** To see that ours and Go's come to the same results. */
@@ -69,7 +69,7 @@ export function planOf(args: string[]): Plan {
       coldSeconds: secondsOr(10),
       warmUpSeconds: quick ? QUICK_SECONDS : 1,
     },
-    json: json ?? (quick || values.only !== undefined ? null : `bench/results/${today}.json`),
+    json: json ?? (quick || values.only !== undefined ? null : `dev/bench/results/${today}.json`),
   };
 }
 

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freeAddress } from '../interop/suite/ports.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
 import type { Contender } from './contenders.ts';
 import type { Length, Runner } from './measure.ts';
 import type { News, Order } from './replica-process.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { BROWSERS, newProfile } from './browser.ts';
 
-const path = 'testing/browser/pages/ground.ts';
+const path = 'dev/browser/pages/ground.ts';
 type Ground = typeof import('./pages/ground.ts');
 
 describe.each(BROWSERS)('a page in %s', (browser) => {

@@ -87,7 +87,7 @@ export class Profile {
   /**
    * Opens a page of the repository.
    *
-   * @param path from the root: a module (`testing/browser/pages/x.ts`), whose functions
+   * @param path from the root: a module (`dev/browser/pages/x.ts`), whose functions
    *   {@link Tab.call} calls, or a page (`examples/x/index.html`)
    */
   async openTab<Module extends Exports = Exports>(path: string): Promise<Tab<Module>> {

@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { newMessageStreamLayer } from '../../transport/message/index.ts';
-import { newTCPStreamLayer } from '../../transport/tcp-stream-layer.ts';
+import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { BROWSERS, newProfile } from './browser.ts';
 import { ask, serveEcho } from './pages/echo.ts';
 
-const path = 'testing/browser/pages/channels.ts';
+const path = 'dev/browser/pages/channels.ts';
 type Channels = typeof import('./pages/channels.ts');
 const SIZE = 1_000_000;
 

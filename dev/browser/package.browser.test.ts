@@ -5,12 +5,12 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { BROWSERS, newProfile } from './browser.ts';
 
 type LoneNode = typeof import('./pages/lone-node.ts');
-const path = 'testing/browser/pages/lone-node.ts';
+const path = 'dev/browser/pages/lone-node.ts';
 
 const builtByVite = 'node_modules/.cache/quorate-vite';
 beforeAll(async () => {
   const outDir = resolve(builtByVite);
-  const settings = { root: 'testing/browser/vite', base: './', configFile: false } as const;
+  const settings = { root: 'dev/browser/vite', base: './', configFile: false } as const;
   await build({ ...settings, logLevel: 'error', build: { outDir, emptyOutDir: true } });
 });
 afterAll(() => rm(builtByVite, { recursive: true }));

@@ -7,7 +7,7 @@ it.each(BROWSERS)(
   'three workers and a page found a cluster, lose the leader, and agree: %s',
   async (browser) => {
     await using profile = await newProfile(browser);
-    const tab = await profile.openTab<Cluster>('testing/browser/pages/cluster.ts');
+    const tab = await profile.openTab<Cluster>('dev/browser/pages/cluster.ts');
     await tab.call('found');
     await tab.call('write', 'before');
     const leader = await tab.call('endLeader');

@@ -13,7 +13,7 @@ describe.each(BROWSERS)('the simulator in %s', (browser) => {
   it('does the same as in Node.js for the same seed', async () => {
     await using profile = await newProfile(browser);
     const tab = await profile.openTab<typeof import('./pages/simulation.ts')>(
-      'testing/browser/pages/simulation.ts',
+      'dev/browser/pages/simulation.ts',
     );
     expect(await tab.call('hashesOf', seeds)).toEqual(inNode);
   });

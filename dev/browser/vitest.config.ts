@@ -8,7 +8,7 @@ export default defineConfig({
     environment: 'node',
     include: ['**/*.browser.test.ts'],
     exclude: ['**/node_modules/**', 'dist/**'],
-    globalSetup: 'testing/browser/start-browsers.ts',
+    globalSetup: 'dev/browser/start-browsers.ts',
     pool: 'forks',
     maxWorkers: 1,
     isolate: false,

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { isLong } from './suite/long.ts';
-import type { Kind } from './suite/peer-process.ts';
-import type { ProcessCluster } from './suite/process-cluster.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
-import { waitFor } from './suite/wait.ts';
+import { isLong } from '../processes/cluster/long.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
 

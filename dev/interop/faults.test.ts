@@ -1,9 +1,9 @@
 import { describe, it } from 'vitest';
-import { faults } from '../testing/torture/faults.ts';
-import { CONFIG } from '../testing/torture/torture.ts';
-import { underLoad } from '../testing/torture/under-load.ts';
-import { rounds } from './suite/long.ts';
-import type { Kind } from './suite/peer-process.ts';
+import { rounds } from '../processes/cluster/long.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import { faults } from '../processes/torture/faults.ts';
+import { CONFIG } from '../processes/torture/torture.ts';
+import { underLoad } from '../processes/torture/under-load.ts';
 
 const ROUNDS = rounds(5, 40);
 const MIXES: Kind[][] = [

@@ -2,15 +2,20 @@ import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import fc from 'fast-check';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { MsgpackError } from '../internal/msgpack/error.ts';
-import { type Random, randomInteger, seededRandom } from '../internal/random.ts';
-import { RaftError } from '../raft/errors.ts';
-import { collectGarbage } from './peer/memory.ts';
-import { killChildren } from './suite/child-process.ts';
-import { recordConversations } from './suite/conversation.ts';
-import type { Recording } from './suite/link-proxy.ts';
-import { rounds } from './suite/long.ts';
-import { READERS, ReplyReaderOf, RequestReader, type StreamReader } from './suite/wire-reader.ts';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
+import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
+import { RaftError } from '../../raft/errors.ts';
+import { killChildren } from '../processes/cluster/child-process.ts';
+import { recordConversations } from '../processes/cluster/conversation.ts';
+import type { Recording } from '../processes/cluster/link-proxy.ts';
+import { rounds } from '../processes/cluster/long.ts';
+import {
+  READERS,
+  ReplyReaderOf,
+  RequestReader,
+  type StreamReader,
+} from '../processes/cluster/wire-reader.ts';
+import { collectGarbage } from '../processes/peer/memory.ts';
 
 const FRAMES = rounds(1_000_000, 10_000_000);
 const FRAMES_A_RUN = 1000;

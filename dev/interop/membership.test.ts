@@ -1,11 +1,11 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { seededRandom } from '../internal/random.ts';
-import { Clients } from '../testing/torture/clients.ts';
-import { settle } from '../testing/torture/under-load.ts';
-import type { Kind } from './suite/peer-process.ts';
-import type { ProcessCluster } from './suite/process-cluster.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
-import { waitFor } from './suite/wait.ts';
+import { seededRandom } from '../../internal/random.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { Clients } from '../processes/torture/clients.ts';
+import { settle } from '../processes/torture/under-load.ts';
 
 afterEach(closeClusters);
 

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { rounds } from './suite/long.ts';
-import type { Kind } from './suite/peer-process.ts';
-import type { NodeSpec, ProcessCluster } from './suite/process-cluster.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
+import { rounds } from '../processes/cluster/long.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import type { NodeSpec, ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
 
 afterEach(closeClusters);
 

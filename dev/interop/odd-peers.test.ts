@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Kind } from './suite/peer-process.ts';
-import { ProcessCluster } from './suite/process-cluster.ts';
-import { closeClusters, startCluster, watched } from './suite/test-cluster.ts';
-import { waitFor } from './suite/wait.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster, watched } from '../processes/cluster/test-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
 
 afterEach(closeClusters);
 

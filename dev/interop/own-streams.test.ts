@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
-import { TestAuthority } from '../testing/certificates.ts';
-import type { Kind } from './suite/peer-process.ts';
-import { FAST } from './suite/process-cluster.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
+import { TestAuthority } from '../fixtures/certificates.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import { FAST } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
 
 afterEach(closeClusters);
 

@@ -6,8 +6,8 @@ import {
   checkLinearizable,
   type KeyValueOperation,
   keyValueModel,
-} from '../testing/check/index.ts';
-import { doubtfulHistory, goodHistory } from '../testing/check/random-history.ts';
+} from '../../testing/check/index.ts';
+import { doubtfulHistory, goodHistory } from '../fixtures/random-history.ts';
 
 const PORCUPINE = fileURLToPath(new URL('./go/bin/porcupine', import.meta.url));
 const HISTORIES = 5000;

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Kind, PeerProcess } from './suite/peer-process.ts';
-import type { ProcessCluster } from './suite/process-cluster.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
-import { waitFor } from './suite/wait.ts';
+import { type Kind, PeerProcess } from '../processes/cluster/peer-process.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
 

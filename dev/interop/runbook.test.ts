@@ -2,14 +2,14 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { killChildren } from './suite/child-process.ts';
-import { consoleLines, elsewhere, Terminals } from './suite/terminals.ts';
+import { killChildren } from '../processes/cluster/child-process.ts';
+import { consoleLines, elsewhere, Terminals } from '../processes/cluster/terminals.ts';
 
 afterEach(killChildren);
 
 describe('docs/mixed-clusters.md', () => {
   it('takes a cluster from Go to ours and back by its own commands', async () => {
-    const page = await readFile(new URL('../docs/mixed-clusters.md', import.meta.url), 'utf8');
+    const page = await readFile(new URL('../../docs/mixed-clusters.md', import.meta.url), 'utf8');
     const directory = await mkdtemp(path.join(tmpdir(), 'quorate-interop-'));
     const terminals = new Terminals();
     const values: unknown[] = [];

@@ -3,10 +3,10 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { costOf } from '../bench/process-cost.ts';
-import type { Kind } from './suite/peer-process.ts';
-import type { ProcessCluster } from './suite/process-cluster.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
-import { waitFor } from './suite/wait.ts';
+import type { Kind } from '../processes/cluster/peer-process.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
 

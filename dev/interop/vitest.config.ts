@@ -22,7 +22,7 @@ export default defineConfig({
     pool: 'forks',
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
-    include: ['interop/**/*.test.ts'],
+    include: ['dev/interop/**/*.test.ts'],
     testTimeout: 10 * MINUTE_MS,
     hookTimeout: MINUTE_MS,
     reporters: ['verbose'],

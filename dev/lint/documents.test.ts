@@ -82,11 +82,11 @@ describe('missingNames', () => {
 });
 
 describe('brokenPaths', () => {
-  const there = new Set(['raft/log.ts', 'docs/a.md', 'README.md']);
+  const there = new Set(['raft/ports/log.ts', 'docs/a.md', 'README.md']);
   const judge = (text: string) => brokenPaths('docs/a.md', text, (path) => there.has(path));
 
   it('finds names of files and links that lead nowhere', () => {
-    expect(judge('ok `raft/log.ts`\nbad `raft/gone.ts`')).toEqual([
+    expect(judge('ok `raft/ports/log.ts`\nbad `raft/gone.ts`')).toEqual([
       'docs/a.md:2: names raft/gone.ts, which is not there',
     ]);
     expect(judge('[ok](a.md#x) [ok](../README.md) [ok](https://x.example) [bad](b.md)')).toEqual([

@@ -32,10 +32,10 @@ describe('graphOf', () => {
 describe('wrongArrows', () => {
   it.each([
     ['internal/a.ts', '../raft/log.ts'],
-    ['raft/log.ts', './core/step.ts'],
-    ['raft/log.ts', './runtime/lanes.ts'],
-    ['raft/log.ts', './raft.ts'],
-    ['raft/log.ts', '../store/index.ts'],
+    ['raft/ports/log.ts', './core/step.ts'],
+    ['raft/ports/log.ts', './runtime/lanes.ts'],
+    ['raft/ports/log.ts', './raft.ts'],
+    ['raft/ports/log.ts', '../store/index.ts'],
     ['raft/core/step.ts', '../runtime/lanes.ts'],
     ['raft/core/step.ts', '../raft.ts'],
     ['raft/runtime/replication/outbound.ts', '../../raft.ts'],
@@ -44,12 +44,12 @@ describe('wrongArrows', () => {
     ['transport/a.ts', '../raft/core/step.ts'],
     ['snapshot/a.ts', '../raft/raft.ts'],
     ['observer/a.ts', '../raft/runtime/stats.ts'],
-    ['observer/a.ts', '../index.ts'],
+    ['observer/a.ts', '../../testing/index.ts'],
     ['autopilot/a.ts', '../raft/core/step.ts'],
-    ['raft/log.ts', '../testing/cluster.ts'],
+    ['raft/ports/log.ts', '../testing/cluster.ts'],
     ['index.ts', './testing/index.ts'],
     ['index.ts', './replica/index.ts'],
-    ['transport/a.ts', '../replica/frames.ts'],
+    ['transport/a.ts', '../sim/replica/frames.ts'],
     ['index.ts', './examples/kv/server.ts'],
     ['examples/kv/server.ts', '../../testing/cluster.ts'],
     ['internal/a/b.ts', '../../store/index.ts'],
@@ -61,13 +61,13 @@ describe('wrongArrows', () => {
 
   it.each([
     ['internal/a.ts', './msgpack/decode.ts'],
-    ['raft/log.ts', '../internal/bytes.ts'],
-    ['raft/log.ts', './fsm.ts'],
+    ['raft/ports/log.ts', '../internal/bytes.ts'],
+    ['raft/ports/log.ts', './fsm.ts'],
     ['raft/core/step.ts', '../log.ts'],
     ['raft/runtime/replication/outbound.ts', '../../core/step.ts'],
     ['raft/raft.ts', './runtime/node-runner.ts'],
-    ['raft/recover.ts', './configuration.ts'],
-    ['store/lmdb-store.ts', '../raft/log.ts'],
+    ['raft/bootstrap.ts', './configuration.ts'],
+    ['store/lmdb/index.ts', '../raft/log.ts'],
     ['snapshot/worker/a.ts', '../cow-map.ts'],
     ['index.ts', './raft/raft.ts'],
     ['index.ts', './observer/logger.ts'],
@@ -75,7 +75,7 @@ describe('wrongArrows', () => {
     ['testing/sim/a.ts', '../../raft/core/step.ts'],
     ['examples/kv/server.ts', '../../index.ts'],
     ['examples/kv/server.ts', '../../replica/index.ts'],
-    ['replica/start-replica.ts', '../index.ts'],
+    ['replica/start-replica.ts', '../../testing/index.ts'],
     ['store/a.test.ts', '../testing/conformance/log-store.ts'],
   ])('lets %s import %s', (from, specifier) => {
     expect(imports.wrongArrows(arrow(from, specifier))).toEqual([]);
@@ -93,7 +93,7 @@ describe('sharedJudgement', () => {
 
   it.each([
     "import type { Log } from '../../raft/core/step.ts';",
-    "import { LogType } from '../../raft/log.ts';",
+    "import { LogType } from '../../raft/ports/log.ts';",
     "import { utf8 } from '../../internal/bytes.ts';",
   ])('lets a helper of an invariant say %s', (statement) => {
     expect(importsOf(statement)).toEqual([]);
@@ -137,10 +137,10 @@ describe('nodeImports', () => {
       'internal/b.ts': "\nimport 'node:fs';",
       'transport/inmem-transport.ts': "import './shared.ts';",
       'transport/shared.ts': "import 'net';",
-      'testing/sim/simulator.ts': "import '../../store/peers-json.ts';",
+      'dev/sim/raft/simulator.ts': "import '../../store/peers-json.ts';",
       'store/peers-json.ts': "export * from 'node:path';",
       'transport/tcp.ts': "import 'node:net';",
-      'testing/sim/cli.ts': "import 'node:process';",
+      'dev/sim/raft/cli.ts': "import 'node:process';",
       'raft/a.test.ts': "import 'node:fs';",
     });
     expect(imports.nodeImports(graph).sort()).toEqual([
@@ -200,7 +200,7 @@ describe('deadFiles', () => {
 describe('the roots of a package', () => {
   const manifest = {
     exports: { '.': { default: './dist/index.js' }, './package.json': './package.json' },
-    scripts: { a: 'node scripts/a.mjs && node dist/examples/kv/demo.js', b: 'tsc -p x' },
+    scripts: { a: 'node dev/scripts/a.mjs && node dist/examples/kv/demo.js', b: 'tsc -p x' },
     bin: {},
     dependencies: {},
   };
@@ -208,7 +208,7 @@ describe('the roots of a package', () => {
   it('are the sources of its sub-paths and of its programs', () => {
     expect(entryPoints(manifest)).toEqual(['index.ts']);
     expect(programs(Object.values(manifest.scripts))).toEqual([
-      'scripts/a.mjs',
+      'dev/scripts/a.mjs',
       'examples/kv/demo.ts',
     ]);
   });

@@ -57,11 +57,11 @@ export function graphOf(sources: readonly Source[]): Graph {
 const FACE = new Set([
   'raft/raft.ts',
   'raft/read-configuration.ts',
-  'raft/recover.ts',
+  'raft/bootstrap.ts',
   'raft/recover-cluster.ts',
 ]);
 
-/** What may import what: the arrows of docs/architecture.md, zone by zone. */
+/** What may import what: the arrows of docs/maintainers/architecture.md, zone by zone. */
 const ARROWS: Record<string, readonly string[]> = {
   internal: ['internal'],
   words: ['internal', 'words'],
@@ -80,8 +80,6 @@ const ARROWS: Record<string, readonly string[]> = {
 const INSIDE = [...Object.keys(ARROWS), 'front'];
 /** What stands on the whole library. */
 const ABOVE = 'replica';
-/** Examples, benchmarks, programs: they use the library and are used by nobody. */
-const OUTSIDE = ['examples', 'bench', 'interop', 'scripts', 'cli'];
 
 /** The zone of a file: a folder, but `raft/` itself has words and a face. */
 export function zoneOf(path: string): string {
@@ -90,19 +88,18 @@ export function zoneOf(path: string): string {
   const [top, second] = folders;
   if (top === undefined) return /^(index|browser)\.ts$/.test(path) ? 'front' : 'settings';
   if (top === 'store' && second === 'indexeddb') return second;
+  if (top === 'examples' && second === 'playground') return second;
   if (top !== 'raft') return top;
-  return second ?? 'words';
+  return second === 'core' || second === 'runtime' ? second : 'words';
 }
 
 function mayImport(zone: string): readonly string[] {
   const inward = ARROWS[zone];
   if (inward !== undefined) return inward;
   if (zone === 'front') return INSIDE;
-  // Benchmarks drive the peers that the tests of mixed clusters drive, and simulated members.
-  if (zone === 'bench') return [...INSIDE, ABOVE, zone, 'interop', 'testing'];
   // The playground runs the simulator, and is used by nobody.
-  if (zone === 'playground') return [...INSIDE, 'testing', zone];
-  if (zone === 'testing') return [...INSIDE, ABOVE, 'testing', ...OUTSIDE];
+  if (zone === 'playground') return [...INSIDE, 'testing', 'dev', zone];
+  if (zone === 'dev') return [...INSIDE, ABOVE, 'testing', 'cli', 'examples', zone];
   return [...INSIDE, ABOVE, zone];
 }
 
@@ -157,7 +154,7 @@ export function reachFrom(graph: Graph, roots: Iterable<string>): Set<string> {
 
 /** What invariants may run of the library: the numbers of its wire format, and what reads it. */
 const SHARED_WITH_INVARIANTS = new Set([
-  'raft/log.ts',
+  'raft/ports/log.ts',
   'raft/state.ts',
   'raft/configuration-codec.ts',
 ]);
@@ -183,8 +180,7 @@ export function sharedJudgement(graph: Graph): string[] {
 
 /** True for a file that must run where there is no Node. */
 export function mustBeNodeFree(path: string): boolean {
-  if (isTest(path) || path === 'internal/node-file-system.ts') return false;
-  if (/^testing\/sim\/((cli|branches)\.ts|mutants?[-./])/.test(path)) return false;
+  if (isTest(path) || path === 'internal/files/node-file-system.ts') return false;
   return (
     /^(raft|internal|gossip\/core|testing\/sim|transport\/message)\//.test(path) ||
     /^(store|transport|snapshot)\/(inmem|discard)-[^/]*\.ts$/.test(path) ||

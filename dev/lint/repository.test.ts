@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
-import { brokenAnchors, brokenPaths, missingNames, undocumented } from './tidy/documents.ts';
+import { ROOT } from '../root.ts';
+import { brokenAnchors, brokenPaths, missingNames, undocumented } from './documents.ts';
 import {
   findCycle,
   foreignPackages,
@@ -12,10 +13,10 @@ import {
   runnerImports,
   sharedJudgement,
   wrongArrows,
-} from './tidy/imports.ts';
-import { deadFiles, entryPoints, type Manifest, programs } from './tidy/reachable.ts';
-import { allPaths, allSources, isTest, ROOT, readText, type Source } from './tidy/source-tree.ts';
-import * as style from './tidy/style.ts';
+} from './imports.ts';
+import { deadFiles, entryPoints, type Manifest, programs } from './reachable.ts';
+import { allPaths, allSources, isTest, readText, type Source } from './source-tree.ts';
+import * as style from './style.ts';
 
 const paths = allPaths();
 const sources = allSources();
@@ -99,7 +100,7 @@ describe('every import', () => {
   it('of lmdb is made in one file', () => {
     const users = [...graph.values()].flat().filter(({ specifier }) => specifier === 'lmdb');
     const paths = new Set(users.map(({ from }) => from.path).filter((path) => !isTest(path)));
-    expect([...paths]).toEqual(['store/lmdb-environment.ts']);
+    expect([...paths]).toEqual(['store/lmdb/lmdb-environment.ts']);
   });
 
   it('of the front door leads to no native module', () => {
@@ -128,7 +129,7 @@ describe('every entry point', () => {
     // What pages get has the declarations of what Node gets.
     const files = entries.filter((it) => it !== 'browser.ts').map((entry) => join(ROOT, entry));
     const program = ts.createProgram(files, options);
-    const found = undocumented(program, files).map((text) => text.replace(ROOT, ''));
+    const found = undocumented(program, files).map((text) => text.replace(`${ROOT}/`, ''));
     expect(found).toEqual([]);
   });
 });
@@ -137,7 +138,7 @@ describe('every document', () => {
   it('names files that are there', () => {
     const exists = (path: string) => existsSync(join(ROOT, path));
     const documents = paths.filter((path) => path.endsWith('.md'));
-    expect(documents).toContain('docs/where-is-the-rule.md');
+    expect(documents).toContain('docs/maintainers/where-is-the-rule.md');
     expect(documents.flatMap((path) => brokenPaths(path, readText(path), exists))).toEqual([]);
   });
 

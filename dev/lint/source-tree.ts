@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
+import { ROOT } from '../root.ts';
 
 /** One file of ours that is code. */
 export interface Source {
@@ -10,9 +10,6 @@ export interface Source {
   readonly text: string;
   readonly ast: ts.SourceFile;
 }
-
-/** Where the repository is. */
-export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
 const SKIPPED_FOLDERS = new Set(['node_modules', 'dist', 'coverage', 'data', '.git', 'docs/api']);
 

@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
-import { graphOf } from '../tidy/imports.ts';
-import { sourceOf } from '../tidy/source-tree.ts';
+import { graphOf } from '../lint/imports.ts';
+import { sourceOf } from '../lint/source-tree.ts';
 import { deadLinks, targetsOf, unreachable, wrongFiles } from './tarball.ts';
 
 const run = promisify(execFile);

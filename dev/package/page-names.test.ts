@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { ROOT, readText } from '../tidy/source-tree.ts';
+import { readText } from '../lint/source-tree.ts';
+import { ROOT } from '../root.ts';
 import { targetsOf } from './tarball.ts';
 
 const { exports } = JSON.parse(readText('package.json'));
@@ -7,7 +8,7 @@ const inNode = targetsOf(exports);
 
 /** The names that the source of a built file exports. */
 async function namesIn(built = ''): Promise<string[]> {
-  return Object.keys(await import(`${ROOT}${built.replace(/^dist\/(.*)\.js$/, '$1.ts')}`));
+  return Object.keys(await import(`${ROOT}/${built.replace(/^dist\/(.*)\.js$/, '$1.ts')}`));
 }
 
 it.each([...targetsOf(exports, 'browser')])(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { graphOf } from '../tidy/imports.ts';
-import { allPaths, readText, sourceOf } from '../tidy/source-tree.ts';
+import { graphOf } from '../lint/imports.ts';
+import { allPaths, readText, sourceOf } from '../lint/source-tree.ts';
 import { deadLinks, targetsOf, unreachable, wrongFiles } from './tarball.ts';
 
 const exports = {
@@ -30,11 +30,11 @@ describe('what is in the tarball', () => {
   });
 
   it.each([
-    'dist/raft/log.test.js',
-    'dist/testing/sim/mutants/one.js',
-    'dist/testing/e2e/kill.js',
+    'dist/raft/ports/log.test.js',
+    'dist/dev/planted-bugs/one.js',
+    'dist/dev/processes/e2e/kill.js',
     'dist/examples/kv/server.js',
-    'bench/run.js',
+    'dev/bench/run.js',
     'dist/vitest.config.js',
   ])('is not %s', (file) => {
     expect(wrongFiles([...complete, file], ['dist/index.js'])).toEqual([

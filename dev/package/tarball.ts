@@ -1,5 +1,5 @@
-import { brokenLinks } from '../tidy/documents.ts';
-import { type Graph, type Import, reachFrom } from '../tidy/imports.ts';
+import { brokenLinks } from '../lint/documents.ts';
+import { type Graph, type Import, reachFrom } from '../lint/imports.ts';
 
 /** What a user has no use for, or what would run by accident in the tests of others. */
 const UNWANTED =

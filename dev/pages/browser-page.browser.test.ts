@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { BROWSERS, newProfile } from '../browser/browser.ts';
-import { ROOT, readText } from '../tidy/source-tree.ts';
+import { readText } from '../lint/source-tree.ts';
+import { ROOT } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { examplesOf, javascriptOf } from './examples.ts';
 

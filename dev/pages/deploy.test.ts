@@ -2,9 +2,14 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { TestAuthority } from '../certificates.ts';
-import { buildFirst, runProgram } from './program.ts';
-import { blocksOf, ofPage, type Place, ThreeProcesses } from './three-processes.ts';
+import { TestAuthority } from '../fixtures/certificates.ts';
+import { buildFirst, runProgram } from '../processes/cluster/program.ts';
+import {
+  blocksOf,
+  ofPage,
+  type Place,
+  ThreeProcesses,
+} from '../processes/cluster/three-processes.ts';
 
 const PAGE = 'docs/deploy.md';
 const NAMES = ['cfg-0', 'cfg-1', 'cfg-2'];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ROOT } from '../tidy/source-tree.ts';
+import { ROOT } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { complaints, examplesOf, javascriptOf, sequenceOf } from './examples.ts';
 

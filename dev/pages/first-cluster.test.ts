@@ -4,11 +4,12 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import { consoleLines, elsewhere } from '../../interop/suite/terminals.ts';
-import { codeBlocks } from '../readme/code-blocks.ts';
-import { examplesOf, javascriptOf, userDirectory } from '../readme/examples.ts';
-import { ROOT, readText } from '../tidy/source-tree.ts';
-import { buildFirst } from './program.ts';
+import { readText } from '../lint/source-tree.ts';
+import { buildFirst } from '../processes/cluster/program.ts';
+import { consoleLines, elsewhere } from '../processes/cluster/terminals.ts';
+import { ROOT } from '../root.ts';
+import { codeBlocks } from './code-blocks.ts';
+import { examplesOf, javascriptOf, userDirectory } from './examples.ts';
 
 const PAGE = 'docs/first-cluster.md';
 const page = readText(PAGE);

@@ -1,8 +1,13 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '../../interop/suite/wait.ts';
-import { requestOf } from '../readme/commands.ts';
-import { buildFirst } from './program.ts';
-import { blocksOf, ofPage, type Place, ThreeProcesses } from './three-processes.ts';
+import { buildFirst } from '../processes/cluster/program.ts';
+import {
+  blocksOf,
+  ofPage,
+  type Place,
+  ThreeProcesses,
+} from '../processes/cluster/three-processes.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { requestOf } from './commands.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const WRITERS = 12;

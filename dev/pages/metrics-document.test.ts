@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { METRICS, type MetricSpec } from '../raft/metrics.ts';
-import { ROOT } from './tidy/source-tree.ts';
+import { METRICS, type MetricSpec } from '../../raft/ports/metrics.ts';
+import { ROOT } from '../root.ts';
 
 function row([name, spec]: [string, MetricSpec]): string {
   const label = spec.label === undefined ? '' : `\`${spec.label}\``;

@@ -4,7 +4,9 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type CodeBlock, codeBlocks, docCommentBlocks } from './readme/code-blocks.ts';
+import { allPaths, readText } from '../lint/source-tree.ts';
+import { ROOT } from '../root.ts';
+import { type CodeBlock, codeBlocks, docCommentBlocks } from './code-blocks.ts';
 import {
   complaints,
   type Example,
@@ -12,14 +14,13 @@ import {
   javascriptOf,
   sequenceOf,
   userDirectory,
-} from './readme/examples.ts';
-import { allPaths, ROOT, readText } from './tidy/source-tree.ts';
+} from './examples.ts';
 
 const run = promisify(execFile);
 
 /** A page whose blocks are one program, told in steps. */
 const TUTORIAL = 'docs/porting-from-go.md';
-/** A page whose programs run in a browser: `testing/readme/browser-page.browser.test.ts`. */
+/** A page whose programs run in a browser: `dev/pages/browser-page.browser.test.ts`. */
 const IN_BROWSER = 'docs/browser.md';
 
 const documents = allPaths().filter((path) => path.endsWith('.md'));

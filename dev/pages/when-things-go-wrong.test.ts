@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { codeBlocks } from './readme/code-blocks.ts';
-import { allSources, isTest, readText } from './tidy/source-tree.ts';
+import { allSources, isTest, readText } from '../lint/source-tree.ts';
+import { codeBlocks } from './code-blocks.ts';
 
 const PAGE = 'docs/when-things-go-wrong.md';
 const page = readText(PAGE);

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT, readText, sourceOf } from '../tidy/source-tree.ts';
+import { readText, sourceOf } from '../lint/source-tree.ts';
+import { ROOT } from '../root.ts';
 import {
   behaviourPage,
   holdersIn,
@@ -90,7 +91,9 @@ describe('the table', () => {
     expect(strayMarks(readRequirements(), readHolders(), reasons)).toEqual([]);
   });
 
-  it('is what docs/behaviour.md shows; `npm run docs:tables` writes it anew', async () => {
-    await expect(behaviourPage(rows)).toMatchFileSnapshot(join(ROOT, 'docs/behaviour.md'));
+  it('is what docs/maintainers/behaviour.md shows; `npm run docs:tables` writes it anew', async () => {
+    await expect(behaviourPage(rows)).toMatchFileSnapshot(
+      join(ROOT, 'docs/maintainers/behaviour.md'),
+    );
   });
 });

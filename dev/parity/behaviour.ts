@@ -1,5 +1,5 @@
 import ts from 'typescript';
-import { allSources, isTest, readText, type Source } from '../tidy/source-tree.ts';
+import { allSources, isTest, readText, type Source } from '../lint/source-tree.ts';
 
 /** Something that must hold: a rule (S1), a Go test (test 1), or a thread of upstream (#695). */
 export interface Requirement {
@@ -29,7 +29,7 @@ interface Numbered {
 /** Everything that must hold: the rules, then Go's tests, then the threads. */
 export function readRequirements(): Requirement[] {
   const lists: Record<'rules' | 'tests' | 'systemTests' | 'threads', Numbered[]> = JSON.parse(
-    readText('testing/surface/behaviour-rules.json'),
+    readText('dev/parity/behaviour-rules.json'),
   );
   const marked = (list: readonly Numbered[], prefix: string, isRequired = true) =>
     list.map(({ number, text }) => ({ mark: `${prefix}${number}`, text, isRequired }));

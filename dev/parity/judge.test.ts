@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { ROOT } from '../tidy/source-tree.ts';
+import { ROOT } from '../root.ts';
 import { givenParameters, gottenResults, parseFunction } from './go-signature.ts';
 import { judge } from './judge.ts';
 import { type PackageView, viewPackage } from './package-view.ts';

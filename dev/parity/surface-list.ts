@@ -1,4 +1,4 @@
-import { readText } from '../tidy/source-tree.ts';
+import { readText } from '../lint/source-tree.ts';
 
 /** A method or a field of a Go type. */
 export interface Member {
@@ -53,7 +53,7 @@ export interface Surface {
   readonly types: readonly GoType[];
 }
 
-/** The list that this folder holds the package to; interop/go/surface holds it to Go. */
+/** The list that this folder holds the package to; dev/interop/go/surface holds it to Go. */
 export function readSurface(): Surface {
-  return JSON.parse(readText('testing/surface/api-surface.json'));
+  return JSON.parse(readText('dev/parity/api-surface.json'));
 }

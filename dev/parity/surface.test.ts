@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT } from '../tidy/source-tree.ts';
+import { ROOT } from '../root.ts';
 import { judge } from './judge.ts';
 import { viewPackage } from './package-view.ts';
 import { parityPage } from './parity.ts';

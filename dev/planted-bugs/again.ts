@@ -49,12 +49,12 @@ export const brokenAgain: readonly Mutant[] = [
     title: 'the second follower is sent a large entry without its data',
     edits: [
       {
-        file: 'transport/wire.ts',
+        file: 'transport/network/wire.ts',
         find: 'const isSmall = parts.length === 1;',
         replace: 'const isSmall = true;',
       },
       {
-        file: 'transport/wire.ts',
+        file: 'transport/network/wire.ts',
         find: 'return last.parts;',
         replace: 'return last.parts.slice(-1);',
       },
@@ -64,7 +64,7 @@ export const brokenAgain: readonly Mutant[] = [
   {
     name: 'only-the-first-call-has-a-timeout',
     title: 'a timer that was postponed never fires again',
-    file: 'internal/deadline-timer.ts',
+    file: 'internal/time/deadline-timer.ts',
     find:
       '      if (this.#lateMs(this.#deadlineMs) < -TOLERANCE_MS) this.#arm(this.#deadlineMs);\n' +
       '      else ',
@@ -74,7 +74,7 @@ export const brokenAgain: readonly Mutant[] = [
   {
     name: 'no-reaping-after-a-failed-one',
     title: 'after the first failure to remove an old snapshot none is ever removed',
-    file: 'snapshot/file-snapshot-store.ts',
+    file: 'snapshot/file/file-snapshot-store.ts',
     find: '    this.#lastReap = reaped.catch(() => {});',
     replace: '    this.#lastReap = reaped;',
     seeds: 500,

@@ -22,7 +22,7 @@ async function main(): Promise<number> {
   const chosen = mutants.filter(({ name }) => names.length === 0 || names.includes(name));
   const unknown = names.filter((name) => !chosen.some((mutant) => mutant.name === name));
   if (unknown.length > 0) {
-    console.error(`expected names of bugs in testing/sim/mutants/, got ${unknown.join(', ')}`);
+    console.error(`expected names of bugs in dev/planted-bugs/, got ${unknown.join(', ')}`);
     return 2;
   }
   const counts: number[] = [];

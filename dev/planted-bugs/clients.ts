@@ -1,6 +1,11 @@
-import { DIVIDED, LONELY_RESTORES, LONG_LEASES, RESTORES_ONLY } from '../narrow-profiles.ts';
-import { readDuringRestores, restoreTwiceAlone } from '../restore-scripts.ts';
-import { replaceLeaderUnnoticed, replacePausedLeader } from '../scripts.ts';
+import {
+  DIVIDED,
+  LONELY_RESTORES,
+  LONG_LEASES,
+  RESTORES_ONLY,
+} from '../sim/raft/scripts/narrow-profiles.ts';
+import { readDuringRestores, restoreTwiceAlone } from '../sim/raft/scripts/restore-scripts.ts';
+import { replaceLeaderUnnoticed, replacePausedLeader } from '../sim/raft/scripts/scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in the answers to clients. */
@@ -42,7 +47,7 @@ export const brokenAnswers: readonly Mutant[] = [
   {
     name: 'verify-from-stale-answers',
     title: 'an answer to a request from before the question confirms a leader',
-    file: 'raft/core/pending-reads.ts',
+    file: 'raft/core/read/pending-reads.ts',
     find: 'if (read.round >= round) break;',
     replace: 'if (read.round > round) break;',
     run: { faults: [], script: replaceLeaderUnnoticed, profile: LONG_LEASES },
@@ -51,7 +56,7 @@ export const brokenAnswers: readonly Mutant[] = [
   {
     name: 'verify-without-asking',
     title: 'a leader confirms itself',
-    file: 'raft/core/verify-leader.ts',
+    file: 'raft/core/read/verify-leader.ts',
     find: '  else askQuorum(node, leadership, { requestID, readIndex: undefined }, out);',
     replace: `  else out.push({ kind: 'settle', requestID, value: undefined });`,
     run: { faults: ['pause', 'isolate'], profile: { workEveryMs: 5 } },
@@ -60,7 +65,7 @@ export const brokenAnswers: readonly Mutant[] = [
   {
     name: 'read-after-pause',
     title: 'a leader that was stopped serves a read by the lease it had before',
-    file: 'raft/core/verify-leader.ts',
+    file: 'raft/core/read/verify-leader.ts',
     find: '  else askQuorum(node, leadership, { requestID, readIndex: node.commitIndex }, out);',
     replace:
       '  else if ([...leadership.peers.values()].every((p) => p.heartbeatFailures === 0)) {\n' +
@@ -90,7 +95,7 @@ export const brokenAnswers: readonly Mutant[] = [
   {
     name: 'leader-refused-and-followed',
     title: 'servers that reject the log of a leader go on answering its heartbeats',
-    file: 'raft/core/history.ts',
+    file: 'raft/core/admit/committed-entries.ts',
     find: 'node.contradiction = { term: request.term, error };',
     replace: '',
     run: { faults: [], script: restoreTwiceAlone, profile: RESTORES_ONLY },
@@ -99,7 +104,7 @@ export const brokenAnswers: readonly Mutant[] = [
   {
     name: 'interrupted-restore-stays',
     title: 'a leader takes no snapshot for a follower with an interrupted restore',
-    file: 'raft/core/interrupted-restore.ts',
+    file: 'raft/core/snapshot/interrupted-restore.ts',
     find: 'if (term > restoreTerm) out.push(',
     replace: 'if (term < 0) out.push(',
     seeds: 500,

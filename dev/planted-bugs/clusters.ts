@@ -1,15 +1,15 @@
-import { CHANGES, OLD_DISKS } from '../narrow-profiles.ts';
-import { sendNewerForeignEntries } from '../old-disks.ts';
+import { CHANGES, OLD_DISKS } from '../sim/raft/scripts/narrow-profiles.ts';
+import { sendNewerForeignEntries } from '../sim/raft/scripts/old-disks.ts';
 import type { Mutant } from './mutant.ts';
 
-const FILE = 'raft/core/cluster-id.ts';
+const FILE = 'raft/core/admit/cluster-id.ts';
 
 /** Bugs in telling clusters apart. */
 export const brokenClusters: readonly Mutant[] = [
   {
     name: 'stranger-is-followed',
     title: 'a request of another cluster counts when its term is newer',
-    file: 'raft/core/sender.ts',
+    file: 'raft/core/admit/sender-identity.ts',
     find: '  if (isOfAnotherCluster(node, request.rpcHeader)) {',
     replace:
       "  const isNewer = 'term' in request && request.term > node.currentTerm;\n" +
@@ -20,7 +20,7 @@ export const brokenClusters: readonly Mutant[] = [
   {
     name: 'cluster-id-from-header',
     title: 'a server adopts the cluster ID of every sender',
-    file: 'raft/core/sender.ts',
+    file: 'raft/core/admit/sender-identity.ts',
     find: '  return !!clusterID &&',
     replace:
       "  if (clusterID && node.clusterID === '') {\n" +
@@ -58,7 +58,7 @@ export const brokenClusters: readonly Mutant[] = [
   {
     name: 'cluster-id-lost-in-snapshot',
     title: 'a server that is filled by a snapshot does not learn its cluster',
-    file: 'raft/core/install-snapshot.ts',
+    file: 'raft/core/snapshot/install-snapshot.ts',
     find: "  if (clusterID !== '') adoptClusterID(node, clusterID, out);\n",
     replace: '',
     run: { profile: { ...CHANGES, trailingLogs: 0, snapshotThreshold: 1 } },
@@ -67,7 +67,7 @@ export const brokenClusters: readonly Mutant[] = [
   {
     name: 'log-of-a-stranger-not-asked-for',
     title: 'a leader that is no member and knows no cluster ID is believed to have the same log',
-    file: 'raft/core/shared-history.ts',
+    file: 'raft/core/admit/log-comparison.ts',
     find: '  if (id === node.comparedLeader) return null;',
     replace: "  if (id !== 'nobody') return null;",
     run: { faults: [], script: sendNewerForeignEntries, profile: OLD_DISKS },
@@ -76,7 +76,7 @@ export const brokenClusters: readonly Mutant[] = [
   {
     name: 'shared-entries-not-compared',
     title: 'entries of one index and term count as the same, whatever is in them',
-    file: 'raft/core/shared-history.ts',
+    file: 'raft/core/admit/log-comparison.ts',
     find: '  return one.type === other.type && bytesEqual',
     replace: '  return one.type >= 0 || bytesEqual',
     run: { faults: [], script: sendNewerForeignEntries, profile: OLD_DISKS },

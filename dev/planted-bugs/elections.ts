@@ -1,5 +1,5 @@
-import { DIVIDED, ELECTIONS, NOTICED } from '../narrow-profiles.ts';
-import { isolateTheLeader } from '../scripts.ts';
+import { DIVIDED, ELECTIONS, NOTICED } from '../sim/raft/scripts/narrow-profiles.ts';
+import { isolateTheLeader } from '../sim/raft/scripts/scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in how leaders are elected and stay. */
@@ -7,7 +7,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'vote-not-persisted',
     title: 'a vote is given and not written down',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: '  out.persistHardState(node.currentTerm, node.vote);\n' + '  node.lastContactMs',
     replace: '  node.lastContactMs',
     run: { faults: DIVIDED },
@@ -27,7 +27,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'own-vote-not-persisted',
     title: 'a candidate does not write down that it votes for itself',
-    file: 'raft/core/election.ts',
+    file: 'raft/core/election/election.ts',
     find: 'out.persistHardState(term, vote);',
     replace: 'out.persistHardState(term, null);',
     run: { faults: DIVIDED },
@@ -45,7 +45,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'two-votes-in-a-term',
     title: 'a voter votes for every candidate',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: '    if (!isRepeated(node.vote, candidate)) return false;',
     replace: '',
     run: { faults: DIVIDED },
@@ -54,7 +54,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'election-quorum-off-by-one',
     title: 'a candidate needs one vote too few',
-    file: 'raft/core/candidacy.ts',
+    file: 'raft/core/election/candidacy.ts',
     find: 'new Tally(quorumSize(latest))',
     replace: 'new Tally(Math.max(quorumSize(latest) - 1, 1))',
     run: { faults: DIVIDED },
@@ -63,7 +63,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'older-last-term-elected',
     title: 'a candidate whose last entry is of an older term gets votes',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: '  if (term > lastLogTerm) {',
     replace: '  if (term < 0) {',
     run: { faults: DIVIDED },
@@ -72,7 +72,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'shorter-log-elected',
     title: 'a candidate with a shorter log gets votes',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: '  if (term === lastLogTerm && index > lastLogIndex) {',
     replace: '  if (term < 0) {',
     run: { faults: DIVIDED },
@@ -81,7 +81,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'pre-vote-refreshes-contact',
     title: 'who is asked for a pre-vote takes it for a word of its leader',
-    file: 'raft/core/pre-vote.ts',
+    file: 'raft/core/election/pre-vote.ts',
     find: '  const granted = grants(node, request, now);',
     replace: '  const granted = grants(node, request, now);\n  node.lastContactMs = now.ms;',
     run: { faults: DIVIDED },
@@ -90,7 +90,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'dead-leader-not-awaited',
     title: 'a leader that refuses a connection counts as dead at once',
-    file: 'raft/core/dead-leader.ts',
+    file: 'raft/core/election/dead-leader.ts',
     find: 'const SILENCE_MS = 30;',
     replace: 'const SILENCE_MS = 0;',
     run: { faults: ['kill'], profile: NOTICED },
@@ -117,7 +117,7 @@ export const brokenElections: readonly Mutant[] = [
   {
     name: 'lease-too-long',
     title: 'a leader believes for minutes that a quorum hears it',
-    file: 'raft/core/lease.ts',
+    file: 'raft/core/election/lease.ts',
     find: 'const leaseMs = config.leaderLeaseTimeoutMs;',
     replace: 'const leaseMs = config.leaderLeaseTimeoutMs * 1000;',
     run: {
@@ -142,7 +142,7 @@ export const brokenElections: readonly Mutant[] = [
           '  if (now.ms < 0) followNewerTerm(node, term, now, out);',
       },
       {
-        file: 'raft/core/lease.ts',
+        file: 'raft/core/election/lease.ts',
         find: 'const leaseMs = config.leaderLeaseTimeoutMs;',
         replace: 'const leaseMs = config.leaderLeaseTimeoutMs * 1000;',
       },

@@ -21,7 +21,7 @@ export const brokenWhenFull: readonly Mutant[] = [
   {
     name: 'full-buffer-loses-the-rest',
     title: 'what no longer fits into the buffer of a snapshot is not written',
-    file: 'snapshot/file-snapshot-sink.ts',
+    file: 'snapshot/file/file-snapshot-sink.ts',
     find: 'if (part.length === room) await this.#flush();',
     replace: 'if (part.length === room) await this.#flush().then(() => (taken = chunk.length));',
     seeds: 200,

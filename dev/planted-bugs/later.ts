@@ -13,7 +13,7 @@ export const brokenLater: readonly Mutant[] = [
   {
     name: 'wiped-server-still-counts',
     title: 'what a server had acknowledged before its disk was erased counts for a majority',
-    file: 'raft/core/lost-disk.ts',
+    file: 'raft/core/admit/lost-disk.ts',
     find: '  peer.leadership.commitment.forget(server.id);\n',
     replace: '',
     seeds: 200,
@@ -71,7 +71,7 @@ export const brokenLater: readonly Mutant[] = [
     title: 'after a user restore linear reads return the new state before a majority has it',
     edits: [
       {
-        file: 'raft/core/verify-leader.ts',
+        file: 'raft/core/read/verify-leader.ts',
         find: 'Math.max(leadership.commitment.startIndex, node.snapshotIndex);',
         replace: 'leadership.commitment.startIndex;',
       },
@@ -89,7 +89,7 @@ export const brokenLater: readonly Mutant[] = [
     title: 'a server that was empty forgets over a restart how far it has to catch up',
     edits: [
       {
-        file: 'raft/core/node.ts',
+        file: 'raft/core/new-node.ts',
         find: '    this.catchUpIndex = initial.catchUpIndex;',
         replace: '    this.catchUpIndex = initial.terms.lastIndex > 0 ? 0 : initial.catchUpIndex;',
       },
@@ -102,12 +102,12 @@ export const brokenLater: readonly Mutant[] = [
     title: 'a request is sent as that of another cluster in the process with the same entries',
     edits: [
       {
-        file: 'transport/wire.ts',
+        file: 'transport/network/wire.ts',
         find: 'if (entries[i] !== sent.entries[i]) return false;',
         replace: 'if (entries[i]?.term !== sent.entries[i]?.term) return false;',
       },
       {
-        file: 'transport/wire.ts',
+        file: 'transport/network/wire.ts',
         find:
           '    request.rpcHeader === sent.request.rpcHeader &&\n' +
           '    request.term === sent.request.term &&\n' +
@@ -166,7 +166,7 @@ export const brokenLater: readonly Mutant[] = [
     title: 'a configuration counts as committed only when an entry behind it is',
     edits: [
       {
-        file: 'raft/core/configurations.ts',
+        file: 'raft/core/membership/configurations.ts',
         find: '  if (configurations.latestIndex > node.commitIndex) return;',
         replace: '  if (configurations.latestIndex >= node.commitIndex) return;',
       },

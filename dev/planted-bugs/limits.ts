@@ -1,10 +1,10 @@
-import { utf8 } from '../../../internal/bytes.ts';
-import type { Random } from '../../../internal/random.ts';
-import { ZERO_TIME } from '../../../internal/timestamp.ts';
-import { type Log, LogType } from '../../../raft/log.ts';
-import { AppendEntriesRequest, RequestVoteRequest } from '../../../raft/messages.ts';
-import type { SimCluster } from '../cluster.ts';
-import type { SimNode } from '../sim-node.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import type { Random } from '../../internal/random.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
+import { AppendEntriesRequest, RequestVoteRequest } from '../../raft/ports/messages.ts';
+import type { SimCluster } from '../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../testing/sim/world/sim-node.ts';
 import type { Mutant } from './mutant.ts';
 
 const STEADY = { nodes: 3, spares: 0, memberChanges: false, mixedConfigs: false };
@@ -51,7 +51,7 @@ export const brokenLimits: readonly Mutant[] = [
   {
     name: 'contradiction-believed',
     title: 'a leader that contradicts what is committed is followed',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: ' ?? validateHistory(node, request, now.ms)',
     replace: '',
     run: { faults: [], script: contradict, profile: STEADY },
@@ -60,7 +60,7 @@ export const brokenLimits: readonly Mutant[] = [
   {
     name: 'any-term-believed',
     title: 'a term is followed that no election can have reached',
-    file: 'raft/core/term-limit.ts',
+    file: 'raft/core/admit/term-limit.ts',
     find: 'if (term <= limit || isEmpty) return null;',
     replace: 'if (term >= 0 || isEmpty) return null;',
     run: { faults: [], script: burnTerms, profile: STEADY },

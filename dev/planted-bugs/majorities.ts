@@ -1,5 +1,11 @@
-import { CHANGES, DIVIDED, LATE_ANSWERS, PROMOTIONS, TRANSFERS } from '../narrow-profiles.ts';
-import { promoteAfterLoss, slowDownTheLeader } from '../scripts.ts';
+import {
+  CHANGES,
+  DIVIDED,
+  LATE_ANSWERS,
+  PROMOTIONS,
+  TRANSFERS,
+} from '../sim/raft/scripts/narrow-profiles.ts';
+import { promoteAfterLoss, slowDownTheLeader } from '../sim/raft/scripts/scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in what is counted, and for whom. Most do harm only when something else goes wrong, too. */
@@ -7,7 +13,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'yes-to-old-leader',
     title: 'a follower answers the heartbeat of an older term with success',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: 'if (request.term < node.currentTerm) return answer(false, false);',
     replace: 'if (request.term < node.currentTerm) return answer(request.entries === null, false);',
     run: { faults: DIVIDED },
@@ -16,7 +22,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'yes-in-an-older-term',
     title: 'a heartbeat of a newer term is answered with success, and the term stays as it was',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: '  const malformed = validateEntries(node, request);\n',
     replace:
       '  if (request.entries === null && request.term > node.currentTerm) ' +
@@ -28,7 +34,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'length-taken-for-acknowledgement',
     title: 'a leader counts what a follower had before, because its log is long enough',
-    file: 'raft/core/peer-replies.ts',
+    file: 'raft/core/replication/peer-replies.ts',
     find: '  if (reply.success) confirmRound(node, peer, sent.round, out);',
     replace:
       '  if (reply.success) confirmRound(node, peer, sent.round, out);\n' +
@@ -53,7 +59,7 @@ export const brokenMajorities: readonly Mutant[] = [
           '  for (const [id, peer] of leadership.peers) node.earlier.set(id, peer.matchIndex);\n',
       },
       {
-        file: 'raft/core/membership.ts',
+        file: 'raft/core/membership/membership.ts',
         find: '  if (leadership.commitment.setConfiguration(next)) {',
         replace:
           '  const known = leadership.commitment.matchIndexOf(change.serverID);\n' +
@@ -69,7 +75,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'read-confirmed-by-older-request',
     title: 'the answer to a request that was sent before a read confirms it',
-    file: 'raft/core/verify-leader.ts',
+    file: 'raft/core/read/verify-leader.ts',
     find: 'leadership.reads.ask({ ...read, round: leadership.round });',
     replace: 'leadership.reads.ask({ ...read, round: leadership.round - 1 });',
     run: { faults: [] },
@@ -90,7 +96,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'pre-vote-for-shorter-log',
     title: 'a pre-vote is promised to a log that would not get the vote',
-    file: 'raft/core/pre-vote.ts',
+    file: 'raft/core/election/pre-vote.ts',
     find: '  if (!isUpToDate(node, request, from, REJECTING)) return false;',
     replace: '  if (lastEntryOf(node).term > request.lastLogTerm) return false;',
     run: { faults: DIVIDED },
@@ -99,7 +105,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'vote-against-a-leader',
     title: 'a server that hears its leader votes for another one',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: '  if (hasAnotherLeader(node, candidate) && !request.leadershipTransfer) {',
     replace: '  if (hasAnotherLeader(node, candidate) && node.currentTerm < 0) {',
     run: { faults: DIVIDED, profile: { preVoteDisabled: true } },
@@ -108,7 +114,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'pre-vote-against-a-leader',
     title: 'a server that hears its leader promises its vote to another one',
-    file: 'raft/core/pre-vote.ts',
+    file: 'raft/core/election/pre-vote.ts',
     find: '  if (hasAnotherLeader(node, sender) && !isTransferringTo(node, id)) {',
     replace: '  if (hasAnotherLeader(node, sender) && node.currentTerm < 0) {',
     run: { faults: DIVIDED, profile: { preVoteDisabled: false } },
@@ -117,7 +123,7 @@ export const brokenMajorities: readonly Mutant[] = [
   {
     name: 'transfer-before-caught-up',
     title: 'a leader transfers its leadership to a server that lacks entries',
-    file: 'raft/core/leadership-transfer.ts',
+    file: 'raft/core/election/leadership-transfer.ts',
     find: "transfer.phase !== 'catching-up' || peer.matchIndex < lastIndexOf(node)",
     replace: "transfer.phase !== 'catching-up' || lastIndexOf(node) < 0",
     run: { faults: [], profile: { ...TRANSFERS, workEveryMs: 5 } },

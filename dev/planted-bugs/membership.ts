@@ -1,5 +1,10 @@
-import { CHANGES, DIVIDED, STOPPED_TARGETS, TRANSFERS } from '../narrow-profiles.ts';
-import { transferToStopped } from '../scripts.ts';
+import {
+  CHANGES,
+  DIVIDED,
+  STOPPED_TARGETS,
+  TRANSFERS,
+} from '../sim/raft/scripts/narrow-profiles.ts';
+import { transferToStopped } from '../sim/raft/scripts/scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in changes of the membership and of the leader. */
@@ -7,7 +12,7 @@ export const brokenMembership: readonly Mutant[] = [
   {
     name: 'two-changes-at-once',
     title: 'a change of the membership does not wait for the one before it',
-    file: 'raft/core/membership.ts',
+    file: 'raft/core/membership/membership.ts',
     find: '    configurations.latestIndex === configurations.committedIndex &&\n',
     replace: '',
     run: { profile: CHANGES },
@@ -28,7 +33,7 @@ export const brokenMembership: readonly Mutant[] = [
   {
     name: 'old-configuration-commits',
     title: 'a leader commits by the majority of the configuration before its newest',
-    file: 'raft/core/membership.ts',
+    file: 'raft/core/membership/membership.ts',
     find: '  if (leadership.commitment.setConfiguration(next)) {',
     replace: '  if (next.servers.length === 0) {',
     run: { profile: CHANGES },
@@ -37,7 +42,7 @@ export const brokenMembership: readonly Mutant[] = [
   {
     name: 'configuration-not-rolled-back',
     title: 'a configuration stays in force although its entry was cut',
-    file: 'raft/core/configurations.ts',
+    file: 'raft/core/membership/configurations.ts',
     find: '  configurations.latest = configurations.committed;\n',
     replace: '',
     run: { faults: DIVIDED, profile: CHANGES },
@@ -46,7 +51,7 @@ export const brokenMembership: readonly Mutant[] = [
   {
     name: 'demoted-leader-shuts-down',
     title: 'a leader that lost its vote takes itself for removed',
-    file: 'raft/core/configurations.ts',
+    file: 'raft/core/membership/configurations.ts',
     find: "  return inConfiguration(committed, node.self.id) ? 'demoted' : 'removed';",
     replace: "  return 'removed';",
     run: { faults: [], profile: CHANGES },
@@ -57,19 +62,19 @@ export const brokenMembership: readonly Mutant[] = [
     title: 'a server that was stopped takes over when it goes on, long after that was given up',
     edits: [
       {
-        file: 'raft/core/leadership-transfer.ts',
+        file: 'raft/core/election/leadership-transfer.ts',
         find: '  sendNow(node, peer, out);\n}\n',
         replace:
           '  sendNow(node, peer, out);\n' +
           '  onPeerAnswered(node, peer, Number.MAX_SAFE_INTEGER, out);\n}\n',
       },
       {
-        file: 'raft/core/timeout-now.ts',
+        file: 'raft/core/election/timeout-now.ts',
         find: '  const reason = reasonNotToTakeOver(node, request, now);',
         replace: '  const reason = null;',
       },
       {
-        file: 'raft/core/timeout-now.ts',
+        file: 'raft/core/election/timeout-now.ts',
         find: '  if (!request.askFirst) return campaign(',
         replace: '  if (now.ms >= 0) return campaign(',
       },

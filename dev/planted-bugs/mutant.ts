@@ -1,4 +1,4 @@
-import type { SimulationOptions } from '../run-options.ts';
+import type { SimulationOptions } from '../sim/raft/run-options.ts';
 
 /** One change of one file. */
 export interface Edit {
@@ -20,7 +20,7 @@ export function editsOf(planting: Planting): readonly Edit[] {
 export type Mutant = Planting & {
   /** What reports call it. */
   readonly name: string;
-  /** The number of the rule in `docs/rules.md` that it breaks, if it breaks one of them. */
+  /** The number of the rule in `docs/maintainers/rules.md` that it breaks, if it breaks one of them. */
   readonly rule?: number;
   /** What goes wrong, in one sentence. */
   readonly title: string;

@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { testedBugs } from '../../e2e/planted-bugs.ts';
-import { replicaMutants } from '../../replica/mutants.ts';
-import { plantedBugs } from '../../torture/planted-bugs.ts';
+import { testedBugs } from '../processes/e2e/planted-bugs.ts';
+import { plantedBugs } from '../processes/torture/planted-bugs.ts';
+import { replicaMutants } from '../sim/replica/mutants.ts';
 import { mutants } from './index.ts';
 import { editsOf } from './mutant.ts';
 import { plant } from './plant.ts';
@@ -27,7 +27,7 @@ describe('a bug planted on purpose', () => {
     const edit = { file: 'raft/state.ts', find: 'no such text', replace: '' };
     await expect(plant([edit])).rejects.toThrow('0 times');
     await expect(plant([{ ...edit, find: 'e' }])).rejects.toThrow(/has the text to replace \d\d/);
-    const elsewhere = { ...edit, file: 'store/lmdb-store.ts' };
+    const elsewhere = { ...edit, file: 'store/lmdb/index.ts' };
     await expect(plant([elsewhere])).rejects.toThrow('no part of testing/sim');
   });
 
@@ -44,7 +44,7 @@ describe('a bug planted on purpose', () => {
   it('finds its text in the code as it is', async () => {
     for (const bug of [...mutants, ...replicaMutants, ...plantedBugs, ...testedBugs]) {
       for (const { file, find } of editsOf(bug)) {
-        const text = await readFile(new URL(`../../../${file}`, import.meta.url), 'utf8');
+        const text = await readFile(new URL(`../../${file}`, import.meta.url), 'utf8');
         expect(text.split(find).length - 1, `${bug.name}: ${find}`).toBe(1);
       }
     }

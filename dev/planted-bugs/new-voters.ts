@@ -1,7 +1,7 @@
-import { CHANGES } from '../narrow-profiles.ts';
+import { CHANGES } from '../sim/raft/scripts/narrow-profiles.ts';
 import type { Mutant } from './mutant.ts';
 
-const CATCH_UP = 'raft/core/catch-up.ts';
+const CATCH_UP = 'raft/core/membership/new-server.ts';
 
 /** Bugs in how a new voter catches up before it counts. */
 export const brokenNewVoters: readonly Mutant[] = [

@@ -1,14 +1,11 @@
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
-import { hasMethod } from '../../../internal/has-method.ts';
-import type { runSimulation } from '../simulator.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import { ROOT } from '../root.ts';
+import type { runSimulation } from '../sim/raft/simulator.ts';
 import type { Edit } from './mutant.ts';
-
-/** When this runs from `dist`, the sources are one folder higher. */
-const UP = import.meta.url.includes('/dist/') ? '../../../../' : '../../../';
-const ROOT = fileURLToPath(new URL(UP, import.meta.url));
 
 /** Where a file of the repository is. */
 export function sourcePath(file: string): string {
@@ -83,7 +80,7 @@ export async function buildPlanted(
 
 /** Builds the simulator with some edits in it, and loads it beside the one without. */
 export function plant(edits: readonly Edit[]): Promise<PlantedSimulator> {
-  return plantIn('testing/sim/simulator.ts', edits, isSimulator);
+  return plantIn('dev/sim/raft/simulator.ts', edits, isSimulator);
 }
 
 /**

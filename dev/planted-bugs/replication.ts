@@ -1,4 +1,4 @@
-import { LIMITS } from '../../../raft/runtime/limits.ts';
+import { LIMITS } from '../../raft/runtime/limits.ts';
 import {
   BARE_LOGS,
   DIVIDED,
@@ -6,14 +6,14 @@ import {
   ORPHANS,
   SLOW_RESTORES,
   SNAPSHOTS,
-} from '../narrow-profiles.ts';
+} from '../sim/raft/scripts/narrow-profiles.ts';
 import {
   answerLate,
   joinManyWrites,
   orphanLongSuffixes,
   returnBriefly,
   returnToManyWrites,
-} from '../scripts.ts';
+} from '../sim/raft/scripts/scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Bugs in how entries are replicated and committed. */
@@ -21,7 +21,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'commit-by-counting',
     title: 'entries of an older term are committed by counting',
-    file: 'raft/core/commitment.ts',
+    file: 'raft/core/replication/commitment.ts',
     find: 'majority < this.startIndex',
     replace: 'majority < 1',
     run: { faults: DIVIDED },
@@ -30,7 +30,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'previous-term-unchecked',
     title: 'a follower appends behind an entry of another term',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: '  if (ours !== remote) {',
     replace: '  if (ours !== remote && index < 0) {',
     run: {
@@ -42,7 +42,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'repeated-request-cuts',
     title: 'a request that comes a second time ends the log behind its last entry',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: 'if (ours === entry.term || covered) continue;',
     replace: 'if ((ours === entry.term && entry.index <= node.commitIndex) || covered) continue;',
     run: { faults: ['duplication', 'reordering', 'storm'] },
@@ -60,7 +60,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'previous-entry-of-nothing-unchecked',
     title: 'a follower agrees with the log of its leader when a request has no entries',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: '  if (!previousMatches(node, request)) return answer(false, true);',
     replace:
       '  if (request.entries?.length && !previousMatches(node, request)) {\n' +
@@ -85,7 +85,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'heartbeat-of-old-leader-answered',
     title: 'a follower answers heartbeats of an older term as if their sender still led',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: 'if (request.term < node.currentTerm) return answer(false, false);',
     replace:
       'if (request.term < node.currentTerm) {\n' +
@@ -100,7 +100,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'commit-quorum-off-by-one',
     title: 'an entry is committed by one server too few',
-    file: 'raft/core/commitment.ts',
+    file: 'raft/core/replication/commitment.ts',
     find: 'Math.floor((sorted.length - 1) / 2)',
     replace: 'Math.min(Math.floor((sorted.length - 1) / 2) + 1, sorted.length - 1)',
     seeds: 20,
@@ -110,12 +110,12 @@ export const brokenReplication: readonly Mutant[] = [
     title: 'servers without a vote count towards a commit',
     edits: [
       {
-        file: 'raft/core/commitment.ts',
+        file: 'raft/core/replication/commitment.ts',
         find: '    for (const { id } of votersOf(configuration)) this.#matchIndexes.set(id, 0);',
         replace: '    for (const { id } of configuration.servers) this.#matchIndexes.set(id, 0);',
       },
       {
-        file: 'raft/core/commitment.ts',
+        file: 'raft/core/replication/commitment.ts',
         find: '    for (const { id } of votersOf(configuration)) {',
         replace: '    for (const { id } of configuration.servers) {',
       },
@@ -137,7 +137,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'commit-without-leader',
     title: 'a follower takes whatever it has for committed',
-    file: 'raft/core/append-entries.ts',
+    file: 'raft/core/replication/append-entries.ts',
     find: 'const commitIndex = Math.min(request.leaderCommitIndex, lastNew);',
     replace: 'const commitIndex = request.leaderCommitIndex > 0 ? lastNew : 0;',
     seeds: 40,
@@ -166,7 +166,7 @@ export const brokenReplication: readonly Mutant[] = [
           '      }',
       },
       {
-        file: 'raft/core/peer-replies.ts',
+        file: 'raft/core/replication/peer-replies.ts',
         find:
           'replaceRestore(node, peer, error, out)) return;\n' +
           '    returnToProbe(peer, out);\n' +
@@ -185,7 +185,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'entries-behind-snapshot-forgotten',
     title: 'a leader forgets the entries behind a snapshot that it is still sending',
-    file: 'raft/core/compaction.ts',
+    file: 'raft/core/snapshot/compaction.ts',
     find: '      first = Math.min(first, peer.snapshotIndex);',
     replace: '',
     run: {
@@ -199,7 +199,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'late-install-not-noticed',
     title: 'a leader pauses longer and longer, although its follower installs each snapshot',
-    file: 'raft/core/peer-replies.ts',
+    file: 'raft/core/replication/peer-replies.ts',
     find: '  noticeInstalledSnapshot(node, peer, reply.lastLog, out);\n',
     replace: '',
     run: {
@@ -220,7 +220,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'term-before-the-log-forgotten',
     title: 'a leader that has a newer snapshot cannot go on behind the one that it is sending',
-    file: 'raft/core/compaction.ts',
+    file: 'raft/core/snapshot/compaction.ts',
     find: '  node.terms.noteBefore(node.snapshotIndex, node.snapshotTerm);\n',
     replace: '',
     run: { faults: [], script: returnBriefly, profile: BARE_LOGS },
@@ -229,7 +229,7 @@ export const brokenReplication: readonly Mutant[] = [
   {
     name: 'entries-for-new-voter-forgotten',
     title: 'a leader forgets the entries behind a snapshot that it sends to a server that joins',
-    file: 'raft/core/compaction.ts',
+    file: 'raft/core/snapshot/compaction.ts',
     find: '[...leadership.peers.values(), ...joining]',
     replace: 'leadership.peers.values()',
     run: {

@@ -1,8 +1,12 @@
-import { DIVIDED, LONG_LEASES } from '../narrow-profiles.ts';
-import { deposeWhileReading, orphanLongSuffixes, replaceLeaderUnnoticed } from '../scripts.ts';
+import { DIVIDED, LONG_LEASES } from '../sim/raft/scripts/narrow-profiles.ts';
+import {
+  deposeWhileReading,
+  orphanLongSuffixes,
+  replaceLeaderUnnoticed,
+} from '../sim/raft/scripts/scripts.ts';
 import type { Mutant } from './mutant.ts';
 
-/** One bug or more for each of the rules 1 to 12 of `docs/rules.md`. */
+/** One bug or more for each of the rules 1 to 12 of `docs/maintainers/rules.md`. */
 export const brokenRules: readonly Mutant[] = [
   {
     name: 'goes-on-after-failed-disk',
@@ -134,7 +138,7 @@ export const brokenRules: readonly Mutant[] = [
     name: 'suffix-kept-behind-snapshot-697',
     rule: 8,
     title: 'a log that contradicts an installed snapshot is kept behind it',
-    file: 'raft/core/install-snapshot.ts',
+    file: 'raft/core/snapshot/install-snapshot.ts',
     find: 'const keepsSuffix = node.terms.termAt(index) === term;',
     replace: 'const keepsSuffix = node.terms.lastIndex >= index;',
     run: {
@@ -171,12 +175,12 @@ export const brokenRules: readonly Mutant[] = [
     title: 'a follower cuts its log at every request, also below what is applied',
     edits: [
       {
-        file: 'raft/core/append-entries.ts',
+        file: 'raft/core/replication/append-entries.ts',
         find: 'if (ours === entry.term || covered) continue;',
         replace: 'if (covered) continue;',
       },
       {
-        file: 'raft/core/append-entries.ts',
+        file: 'raft/core/replication/append-entries.ts',
         find: '      assertMayCut(node, entry.index);\n',
         replace: '',
       },
@@ -188,7 +192,7 @@ export const brokenRules: readonly Mutant[] = [
     name: 'read-without-quorum',
     rule: 11,
     title: 'a linear read does not ask a quorum',
-    file: 'raft/core/verify-leader.ts',
+    file: 'raft/core/read/verify-leader.ts',
     find: '  else askQuorum(node, leadership, { requestID, readIndex: node.commitIndex }, out);',
     replace: "  else out.push({ kind: 'settle', requestID, value: node.commitIndex });",
     run: { faults: [], script: replaceLeaderUnnoticed, profile: LONG_LEASES },
@@ -198,7 +202,7 @@ export const brokenRules: readonly Mutant[] = [
     name: 'read-before-own-commit',
     rule: 11,
     title: 'a new leader serves linear reads before it has committed anything of its own',
-    file: 'raft/core/verify-leader.ts',
+    file: 'raft/core/read/verify-leader.ts',
     find: 'else if (!mayRead(node, leadership)) leadership.reads.hold(requestID);',
     replace: '',
     run: { faults: ['kill', 'isolate', 'pause'], profile: { workEveryMs: 5 } },
@@ -208,7 +212,7 @@ export const brokenRules: readonly Mutant[] = [
     name: 'head-beyond-snapshot',
     rule: 12,
     title: 'the head of the log is forgotten beyond the snapshot',
-    file: 'raft/core/compaction.ts',
+    file: 'raft/core/snapshot/compaction.ts',
     find: 'const upTo = Math.min(index, lastDurable - node.config.trailingLogs, needed - 1);',
     replace: 'const upTo = lastDurable - node.config.trailingLogs;',
     run: {

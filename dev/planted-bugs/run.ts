@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
-import { runSimulation } from '../simulator.ts';
+import { runSimulation } from '../sim/raft/simulator.ts';
 import { mutants } from './index.ts';
 import { editsOf, type Mutant } from './mutant.ts';
 import { plant, sourcePath } from './plant.ts';
 
 /** A JSON file with the content of {@link caughtAt}; `--fresh` hunts from seed 1 and writes it. */
-export const CAUGHT_AT = sourcePath('testing/sim/mutants/caught-at.json');
+export const CAUGHT_AT = sourcePath('dev/planted-bugs/caught-at.json');
 
 /** The seed that last caught each planted bug, where the next hunt for it begins. */
 export const caughtAt: Readonly<Record<string, number>> = JSON.parse(

@@ -1,4 +1,4 @@
-import type { Profile } from '../profile.ts';
+import type { Profile } from '../../testing/sim/world/profile.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Nodes with the recommended store and small files, which are often reused. */
@@ -37,7 +37,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'entries-answered-before-the-sync',
     title: 'entries are acknowledged while their write is under way',
-    file: 'store/segment.ts',
+    file: 'store/wal/segment.ts',
     find: '    await this.#file.write(bytes, this.#end);',
     replace: '    this.#file.write(bytes.slice(), this.#end).catch(() => {});',
     run: { profile: SMALL_FILES },
@@ -46,7 +46,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'one-seed-for-all-files',
     title: 'frames from an earlier use of a file are valid',
-    file: 'store/segment-frame.ts',
+    file: 'store/wal/segment-frame.ts',
     find: '  return crc32(utf8(name));',
     replace: '  return crc32(utf8(name.slice(0, 7)));',
     run: { ...POWER_LOSSES, profile: { ...COMPACTED, ...LONG_WRITES } },
@@ -55,7 +55,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'list-written-late',
     title: 'a new list of files is used before it is durable',
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: '    await this.#options.list.write(utf8(JSON.stringify(list)));',
     replace: '    this.#options.list.write(utf8(JSON.stringify(list))).catch(() => {});',
     run: { profile: SMALL_FILES },
@@ -64,7 +64,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'segment-name-not-synced',
     title: 'a file is listed before its name is durable',
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: '    await files.syncDirectory(directory);\n',
     replace: '',
     run: { profile: SMALL_FILES },
@@ -73,7 +73,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'files-deleted-before-the-list',
     title: 'files at the head are deleted before the list drops them',
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: '    await this.#options.list.write(utf8(JSON.stringify(list)));',
     replace:
       '    for (const { segment } of this.#ranges) {\n' +
@@ -87,7 +87,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'offset-of-the-next-frame',
     title: 'the saved offset of an entry is that of the frame behind it',
-    file: 'store/segment.ts',
+    file: 'store/wal/segment.ts',
     find: '    this.#offsets.add(first.index, this.#end);\n    this.#end = end;\n',
     replace: '    this.#end = end;\n    this.#offsets.add(first.index, this.#end);\n',
     run: { profile: SMALL_FILES },
@@ -96,7 +96,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'torn-frame-recovered',
     title: 'after a power failure the entries of a torn frame count',
-    file: 'store/segment-frame.ts',
+    file: 'store/wal/segment-frame.ts',
     find: 'frame === null ? 0 : entriesBeforeDamage(frame, seed);',
     replace: 'frame === null ? 0 : null;',
     run: { ...POWER_LOSSES, profile: LONG_WRITES },
@@ -105,7 +105,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'tail-replaced-in-its-file',
     title: 'a new tail is written into the file that has the old one',
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: '    await this.#begin(kept, logs, commitIndex);\n  }',
     replace:
       '    await this.#keep(kept, this.#open);\n    await this.append(logs, commitIndex);\n  }',
@@ -115,7 +115,7 @@ export const brokenSegments: readonly Mutant[] = [
   {
     name: 'configurations-not-tracked',
     title: 'a server that restarts knows only configurations that began a file of the log',
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: '    for (const index of trackedIn(logs)) newest.tracked.push(index);\n',
     replace: '',
     run: { profile: SMALL_FILES },
@@ -125,7 +125,7 @@ export const brokenSegments: readonly Mutant[] = [
     name: 'found-entries-not-synced',
     title: 'entries that a killed process left without a sync are built upon',
     rule: 5,
-    file: 'store/segment.ts',
+    file: 'store/wal/segment.ts',
     find: 'if (start < end) await',
     replace: 'if (start < 0) await',
     run: { faults: ['kill-then-power-loss', 'isolate'], profile: SMALL_FILES },
@@ -135,7 +135,7 @@ export const brokenSegments: readonly Mutant[] = [
     name: 'found-list-not-synced',
     title: 'files are deleted by a list that a killed process left without a sync',
     rule: 5,
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: '    if (stored !== null) await this.#keep(ranges, null);',
     replace: '    if (list.at(-1)?.[2] === 0) await this.#keep(ranges, null);',
     run: { faults: ['kill-then-power-loss', 'isolate'], profile: COMPACTED },

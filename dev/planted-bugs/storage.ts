@@ -1,7 +1,12 @@
-import { CRASHES, DELAYED_ANSWERS, FAILING_RESTORES, LONELY_RESTORES } from '../narrow-profiles.ts';
-import { restoreAlone } from '../restore-scripts.ts';
-import { delayAnswers, hangTheLeader, loseSnapshotNames } from '../scripts.ts';
-import { failToKeepRestores } from '../store-scripts.ts';
+import {
+  CRASHES,
+  DELAYED_ANSWERS,
+  FAILING_RESTORES,
+  LONELY_RESTORES,
+} from '../sim/raft/scripts/narrow-profiles.ts';
+import { restoreAlone } from '../sim/raft/scripts/restore-scripts.ts';
+import { delayAnswers, hangTheLeader, loseSnapshotNames } from '../sim/raft/scripts/scripts.ts';
+import { failToKeepRestores } from '../sim/raft/scripts/store-scripts.ts';
 import type { Mutant } from './mutant.ts';
 
 const DAMAGED_SNAPSHOTS = {
@@ -51,13 +56,13 @@ export const brokenStorage: readonly Mutant[] = [
     title: 'installing a snapshot also deletes the entries after it',
     edits: [
       {
-        file: 'raft/core/install-snapshot.ts',
+        file: 'raft/core/snapshot/install-snapshot.ts',
         find: 'const keepsSuffix = node.terms.termAt(index) === term;',
         replace: 'const keepsSuffix = node.terms.termAt(index) === term && index < 0;',
       },
       {
         // A leader that keeps what followers lack rarely sends a snapshot to one with a longer log.
-        file: 'raft/core/compaction.ts',
+        file: 'raft/core/snapshot/compaction.ts',
         find: 'const needed = Math.max(neededByFollowers(node, now), retainableFrom);',
         replace:
           'const needed = neededByFollowers(node, now) + retainableFrom + Number.MAX_SAFE_INTEGER;',
@@ -72,7 +77,7 @@ export const brokenStorage: readonly Mutant[] = [
   {
     name: 'snapshot-spares-any-longer-log',
     title: 'a follower that installs a snapshot keeps a longer log that contradicts it',
-    file: 'raft/core/install-snapshot.ts',
+    file: 'raft/core/snapshot/install-snapshot.ts',
     find: 'const keepsSuffix = node.terms.termAt(index) === term;',
     replace: 'const keepsSuffix = node.terms.lastIndex > index;',
     seeds: 200,
@@ -80,7 +85,7 @@ export const brokenStorage: readonly Mutant[] = [
   {
     name: 'old-snapshot-installed',
     title: 'a snapshot that holds less than is applied is installed',
-    file: 'raft/core/install-snapshot.ts',
+    file: 'raft/core/snapshot/install-snapshot.ts',
     find: '  if (request.lastLogIndex <= node.lastApplied && !replacesOurs(node, request)) {',
     replace: '  if (request.lastLogIndex < 0) {',
     run: { faults: [], script: delayAnswers, profile: DELAYED_ANSWERS },
@@ -89,7 +94,7 @@ export const brokenStorage: readonly Mutant[] = [
   {
     name: 'late-snapshot-goes-back-248',
     title: 'a snapshot that is finished late replaces a newer one',
-    file: 'raft/core/compaction.ts',
+    file: 'raft/core/snapshot/compaction.ts',
     find: '  if (index < node.snapshotIndex || term < node.snapshotTerm) return;\n',
     replace: '',
     run: {
@@ -107,7 +112,7 @@ export const brokenStorage: readonly Mutant[] = [
   {
     name: 'snapshot-name-not-synced',
     title: 'a snapshot is told to be there before its name is durable',
-    file: 'snapshot/file-snapshot-sink.ts',
+    file: 'snapshot/file/file-snapshot-sink.ts',
     find: '      fileSystem.syncDirectory(parentDirectory),',
     replace:
       '      parentDirectory === "" ? ' +
@@ -118,7 +123,7 @@ export const brokenStorage: readonly Mutant[] = [
   {
     name: 'left-snapshot-not-synced',
     title: 'a snapshot that a killed process left is built upon before its name is durable',
-    file: 'snapshot/file-snapshot-store.ts',
+    file: 'snapshot/file/file-snapshot-store.ts',
     find: '      await init.fileSystem.syncDirectory(path);',
     replace: '',
     run: {
@@ -140,7 +145,7 @@ export const brokenStorage: readonly Mutant[] = [
   {
     name: 'damaged-checksum-is-no-checksum',
     title: 'metadata of a snapshot is not checked when the key of its checksum is damaged, too',
-    file: 'snapshot/snapshot-meta-codec.ts',
+    file: 'snapshot/file/snapshot-meta-codec.ts',
     find: ',".{7}":".{8}"',
     replace: ',"MetaCRC":"[0-9a-f]{8}"',
     run: {

@@ -5,7 +5,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'second-configuration-does-not-commit-the-first',
     title: 'a second configuration in the log does not mark the first as committed',
-    file: 'raft/core/configurations.ts',
+    file: 'raft/core/membership/configurations.ts',
     find:
       '  configurations.committed = configurations.latest;\n' +
       '  configurations.committedIndex = configurations.latestIndex;\n' +
@@ -16,7 +16,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'vote-repeated-for-the-same-address',
     title: 'a vote is given again to another server that has the same address',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: "return vote.id === id && (id !== '' || bytesEqual(vote.candidate, encoded));",
     replace: "return (id !== '' && vote.id === id) || bytesEqual(vote.candidate, encoded);",
     seeds: 200,
@@ -24,7 +24,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'late-local-snapshot-moves-the-index-back',
     title: 'a slow local snapshot overrides a newer installed one of the same term',
-    file: 'raft/core/compaction.ts',
+    file: 'raft/core/snapshot/compaction.ts',
     find: 'if (index < node.snapshotIndex || term < node.snapshotTerm) return;',
     replace: 'if (term < node.snapshotTerm) return;',
     seeds: 200,
@@ -56,7 +56,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'entries-share-the-read-buffer',
     title: 'entries that were read point into a buffer that the next load overwrites',
-    file: 'store/segment.ts',
+    file: 'store/wal/segment.ts',
     find: 'decodeRecord(index, record, this.#seed, sliceOf)',
     replace: 'decodeRecord(index, record, this.#seed)',
     seeds: 200,
@@ -64,7 +64,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'deleted-configuration-index-still-tracked',
     title: 'indexes of configurations in a cut tail are still reported at the start',
-    file: 'store/segment-log.ts',
+    file: 'store/wal/segment-log.ts',
     find: 'tracked.filter((index) => index >= first && index <= last)',
     replace: 'tracked.filter((index) => index >= first)',
     seeds: 200,
@@ -72,7 +72,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'answered-requests-stay-in-read-ahead',
     title: 'the bytes of answered requests count against a connection for ever',
-    file: 'transport/server-connection.ts',
+    file: 'transport/network/server-connection.ts',
     find: '        this.#slotBytes -= slot.sizeBytes;\n',
     replace: '',
     seeds: 500,
@@ -80,7 +80,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'error-of-early-sync-is-ignored',
     title: 'an error of the early sync of a large snapshot is ignored',
-    file: 'snapshot/file-snapshot-sink.ts',
+    file: 'snapshot/file/file-snapshot-sink.ts',
     find:
       'this.#init.stateFile.sync().catch((thrown: unknown) => {\n' +
       '      this.#failure ??= asError(thrown);\n' +
@@ -91,7 +91,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'cut-cluster-id-is-adopted',
     title: 'a cluster ID whose entry is the first one that is cut is adopted anyway',
-    file: 'raft/core/cluster-id.ts',
+    file: 'raft/core/admit/cluster-id.ts',
     find: '(node.proposedClusterID?.index ?? 0) >= from',
     replace: '(node.proposedClusterID?.index ?? 0) > from',
     seeds: 500,
@@ -99,7 +99,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'installed-restore-counts-as-committed',
     title: 'a follower saves that a restore is committed as soon as it has installed it',
-    file: 'raft/core/interrupted-restore.ts',
+    file: 'raft/core/snapshot/interrupted-restore.ts',
     find: 'node.confirmedIndex < index',
     replace: 'node.commitIndex < index',
     seeds: 500,
@@ -107,7 +107,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'empty-log-behind-snapshot-votes',
     title: 'a voter whose entries are all in its snapshot votes as if it had none',
-    file: 'raft/core/request-vote.ts',
+    file: 'raft/core/election/request-vote.ts',
     find: 'const { index, term } = lastEntryOf(node);',
     replace: 'const { lastIndex: index, lastTerm: term } = node.terms;',
     seeds: 200,
@@ -115,7 +115,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'stale-replies-lower-in-flight',
     title: 'replies from before a failure are subtracted from the requests in flight',
-    file: 'raft/core/peer-replies.ts',
+    file: 'raft/core/replication/peer-replies.ts',
     find: 'if (current) peer.inFlight -= 1;',
     replace: 'peer.inFlight -= 1;',
     seeds: 500,
@@ -123,7 +123,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'long-log-skips-snapshot',
     title: 'a follower whose log is long enough acknowledges a snapshot without taking it',
-    file: 'raft/core/install-snapshot.ts',
+    file: 'raft/core/snapshot/install-snapshot.ts',
     find: 'request.lastLogIndex <= node.lastApplied &&',
     replace: 'request.lastLogIndex <= Math.max(node.lastApplied, node.terms.lastIndex) &&',
     seeds: 200,
@@ -163,7 +163,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'frame-has-no-room-for-its-end',
     title: 'a frame that nearly fills its last sector has no room for its end mark',
-    file: 'store/segment-frame.ts',
+    file: 'store/wal/segment-frame.ts',
     find: 'nextSector(FRAME_HEAD_BYTES + entriesBytes + KEY_BYTES - 1)',
     replace: 'nextSector(FRAME_HEAD_BYTES + entriesBytes - 1)',
     seeds: 500,
@@ -171,7 +171,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'damage-taken-for-torn-write',
     title: 'a damaged frame of several sectors is taken for the torn end of the log',
-    file: 'store/segment-frame.ts',
+    file: 'store/wal/segment-frame.ts',
     find: 'if (frameAt(bytes, start, seed) === null) continue;',
     replace: 'if (frameAt(bytes, start, seed) === null) break;',
     seeds: 200,
@@ -179,7 +179,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'paused-snapshot-is-never-resumed',
     title: 'a connection that was paused for a snapshot is not resumed when that is read',
-    file: 'transport/server-connection.ts',
+    file: 'transport/network/server-connection.ts',
     find: 'new IncomingSnapshot(command.size, () => this.#regulate())',
     replace: 'new IncomingSnapshot(command.size, () => {})',
     seeds: 500,
@@ -187,7 +187,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'second-request-has-no-deadline',
     title: 'a request that waits behind another one on a connection has no time limit',
-    file: 'transport/client-connection.ts',
+    file: 'transport/network/client-connection.ts',
     find:
       'const next = this.#pending.at(0);\n' +
       '      if (next !== undefined) this.#startDeadline(next.timeoutMs);',
@@ -197,7 +197,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'second-snapshot-removes-the-first',
     title: 'each new snapshot removes as a leftover the one that is still being written',
-    file: 'snapshot/file-snapshot-store.ts',
+    file: 'snapshot/file/file-snapshot-store.ts',
     find: 'this.#leftoversRemoved ??= this.#removeLeftovers();',
     replace: 'this.#leftoversRemoved = this.#removeLeftovers();',
     seeds: 500,
@@ -205,7 +205,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'large-snapshot-skips-last-sync',
     title: 'a snapshot that was synced early is not synced again at its end',
-    file: 'snapshot/file-snapshot-sink.ts',
+    file: 'snapshot/file/file-snapshot-sink.ts',
     find: 'await stateFile.sync();',
     replace:
       'if (this.#sizeBytes < this.#buffersPerSync * this.#buffer.length ||' +

@@ -18,7 +18,7 @@ export const brokenUnseen: readonly Mutant[] = [
     title: 'a candidate that starts again keeps the votes of the round before',
     edits: [
       {
-        file: 'raft/core/election.ts',
+        file: 'raft/core/election/election.ts',
         find: '  const candidacy = becomeCandidate(node, fromTransfer, now, out);',
         replace:
           '  const before = node.candidacy;\n' +
@@ -27,7 +27,7 @@ export const brokenUnseen: readonly Mutant[] = [
           '  node.candidacy = candidacy;',
       },
       {
-        file: 'raft/core/election.ts',
+        file: 'raft/core/election/election.ts',
         find: "'asking-votes';\n  candidacy.tally = new Tally(candidacy.tally.needed);\n",
         replace:
           "'asking-votes';\n" +
@@ -40,7 +40,7 @@ export const brokenUnseen: readonly Mutant[] = [
   {
     name: 'cut-spares-the-configuration-at-the-cut',
     title: 'a configuration exactly where the log is truncated stays in force',
-    file: 'raft/core/configurations.ts',
+    file: 'raft/core/membership/configurations.ts',
     find: 'if (configurations.latestIndex < from) return;',
     replace: 'if (configurations.latestIndex <= from) return;',
     seeds: 200,
@@ -48,7 +48,7 @@ export const brokenUnseen: readonly Mutant[] = [
   {
     name: 'heartbeat-confirms-rounds-sent-after-it',
     title: 'the reply to a heartbeat confirms the newest round instead of its own',
-    file: 'raft/core/peer-replies.ts',
+    file: 'raft/core/replication/peer-replies.ts',
     find: 'if (reply.success) confirmRound(node, peer, sent.round, out)',
     replace: 'if (reply.success) confirmRound(node, peer, peer.leadership.round, out)',
     seeds: 200,
@@ -56,7 +56,7 @@ export const brokenUnseen: readonly Mutant[] = [
   {
     name: 'promotion-beside-another-change',
     title: 'a server becomes a voter while another change of the membership is not committed',
-    file: 'raft/core/membership.ts',
+    file: 'raft/core/membership/membership.ts',
     find: '  if (!acceptsConfigurationChange(node, catchUp)) return;\n',
     replace: '',
     seeds: 200,
@@ -65,7 +65,7 @@ export const brokenUnseen: readonly Mutant[] = [
     name: 'one-answer-acknowledges-all-in-flight',
     title:
       'the first answer of a pipeline counts for everything that was sent, not for its own entries',
-    file: 'raft/core/peer-replies.ts',
+    file: 'raft/core/replication/peer-replies.ts',
     find: 'advance(peer, sent.prevIndex + sent.count, out);',
     replace: 'advance(peer, peer.sendIndex - 1, out);',
     seeds: 200,
@@ -137,14 +137,14 @@ export const brokenUnseen: readonly Mutant[] = [
     title: 'all vote requests that are read share one header',
     edits: [
       {
-        file: 'transport/wire.ts',
+        file: 'transport/network/wire.ts',
         find: '    const message = new Message({ rpcHeader: headerDraft() });',
         replace:
           '    const isVote = Message === RequestVoteRequest;\n' +
           '    const message = new Message({ rpcHeader: isVote ? voteHeader : headerDraft() });',
       },
       {
-        file: 'transport/wire.ts',
+        file: 'transport/network/wire.ts',
         find: 'const readSnapshotRequest =',
         replace: 'const voteHeader = headerDraft();\nconst readSnapshotRequest =',
       },
@@ -156,12 +156,12 @@ export const brokenUnseen: readonly Mutant[] = [
     title: 'a buffer of the snapshot file is filled again while the disk still has to write it',
     edits: [
       {
-        file: 'snapshot/file-snapshot-sink.ts',
+        file: 'snapshot/file/file-snapshot-sink.ts',
         find: '    await this.#taken();\n' + '    const bytes',
         replace: '    if (this.#failure !== null) throw this.#failure;\n' + '    const bytes',
       },
       {
-        file: 'snapshot/file-snapshot-sink.ts',
+        file: 'snapshot/file/file-snapshot-sink.ts',
         find: '    this.#writing = this.#init.stateFile.write(bytes).catch((thrown: unknown) => {',
         replace:
           '    const written = this.#writing.then(() => this.#init.stateFile.write(bytes));\n' +
@@ -173,7 +173,7 @@ export const brokenUnseen: readonly Mutant[] = [
   {
     name: 'names-in-the-snapshot-not-synced',
     title: 'the names of the files in a snapshot are not synced',
-    file: 'snapshot/file-snapshot-sink.ts',
+    file: 'snapshot/file/file-snapshot-sink.ts',
     find: '      await fileSystem.syncDirectory(temporaryDirectory);\n',
     replace: '',
     seeds: 200,
@@ -197,7 +197,7 @@ export const brokenUnseen: readonly Mutant[] = [
   {
     name: 'catch-up-is-looked-at-once',
     title: 'a new voter that was not ready at the first check is never checked again',
-    file: 'raft/core/membership.ts',
+    file: 'raft/core/membership/membership.ts',
     find: '  catchUp.reported = false;\n',
     replace: '',
     seeds: 500,
@@ -215,7 +215,7 @@ export const brokenUnseen: readonly Mutant[] = [
     title: 'a server that was told to take over, and was not elected, goes on without pre-votes',
     edits: [
       {
-        file: 'raft/core/election.ts',
+        file: 'raft/core/election/election.ts',
         find: "restarting election');\n  campaign(node, now, out);",
         replace:
           "restarting election');\n" +
@@ -243,7 +243,7 @@ export const brokenUnseen: readonly Mutant[] = [
     title: 'a connection that has carried so many bytes takes no more requests',
     edits: [
       {
-        file: 'transport/server-connection.ts',
+        file: 'transport/network/server-connection.ts',
         find: '        this.#slotBytes -= slot.sizeBytes;\n',
         replace: '',
       },

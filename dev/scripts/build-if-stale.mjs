@@ -7,7 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
-const root = path.resolve(fileURLToPath(import.meta.url), '../..');
+const root = path.resolve(fileURLToPath(import.meta.url), '../../..');
 const dist = path.join(root, 'dist');
 const stampFile = path.join(dist, '.build-stamp.json');
 const notSources = new Set(['node_modules', 'dist', 'coverage', 'data', 'docs']);
@@ -50,7 +50,8 @@ if (JSON.stringify(now) !== JSON.stringify(built)) {
   if (Object.keys(built).some((file) => !(file in now))) rmSync(dist, { recursive: true });
   rmSync(stampFile, { force: true });
   const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
-  const args = [tsc, '-p', path.join(root, 'tsconfig.build.json')];
+  // `npm run typecheck` checks the types; without that, a build takes half the time.
+  const args = [tsc, '--noCheck', '-p', path.join(root, 'tsconfig.build.json')];
   const { status, error } = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' });
   if (error !== undefined) throw error;
   if (status !== 0) {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { runProgram } from '../testing/e2e/program.ts';
+import { runProgram } from '../processes/cluster/program.ts';
 
 const here = fileURLToPath(new URL('.', import.meta.url));
 let dir: string;
@@ -11,8 +11,8 @@ let dir: string;
 /** A repository of two sources, with the script in it. */
 beforeEach(async () => {
   dir = await mkdtemp(path.join(tmpdir(), 'quorate-build-'));
-  await cp(path.join(here, 'build-if-stale.mjs'), path.join(dir, 'scripts/build-if-stale.mjs'));
-  await symlink(path.join(here, '../node_modules'), path.join(dir, 'node_modules'));
+  await cp(path.join(here, 'build-if-stale.mjs'), path.join(dir, 'dev/scripts/build-if-stale.mjs'));
+  await symlink(path.join(here, '../../node_modules'), path.join(dir, 'node_modules'));
   // The least of a library: checking all of it took most of these tests.
   const lib = { lib: ['es5'], skipLibCheck: true, types: [] };
   const compilerOptions = { module: 'nodenext', outDir: 'dist', rootDir: '.', ...lib };
@@ -34,7 +34,7 @@ function put(name: string, text: string): Promise<void> {
 }
 
 function build() {
-  return runProgram(path.join(dir, 'scripts/build-if-stale.mjs'));
+  return runProgram(path.join(dir, 'dev/scripts/build-if-stale.mjs'));
 }
 
 async function built(): Promise<string[]> {
@@ -60,11 +60,11 @@ describe('build-if-stale', () => {
   });
 
   it('fails when the compiler does, and tries again the next time', async () => {
-    await put('one.ts', 'export const one: string = 1;');
+    await put('one.ts', 'export const one = ;');
     for (let time = 0; time < 2; time += 1) {
       const { code, out, err } = await build();
       expect(code).toBe(1);
-      expect(out).toContain('one.ts(1,14): error');
+      expect(out).toContain('one.ts(1,20): error');
       expect(err).toContain('the build failed');
     }
   });

@@ -7,7 +7,7 @@ import path from 'node:path';
 import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 
-const root = path.resolve(fileURLToPath(import.meta.url), '../..');
+const root = path.resolve(fileURLToPath(import.meta.url), '../../..');
 /** What is written in Go: the peers of Raft and of gossip, and the judge of histories. */
 const PROGRAMS = ['peer', 'gossip', 'porcupine'];
 const OWN_OPTIONS = ['--long', '--build-only'];
@@ -38,20 +38,22 @@ if (go === undefined) {
   process.exit(process.env.CI === 'true' ? 1 : 0);
 }
 for (const name of PROGRAMS) {
-  const cwd = path.join(root, 'interop/go', name);
+  const cwd = path.join(root, 'dev/interop/go', name);
   run(go, ['build', '-trimpath', '-o', `../bin/${name}`, '.'], { cwd });
 }
 // The peer once more, with the last version that does not know pre-votes.
 const old = ['-modfile=before17.mod', '-tags=before17', '-o', '../bin/peer-before17'];
-run(go, ['build', '-trimpath', ...old, '.'], { cwd: path.join(root, 'interop/go/peer') });
+run(go, ['build', '-trimpath', ...old, '.'], { cwd: path.join(root, 'dev/interop/go/peer') });
 // The agent of serf, as it is.
 const serf = 'github.com/hashicorp/serf/cmd/serf';
-const gossip = path.join(root, 'interop/go/gossip');
+const gossip = path.join(root, 'dev/interop/go/gossip');
 run(go, ['build', '-trimpath', '-o', '../bin/serf', serf], { cwd: gossip });
 if (!args.includes('--build-only')) {
-  run(process.execPath, ['scripts/build-if-stale.mjs']);
+  run(process.execPath, ['dev/scripts/build-if-stale.mjs']);
   const runner = vitestCommand();
   const rest = args.filter((arg) => !OWN_OPTIONS.includes(arg));
   const env = { ...process.env, INTEROP_LONG: args.includes('--long') ? '1' : '' };
-  run(process.execPath, [runner, 'run', '--config', 'interop/vitest.config.ts', ...rest], { env });
+  run(process.execPath, [runner, 'run', '--config', 'dev/interop/vitest.config.ts', ...rest], {
+    env,
+  });
 }

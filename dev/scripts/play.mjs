@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
 const PORT = 4173;
-const root = new URL('../', import.meta.url);
+const root = new URL('../../', import.meta.url);
 const target = new URL('dist/playground.html', root);
 
 async function bundle(name) {
@@ -19,17 +19,17 @@ async function bundle(name) {
     format: 'iife',
     minify: true,
     target: 'es2022',
-    tsconfig: fileURLToPath(new URL('playground/page/tsconfig.json', root)),
+    tsconfig: fileURLToPath(new URL('examples/playground/page/tsconfig.json', root)),
     write: false,
   });
   return outputFiles[0].text.trim();
 }
 
 const [script, style] = await Promise.all([
-  bundle('playground/page/main.tsx'),
-  bundle('playground/page/style.css'),
+  bundle('examples/playground/page/main.tsx'),
+  bundle('examples/playground/page/styles/style.css'),
 ]);
-const template = await readFile(new URL('playground/page/index.html', root), 'utf8');
+const template = await readFile(new URL('examples/playground/page/index.html', root), 'utf8');
 const page = template
   .replace('/* style */', () => style)
   .replace('/* script */', () => script.replaceAll('</script', '<\\/script'));

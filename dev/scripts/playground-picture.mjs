@@ -4,7 +4,7 @@ import process from 'node:process';
 import { fileURLToPath } from 'node:url';
 import puppeteer from 'puppeteer-core';
 
-const root = new URL('../', import.meta.url);
+const root = new URL('../../', import.meta.url);
 const page = new URL('dist/playground.html', root).href;
 const folder = new URL('docs/pictures/', root);
 

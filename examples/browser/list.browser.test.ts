@@ -4,8 +4,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { BROWSERS, newProfile, type Profile } from '../../testing/browser/browser.ts';
-import { ROOT } from '../../testing/tidy/source-tree.ts';
+import { BROWSERS, newProfile, type Profile } from '../../dev/browser/browser.ts';
+import { ROOT } from '../../dev/root.ts';
 
 /** The port of the page; the next 13 are those of the servers. */
 const FIRST_PORTS = { chromium: 18_100, firefox: 18_200 };
@@ -13,7 +13,7 @@ const WAIT_MS = 30_000;
 
 /** Opens the list, and gives functions for what a person does there. */
 async function openList(profile: Profile, url: string) {
-  const tab = await profile.openTab('testing/browser/pages/ground.ts');
+  const tab = await profile.openTab('dev/browser/pages/ground.ts');
   const { page } = tab;
   await page.goto(url);
   return {

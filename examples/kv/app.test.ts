@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { replicatedMap, startReplica } from 'quorate/replica';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freeAddress } from '../../interop/suite/ports.ts';
-import { silentLogger } from '../../raft/logger.ts';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
 import { storeApp } from './app.ts';
 
 const records = replicatedMap<string, unknown>();

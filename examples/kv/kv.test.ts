@@ -3,12 +3,12 @@ import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { killChildren } from '../../interop/suite/child-process.ts';
-import { freeAddress } from '../../interop/suite/ports.ts';
-import { waitFor } from '../../interop/suite/wait.ts';
-import { requestOf } from '../readme/commands.ts';
-import { buildFirst, runProgram, startProgram } from './program.ts';
-import { blocksOf, example, ThreeProcesses } from './three-processes.ts';
+import { requestOf } from '../../dev/pages/commands.ts';
+import { killChildren } from '../../dev/processes/cluster/child-process.ts';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
+import { blocksOf, example, ThreeProcesses } from '../../dev/processes/cluster/three-processes.ts';
+import { waitFor } from '../../dev/processes/cluster/wait.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);

@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { BROWSERS, newProfile, type Profile, type Tab } from '../testing/browser/browser.ts';
-import { runSimulation } from '../testing/sim/simulator.ts';
+import { BROWSERS, newProfile, type Profile, type Tab } from '../../dev/browser/browser.ts';
+import { runSimulation } from '../../dev/sim/raft/simulator.ts';
 import { lessons } from './world/lessons.ts';
 
 const PAGE = 'dist/playground.html';
@@ -11,7 +11,7 @@ const PAGE = 'dist/playground.html';
 const REAL_TIME = '7';
 
 beforeAll(async () => {
-  await promisify(execFile)(process.execPath, ['scripts/play.mjs', '--build-only']);
+  await promisify(execFile)(process.execPath, ['dev/scripts/play.mjs', '--build-only']);
 });
 
 async function open(profile: Profile, width = 1280): Promise<Tab['page']> {

@@ -1,4 +1,4 @@
-import type { LogFields } from '../../raft/logger.ts';
+import type { LogFields } from '../../internal/log/logger.ts';
 import type { PacketMessage } from '../wire/packet.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
 import type { Endpoint } from './address.ts';

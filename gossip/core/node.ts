@@ -3,14 +3,14 @@ import type { StateEntries } from '../member-state.ts';
 import type { Query, UserEvent } from '../serf-messages.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
 import type { Endpoint } from './address.ts';
-import { BroadcastQueue } from './broadcast-queue.ts';
 import type { GossipConfig } from './config.ts';
 import type { Effects } from './effect.ts';
-import { Health } from './health.ts';
 import type { Now } from './input.ts';
-import { type Member, newMember } from './member.ts';
-import { MemberList } from './member-list.ts';
-import { RecentMessages } from './recent-messages.ts';
+import { type Member, newMember } from './members/member.ts';
+import { MemberList } from './members/member-list.ts';
+import { Health } from './probing/health.ts';
+import { BroadcastQueue } from './spreading/broadcast-queue.ts';
+import { RecentMessages } from './spreading/recent-messages.ts';
 import { type Timer, Timers } from './timers.ts';
 
 /** What happens when a timer fires. */

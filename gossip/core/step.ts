@@ -2,16 +2,22 @@ import type { PacketMessage } from '../wire/packet.ts';
 import type { Endpoint } from './address.ts';
 import type { Effects } from './effect.ts';
 import type { GossipInput, InputOf, Now } from './input.ts';
-import { onLeave } from './leave.ts';
-import { publishState } from './member-states.ts';
-import { announceSelf, onAlive, onDead, onSuspect, raiseIncarnation } from './membership.ts';
+import {
+  announceSelf,
+  onAlive,
+  onDead,
+  onSuspect,
+  raiseIncarnation,
+} from './members/alive-suspect-dead.ts';
+import { onLeave } from './members/leave.ts';
+import { publishState } from './members/shared-state.ts';
 import type { GossipNode } from './node.ts';
-import { onIndirectPing, onPing, onStreamPing } from './ping.ts';
-import { onAck, onNack, probeNext } from './probe.ts';
-import { onJoin, onPushPull, pushPull } from './push-pull.ts';
-import { reconnect } from './reconnect.ts';
-import { onUserMessage, sendEvent } from './serf.ts';
-import { spreadNews } from './spread-news.ts';
+import { onIndirectPing, onPing, onStreamPing } from './probing/ping.ts';
+import { onAck, onNack, probeNext } from './probing/probe.ts';
+import { onJoin, onPushPull, pushPull } from './spreading/push-pull.ts';
+import { reconnect } from './spreading/reconnect.ts';
+import { onUserMessage, sendEvent } from './spreading/serf.ts';
+import { spreadNews } from './spreading/spread-news.ts';
 
 type Rule<K extends GossipInput['kind']> = (
   node: GossipNode,

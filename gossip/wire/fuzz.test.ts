@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { collectGarbage } from '../../dev/processes/peer/memory.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
-import { collectGarbage } from '../../interop/peer/memory.ts';
 import type { WireOptions } from '../messages.ts';
 import { GossipError } from './errors.ts';
 import { nodeCipher } from './node-cipher.ts';
@@ -13,7 +13,7 @@ import { StreamReader } from './stream.ts';
 const { GOSSIP_FUZZ: count = '20000' } = process.env;
 const MEBIBYTE = 1024 * 1024;
 
-const url = new URL('../../interop/vectors/gossip.json', import.meta.url);
+const url = new URL('../../dev/interop/vectors/gossip.json', import.meta.url);
 const vectors: readonly { readonly hex: string; readonly key?: string; readonly label?: string }[] =
   JSON.parse(readFileSync(url, 'utf8'));
 /** What Go wrote, without keys and labels: most damage would go no further than these. */

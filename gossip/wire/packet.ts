@@ -1,6 +1,6 @@
 /** UDP packets. Layers, outermost first: label, encryption, CRC-32, compression, compound. */
 import { concatBytes, copyBytes, utf8 } from '../../internal/bytes.ts';
-import { crc32 } from '../../internal/crc32.ts';
+import { crc32 } from '../../internal/checksum/crc32.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import type { Message, WireOptions } from '../messages.ts';
 import { decodeMapMessage, decoding, encodeMapMessage, MessageType } from './codec.ts';

@@ -6,7 +6,7 @@ import { nodeCipher } from './node-cipher.ts';
 import { decodePacket, encodePacket } from './packet.ts';
 import { encodeStream, StreamReader } from './stream.ts';
 
-/** What the Go program says of one message; see interop/go/gossip/vectors. */
+/** What the Go program says of one message; see dev/interop/go/gossip/vectors. */
 interface Described {
   readonly type: number;
   readonly fields?: Readonly<Record<string, unknown>>;
@@ -25,7 +25,7 @@ interface Vector {
   readonly hex: string;
 }
 
-const url = new URL('../../interop/vectors/gossip.json', import.meta.url);
+const url = new URL('../../dev/interop/vectors/gossip.json', import.meta.url);
 const vectors: readonly Vector[] = JSON.parse(readFileSync(url, 'utf8'));
 
 const types: Record<Message['kind'], number> = {

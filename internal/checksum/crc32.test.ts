@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import { randomInteger, seededRandom } from '../internal/random.ts';
+import { utf8 } from '../bytes.ts';
+import { randomInteger, seededRandom } from '../random.ts';
 import { crc32, crc32InJavaScript } from './crc32.ts';
 
 function bitByBit(bytes: Uint8Array): number {

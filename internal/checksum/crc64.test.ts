@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { utf8 } from './bytes.ts';
+import { utf8 } from '../bytes.ts';
 import { Crc64 } from './crc64.ts';
 
 const POLYNOMIAL = 0xc96c5795d7870f42n;

@@ -1,4 +1,4 @@
-import { bytesToBase64 } from './base64.ts';
+import { bytesToBase64 } from '../base64.ts';
 
 /** One log line before it is formatted. */
 export interface LogRecord {

@@ -1,8 +1,8 @@
-import { formatHclogLine, type LogRecord, writesAsHclog } from '../internal/hclog.ts';
-import { harmlessOutput, type LineOutput, standardError } from '../internal/log-output.ts';
+import { formatHclogLine, type LogRecord, writesAsHclog } from './hclog.ts';
+import { harmlessOutput, type LineOutput, standardError } from './log-output.ts';
 import { type LogFields, type Logger, type LogLevel, logLevels } from './logger.ts';
 
-export type { LineOutput } from '../internal/log-output.ts';
+export type { LineOutput } from './log-output.ts';
 
 /**
  * A logger that writes hclog's lines. It is what a node uses without a logger of the user, so that

@@ -1,4 +1,4 @@
-import { utf8 } from './bytes.ts';
+import { utf8 } from '../bytes.ts';
 import { formatHclogJSON, formatHclogLine } from './hclog.ts';
 
 /** Writes bytes without waiting, as far as there is room. */

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { openSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { afterEach, describe, expect, it } from 'vitest';
-import { bundleProgram } from '../testing/bundled-program.ts';
+import { bundleProgram } from '../../dev/fixtures/bundled-program.ts';
 import { harmlessOutput, standardError } from './log-output.ts';
 
 const children: ChildProcess[] = [];

@@ -1,5 +1,5 @@
-import { hasMethod } from '../internal/has-method.ts';
-import { checkObject } from './arguments.ts';
+import { checkObject } from '../checks.ts';
+import { hasMethod } from '../has-method.ts';
 
 /** The fields of a log line, in the order in which they are printed. */
 export type LogFields = Readonly<Record<string, unknown>>;

@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { standardError } from '../internal/log-output.ts';
+import { standardError } from './log-output.ts';
 import { type LogFields, type Logger, silentLogger } from './logger.ts';
 import { PartLogger } from './part-logger.ts';
 

@@ -1,7 +1,7 @@
-import { hasMethod } from '../internal/has-method.ts';
-import { writesAsHclog } from '../internal/hclog.ts';
-import { standardError } from '../internal/log-output.ts';
+import { hasMethod } from '../has-method.ts';
+import { writesAsHclog } from './hclog.ts';
 import { newLineLogger } from './line-logger.ts';
+import { standardError } from './log-output.ts';
 import type { LogFields, Logger } from './logger.ts';
 
 /** A part of a node that logs; the node sets its logger at start. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { Timestamp, ZERO_TIME } from '../timestamp.ts';
+import { Timestamp, ZERO_TIME } from '../time/timestamp.ts';
 import { Decoder } from './decode.ts';
 import { Encoder } from './encode.ts';
 import { MsgpackError } from './error.ts';

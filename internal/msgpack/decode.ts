@@ -1,5 +1,5 @@
 import { sliceOf } from '../slab.ts';
-import { type Timestamp, ZERO_TIME } from '../timestamp.ts';
+import { type Timestamp, ZERO_TIME } from '../time/timestamp.ts';
 import { hexByte, MsgpackError } from './error.ts';
 import { Scanner } from './scan.ts';
 import { decodeTime } from './timestamp.ts';

@@ -2,7 +2,7 @@ import {
   SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH,
   sharedTimestamp,
   type Timestamp,
-} from '../timestamp.ts';
+} from '../time/timestamp.ts';
 import { MsgpackError } from './error.ts';
 
 /** How far a `Date` reaches from the epoch, in seconds; Go's times reach further. */

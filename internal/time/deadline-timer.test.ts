@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { VirtualTime } from '../testing/runtime-fixture.ts';
+import { VirtualTime } from '../../dev/fixtures/runtime.ts';
 import { DeadlineTimer } from './deadline-timer.ts';
 
 function setUp() {

@@ -1,8 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { headerOf, voters } from '../../dev/fixtures/core.ts';
+import { HookedStore } from '../../dev/fixtures/hooked-store.ts';
+import { diskSnapshots } from '../../dev/fixtures/recovery.ts';
+import { TestCluster, type TestNode } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { headerOf, voters } from '../../testing/core-fixture.ts';
-import { diskSnapshots } from '../../testing/recovery-fixture.ts';
-import { HookedStore, TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
+import { bootstrapCluster } from '../bootstrap.ts';
 import type { Configuration } from '../configuration.ts';
 import { ErrPipelineReplicationNotSupported } from '../errors.ts';
 import {
@@ -12,8 +14,7 @@ import {
   RequestVoteRequest,
   TimeoutNowRequest,
   type WithRPCHeader,
-} from '../messages.ts';
-import { bootstrapCluster } from '../recover.ts';
+} from '../ports/messages.ts';
 import { recoverCluster } from '../recover-cluster.ts';
 
 /** The ID that a node shows of its cluster. */

@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { InmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
-import { firstOf, type Led, led, stranger } from '../../testing/behaviour-fixture.ts';
+import { firstOf, type Led, led, stranger } from '../../dev/fixtures/behaviour.ts';
 import {
   command,
   elect,
@@ -12,18 +10,14 @@ import {
   only,
   step,
   theOnly,
-} from '../../testing/core-fixture.ts';
-import {
-  AbleHookedStore,
-  Gate,
-  HookedStore,
-  ListFSM,
-  logOf,
-  TestCluster,
-} from '../../testing/runtime-fixture.ts';
+} from '../../dev/fixtures/core.ts';
+import { AbleHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, logOf, TestCluster } from '../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { InmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { Configuration } from '../configuration.ts';
 import { ErrLeadershipLost, ErrLogNotFound, ErrRaftShutdown } from '../errors.ts';
-import { AppendEntriesRequest, RequestVoteRequest } from '../messages.ts';
+import { AppendEntriesRequest, RequestVoteRequest } from '../ports/messages.ts';
 import { RaftState } from '../state.ts';
 
 /** A node that was never bootstrapped, and a transport that speaks in anybody's name. */

@@ -1,21 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { typedFSM } from '../index.ts';
-import { MAX_RAW_BYTES, Scanner } from '../internal/msgpack/scan.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { checkedMeta, checkName, copyConfiguration } from '../raft/arguments.ts';
-import { type Config, defaultConfig, validateConfig } from '../raft/config.ts';
-import {
-  Configuration,
-  ConfigurationChangeCommand,
-  nextConfiguration,
-} from '../raft/configuration.ts';
-import { LogType } from '../raft/log.ts';
-import { AppendEntriesRequest } from '../raft/messages.ts';
-import { validateCommand } from '../raft/validate-command.ts';
-import { encodeParts } from '../transport/wire.ts';
-import { MAX_ENTRIES } from '../transport/wire-structs.ts';
-import { MockFSM } from './kit/mock-fsm.ts';
+import { typedFSM } from '../../index.ts';
+import { MAX_RAW_BYTES, Scanner } from '../../internal/msgpack/scan.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { MockFSM } from '../../testing/kit/mock-fsm.ts';
+import { encodeParts } from '../../transport/network/wire.ts';
+import { MAX_ENTRIES } from '../../transport/network/wire-structs.ts';
+import { checkedMeta, checkName, copyConfiguration } from '../arguments.ts';
+import { type Config, defaultConfig, validateConfig } from '../config.ts';
+import { Configuration, ConfigurationChangeCommand, nextConfiguration } from '../configuration.ts';
+import { LogType } from '../ports/log.ts';
+import { AppendEntriesRequest } from '../ports/messages.ts';
+import { validateCommand } from '../validate-command.ts';
 
 const fsm = typedFSM<unknown, void, void>({ apply() {}, snapshot: () => [], restore() {} });
 const nested = (depth: number): unknown => JSON.parse('['.repeat(depth) + ']'.repeat(depth));
@@ -77,7 +73,7 @@ function restored(index: number): void {
 }
 
 describe('the limits that docs/limits.md names', () => {
-  const page = readFileSync(new URL('../docs/limits.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../../docs/limits.md', import.meta.url), 'utf8');
   const [, given = ''] = /## What callers pass\n([\s\S]*?)\n## /.exec(page) ?? [];
 
   it('are those that are tried here', () => {

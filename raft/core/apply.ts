@@ -1,8 +1,8 @@
-import { settleClusterID } from './cluster-id.ts';
-import { settleConfiguration } from './configurations.ts';
+import { settleClusterID } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
-import { confirmSnapshot } from './interrupted-restore.ts';
-import type { NodeState } from './node.ts';
+import { settleConfiguration } from './membership/configurations.ts';
+import type { NodeState } from './new-node.ts';
+import { confirmSnapshot } from './snapshot/interrupted-restore.ts';
 
 /**
  * All servers (§5.3): entries up to `commitIndex` are committed. Sends them to the FSM, in order.

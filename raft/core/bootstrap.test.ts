@@ -11,12 +11,12 @@ import {
   voteBy,
   voteFor,
   voters,
-} from '../../testing/core-fixture.ts';
+} from '../../dev/fixtures/core.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
-import { LogType } from '../log.ts';
+import { LogType } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import type { NodeState } from './node.ts';
+import type { NodeState } from './new-node.ts';
 
 const three = voters('a', 'b', 'c');
 

@@ -1,9 +1,9 @@
 import { type Configuration, checkConfiguration, hasVote } from '../configuration.ts';
 import { asError, ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
-import type { Log } from '../log.ts';
+import type { Log } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import { configurationProposal, noteEntries } from './configurations.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
+import { configurationProposal, noteEntries } from './membership/configurations.ts';
+import { lastIndexOf, type NodeState } from './new-node.ts';
 import type { Rule } from './rule.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { entry, newLeader, peerOf, voteFor } from '../../testing/core-fixture.ts';
+import { entry, newLeader, peerOf, voteFor } from '../../dev/fixtures/core.ts';
 import { type Effect, Effects, isDurable } from './effect.ts';
 
 const told: Effect = { kind: 'settle', requestID: 1, value: undefined };

@@ -1,14 +1,14 @@
 import type { ServerAddress, ServerID } from '../configuration.ts';
-import type { Log } from '../log.ts';
+import type { FailedHeartbeatObservation, ObservationData } from '../observation.ts';
+import type { Log } from '../ports/log.ts';
 import type {
   AppendEntriesRequest,
   RequestPreVoteRequest,
   RequestVoteRequest,
   RPCReply,
-} from '../messages.ts';
-import type { FailedHeartbeatObservation, ObservationData } from '../observation.ts';
-import type { PeerName } from '../transport.ts';
-import type { Candidacy } from './candidacy.ts';
+} from '../ports/messages.ts';
+import type { PeerName } from '../ports/transport.ts';
+import type { Candidacy } from './election/candidacy.ts';
 import type { MainInput, Proposal } from './input.ts';
 import type { RequestID } from './request-id.ts';
 import type {

@@ -13,11 +13,11 @@ import {
   step,
   timersOf,
   voters,
-} from '../../testing/core-fixture.ts';
+} from '../../dev/fixtures/core.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { RaftState } from '../state.ts';
-import { noteConfiguration, settleConfiguration } from './configurations.ts';
 import type { Effects } from './effect.ts';
+import { noteConfiguration, settleConfiguration } from './membership/configurations.ts';
 
 describe('a follower whose heartbeat timer fires', () => {
   it('sets the timer again if it had contact recently (S26)', () => {

@@ -1,8 +1,8 @@
 import { hasVote } from '../configuration.ts';
 import type { Effects } from './effect.ts';
-import { campaign } from './election.ts';
+import { campaign } from './election/election.ts';
 import type { Now } from './input.ts';
-import { lastIndexOf, type NodeState, termOf } from './node.ts';
+import { lastIndexOf, type NodeState, termOf } from './new-node.ts';
 import { setLeader } from './role.ts';
 import { randomTimeoutMs } from './timeouts.ts';
 

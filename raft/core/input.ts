@@ -1,6 +1,6 @@
-import type { Timestamp } from '../../internal/timestamp.ts';
+import type { Timestamp } from '../../internal/time/timestamp.ts';
 import type { Configuration, ConfigurationChange, ServerID } from '../configuration.ts';
-import type { LogType } from '../log.ts';
+import type { LogType } from '../ports/log.ts';
 import type {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -12,10 +12,10 @@ import type {
   RequestVoteResponse,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../messages.ts';
-import type { PeerName } from '../transport.ts';
-import type { Candidacy } from './candidacy.ts';
-import type { CoreConfig } from './node.ts';
+} from '../ports/messages.ts';
+import type { PeerName } from '../ports/transport.ts';
+import type { Candidacy } from './election/candidacy.ts';
+import type { CoreConfig } from './new-node.ts';
 import type { RequestID } from './request-id.ts';
 import type { CatchUp, Leadership, Progress, Transfer, TransferOffer } from './state.ts';
 import type { PeerTimerName, TimerName } from './timeouts.ts';

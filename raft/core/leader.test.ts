@@ -17,10 +17,10 @@ import {
   timersOf,
   voteBy,
   voters,
-} from '../../testing/core-fixture.ts';
+} from '../../dev/fixtures/core.ts';
 import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../configuration.ts';
 import { ErrLeadershipLost } from '../errors.ts';
-import { LogType } from '../log.ts';
+import { LogType } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
 import { Effects } from './effect.ts';
 import { endLeadership } from './leader.ts';

@@ -1,15 +1,15 @@
 import { ErrLeadershipLost, ErrNotLeader } from '../errors.ts';
-import { LogType } from '../log.ts';
-import { endCatchUp } from './catch-up.ts';
-import { firstNoopData } from './cluster-id.ts';
-import { Commitment } from './commitment.ts';
+import { LogType } from '../ports/log.ts';
+import { firstNoopData } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
+import { endTransfer } from './election/leadership-transfer.ts';
 import type { Now } from './input.ts';
-import { endTransfer } from './leadership-transfer.ts';
-import { updatePeers } from './membership.ts';
-import { describeNode, lastIndexOf, type NodeState } from './node.ts';
-import { dispatch } from './proposal.ts';
-import { abandonRestore } from './restore.ts';
+import { updatePeers } from './membership/membership.ts';
+import { endCatchUp } from './membership/new-server.ts';
+import { describeNode, lastIndexOf, type NodeState } from './new-node.ts';
+import { Commitment } from './replication/commitment.ts';
+import { dispatch } from './replication/proposal.ts';
+import { abandonRestore } from './snapshot/restore.ts';
 import { Leadership } from './state.ts';
 
 /**

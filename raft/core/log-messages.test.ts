@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   appendBy,
   appendReplied,
@@ -19,12 +18,13 @@ import {
   voteFor,
   voteFrom,
   voters,
-} from '../../testing/core-fixture.ts';
-import { KeptLog } from '../../testing/log-fixture.ts';
+} from '../../dev/fixtures/core.ts';
+import { KeptLog } from '../../dev/fixtures/log.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { LogType } from '../log.ts';
-import { RequestPreVoteRequest } from '../messages.ts';
-import type { NodeState } from './node.ts';
+import { LogType } from '../ports/log.ts';
+import { RequestPreVoteRequest } from '../ports/messages.ts';
+import type { NodeState } from './new-node.ts';
 
 type Options = Parameters<typeof newNode>[0];
 

@@ -7,7 +7,7 @@ import {
   selfOf,
   voteFor,
   voters,
-} from '../../testing/core-fixture.ts';
+} from '../../dev/fixtures/core.ts';
 import { RaftState } from '../state.ts';
 import {
   checkInvariants,
@@ -17,7 +17,7 @@ import {
   NodeState,
   noConfigurations,
   termOf,
-} from './node.ts';
+} from './new-node.ts';
 import { TermIndex } from './term-index.ts';
 
 describe('a node that has just been started', () => {

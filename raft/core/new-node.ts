@@ -1,14 +1,14 @@
 import { AssertionError } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import type { Logger } from '../../internal/log/logger.ts';
 import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID } from '../configuration.ts';
 import type { RaftError } from '../errors.ts';
-import type { Logger } from '../logger.ts';
-import type { RPCHeader } from '../messages.ts';
+import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
-import { Addresses } from './addresses.ts';
-import type { Candidacy } from './candidacy.ts';
+import type { Candidacy } from './election/candidacy.ts';
 import { LimitedLog } from './limited-log.ts';
+import { Addresses } from './replication/peer-addresses.ts';
 import type {
   ClusterID,
   DeadLeader,

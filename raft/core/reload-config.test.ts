@@ -12,11 +12,11 @@ import {
   step,
   theOnly,
   timersOf,
-} from '../../testing/core-fixture.ts';
+} from '../../dev/fixtures/core.ts';
 import { RaftState } from '../state.ts';
 import { Effects } from './effect.ts';
 import type { ReloadedConfig } from './input.ts';
-import type { NodeState } from './node.ts';
+import type { NodeState } from './new-node.ts';
 import { setLeader } from './role.ts';
 
 function reload(node: NodeState, changes: Partial<ReloadedConfig>): Effects {

@@ -1,6 +1,6 @@
 import { RaftState } from '../state.ts';
-import { limitCandidacy } from './election.ts';
-import { sendHeartbeat } from './heartbeat.ts';
+import { limitCandidacy } from './election/election.ts';
+import { sendHeartbeat } from './replication/heartbeat.ts';
 import type { Rule } from './rule.ts';
 
 /**

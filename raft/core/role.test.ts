@@ -10,11 +10,11 @@ import {
   recordingLogger,
   step,
   timersOf,
-} from '../../testing/core-fixture.ts';
-import { TimeoutNowRequest } from '../messages.ts';
+} from '../../dev/fixtures/core.ts';
+import { TimeoutNowRequest } from '../ports/messages.ts';
 import { RaftState } from '../state.ts';
 import { Effects } from './effect.ts';
-import { checkInvariants, type NodeState } from './node.ts';
+import { checkInvariants, type NodeState } from './new-node.ts';
 import { becomeCandidate, becomeFollower, becomeShutdown, setLeader } from './role.ts';
 
 function performing(change: (out: Effects) => void): Effects {

@@ -1,10 +1,10 @@
 import type { ServerAddress, ServerID } from '../configuration.ts';
 import { RaftState } from '../state.ts';
-import { Candidacy } from './candidacy.ts';
 import type { Effects } from './effect.ts';
+import { Candidacy } from './election/candidacy.ts';
 import type { Now } from './input.ts';
 import { endLeadership } from './leader.ts';
-import { describeNode, type NodeState } from './node.ts';
+import { describeNode, type NodeState } from './new-node.ts';
 import { randomTimeoutMs } from './timeouts.ts';
 
 /** Sets the known leader and notifies observers if it changed. Go: `setLeader`. */

@@ -6,10 +6,10 @@ import type {
   ServerID,
 } from '../configuration.ts';
 import type { RaftError } from '../errors.ts';
-import type { PeerName } from '../transport.ts';
-import type { Candidacy } from './candidacy.ts';
-import type { Commitment } from './commitment.ts';
-import { PendingReads } from './pending-reads.ts';
+import type { PeerName } from '../ports/transport.ts';
+import type { Candidacy } from './election/candidacy.ts';
+import { PendingReads } from './read/pending-reads.ts';
+import type { Commitment } from './replication/commitment.ts';
 import type { RequestID } from './request-id.ts';
 
 /** A saved vote: the candidate and the term. */

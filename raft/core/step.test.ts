@@ -16,10 +16,14 @@ import {
   timersOf,
   voteBy,
   voters,
-} from '../../testing/core-fixture.ts';
+} from '../../dev/fixtures/core.ts';
 import { ConfigurationChangeCommand } from '../configuration.ts';
 import { ErrRaftShutdown } from '../errors.ts';
-import { InstallSnapshotRequest, RequestPreVoteRequest, TimeoutNowRequest } from '../messages.ts';
+import {
+  InstallSnapshotRequest,
+  RequestPreVoteRequest,
+  TimeoutNowRequest,
+} from '../ports/messages.ts';
 import { RaftState } from '../state.ts';
 import { applyCommitted } from './apply.ts';
 import { Effects } from './effect.ts';

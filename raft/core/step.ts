@@ -1,38 +1,45 @@
 import { unreachable } from '../../internal/assert.ts';
 import { ErrRaftShutdown } from '../errors.ts';
 import { RaftState } from '../state.ts';
-import { onAppendEntries } from './append-entries.ts';
+import { settleClusterID } from './admit/cluster-id.ts';
+import { validateRequest } from './admit/sender-identity.ts';
 import { applyCommitted } from './apply.ts';
 import { onBootstrap } from './bootstrap.ts';
-import { acceptsAnswer, catchUpOf, onAnswerTaken, onCatchUpTimer } from './catch-up.ts';
-import { settleClusterID } from './cluster-id.ts';
-import { onSnapshotConfiguration, onSnapshotTaken } from './compaction.ts';
-import { howVoteEnded, settleConfiguration } from './configurations.ts';
+import type { Effects } from './effect.ts';
 import {
   onDeadLeaderTimeout,
   onDisconnected,
   onFollowerPreVote,
   onLeaderRefuses,
-} from './dead-leader.ts';
-import type { Effects } from './effect.ts';
-import { onElectionTimeout, onPreVoteReply, onVoteReply } from './election.ts';
-import { onHeartbeatTimeout } from './follower.ts';
-import { sendHeartbeat } from './heartbeat.ts';
-import type { MainInput, Now, PeerInput } from './input.ts';
-import { onInstallSnapshot, onSnapshotReceived } from './install-snapshot.ts';
+} from './election/dead-leader.ts';
+import { onElectionTimeout, onPreVoteReply, onVoteReply } from './election/election.ts';
 import {
   onTargetFailed,
   onTimeoutNowReply,
   onTransfer,
   onTransferTimeout,
-} from './leadership-transfer.ts';
-import { onLeaseTimeout } from './lease.ts';
-import { onCatchUp, onChangeConfiguration, onStopCatchUp } from './membership.ts';
-import { checkInvariants, type NodeState } from './node.ts';
-import { onAppendReply, onHeartbeatReply, onSnapshotReply } from './peer-replies.ts';
-import { onRequestPreVote } from './pre-vote.ts';
-import { onPropose } from './proposal.ts';
+} from './election/leadership-transfer.ts';
+import { onLeaseTimeout } from './election/lease.ts';
+import { onRequestPreVote } from './election/pre-vote.ts';
+import { onRequestVote } from './election/request-vote.ts';
+import { onTimeoutNow, onTransferConfirmed } from './election/timeout-now.ts';
+import { onHeartbeatTimeout } from './follower.ts';
+import type { MainInput, Now, PeerInput } from './input.ts';
+import { howVoteEnded, settleConfiguration } from './membership/configurations.ts';
+import { onCatchUp, onChangeConfiguration, onStopCatchUp } from './membership/membership.ts';
+import {
+  acceptsAnswer,
+  catchUpOf,
+  onAnswerTaken,
+  onCatchUpTimer,
+} from './membership/new-server.ts';
+import { checkInvariants, type NodeState } from './new-node.ts';
+import { askHeldReads, onReadIndex, onVerify } from './read/verify-leader.ts';
 import { onReloadConfig } from './reload-config.ts';
+import { onAppendEntries } from './replication/append-entries.ts';
+import { sendHeartbeat } from './replication/heartbeat.ts';
+import { onAppendReply, onHeartbeatReply, onSnapshotReply } from './replication/peer-replies.ts';
+import { onPropose } from './replication/proposal.ts';
 import {
   onAppendSent,
   onEntriesUnavailable,
@@ -40,15 +47,18 @@ import {
   onSenderReady,
   onSendFailed,
   sendCommitIndex,
-} from './replication.ts';
-import { onRequestVote } from './request-vote.ts';
-import { onRestore, onRestoreStored, onRestoreVerified, onRestoreWritten } from './restore.ts';
+} from './replication/replication.ts';
 import { becomeFollower, becomeShutdown, enterFollower } from './role.ts';
 import type { InputOf, PeerRule, Rule } from './rule.ts';
-import { validateRequest } from './sender.ts';
+import { onSnapshotConfiguration, onSnapshotTaken } from './snapshot/compaction.ts';
+import { onInstallSnapshot, onSnapshotReceived } from './snapshot/install-snapshot.ts';
+import {
+  onRestore,
+  onRestoreStored,
+  onRestoreVerified,
+  onRestoreWritten,
+} from './snapshot/restore.ts';
 import { followNewerTerm } from './term.ts';
-import { onTimeoutNow, onTransferConfirmed } from './timeout-now.ts';
-import { askHeldReads, onReadIndex, onVerify } from './verify-leader.ts';
 
 /** The rule for each input of the main lane. */
 const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { at, elect, kindsOf, newNode, voteFor } from '../../testing/core-fixture.ts';
+import { at, elect, kindsOf, newNode, voteFor } from '../../dev/fixtures/core.ts';
 import { RaftState } from '../state.ts';
 import { Effects } from './effect.ts';
 import { followNewerTerm } from './term.ts';

@@ -1,7 +1,7 @@
-import { hasMethod } from '../internal/has-method.ts';
-import { describe } from './arguments.ts';
-import type { Configuration } from './configuration.ts';
-import { RaftError } from './errors.ts';
+import { describe } from '../../internal/checks.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import type { Configuration } from '../configuration.ts';
+import { RaftError } from '../errors.ts';
 import type { Log, MaybePromise } from './log.ts';
 import type { SnapshotSink } from './snapshot.ts';
 

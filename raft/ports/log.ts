@@ -1,5 +1,5 @@
-import { hasMethod } from '../internal/has-method.ts';
-import type { Timestamp } from '../internal/timestamp.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import type { Timestamp } from '../../internal/time/timestamp.ts';
 
 /**
  * The type of a log entry. The numbers are Go's; they are in messages and on disk. Go: `LogType`.

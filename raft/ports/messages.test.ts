@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { utf8, utf8ToString } from '../internal/bytes.ts';
-import { ChannelClosedError } from '../internal/channel.ts';
-import { ErrKeyNotFound } from './errors.ts';
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { ChannelClosedError } from '../../internal/channel.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { ErrKeyNotFound } from '../errors.ts';
+import { RaftState, raftStateToString } from '../state.ts';
 import { type FSM, isBatchingFSM, isConfigurationStore } from './fsm.ts';
-import { silentLogger } from './logger.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from './messages.ts';
 import {
   isAtomicStable,
@@ -14,7 +15,6 @@ import {
   readUint64,
   type StableStore,
 } from './stable.ts';
-import { RaftState, raftStateToString } from './state.ts';
 import {
   RPC,
   type RPCResponse,

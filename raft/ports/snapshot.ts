@@ -1,5 +1,5 @@
-import { hasMethod } from '../internal/has-method.ts';
-import type { Configuration } from './configuration.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import type { Configuration } from '../configuration.ts';
 import type { MaybePromise } from './log.ts';
 import type { Transport } from './transport.ts';
 

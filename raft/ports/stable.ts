@@ -1,7 +1,7 @@
-import { utf8ToString } from '../internal/bytes.ts';
-import { hasMethod } from '../internal/has-method.ts';
-import { invalidAnswer, isIndex } from './arguments.ts';
-import { isKeyNotFound } from './errors.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import { invalidAnswer, isIndex } from '../arguments.ts';
+import { isKeyNotFound } from '../errors.ts';
 import type { MaybePromise } from './log.ts';
 
 /**

@@ -1,6 +1,6 @@
-import { type Channel, ChannelClosedError } from '../internal/channel.ts';
-import { hasMethod } from '../internal/has-method.ts';
-import type { ServerAddress, ServerID } from './configuration.ts';
+import { type Channel, ChannelClosedError } from '../../internal/channel.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import type { ServerAddress, ServerID } from '../configuration.ts';
 import type {
   AppendEntriesRequest,
   AppendEntriesResponse,

@@ -1,6 +1,6 @@
-import type { Clock } from '../../internal/clock.ts';
+import type { Clock } from '../../internal/time/clock.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
-import type { NodeState } from '../core/node.ts';
+import type { NodeState } from '../core/new-node.ts';
 import type { Entries } from './log/entries.ts';
 import type { Watchdog } from './log/watchdog.ts';
 import type { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';

@@ -1,6 +1,6 @@
 import { Channel, overrideNotify } from '../../internal/channel.ts';
-import type { TimerHandle } from '../../internal/clock.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
+import type { TimerHandle } from '../../internal/time/clock.ts';
 import type { NodeContext } from './context.ts';
 import { emitLogStoreMetrics } from './metrics/log-store-metrics.ts';
 

@@ -1,13 +1,7 @@
 import { describe, expect, it } from 'vitest';
+import { AbleHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, TestCluster, type TestNodeOptions } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import {
-  AbleHookedStore,
-  Gate,
-  HookedStore,
-  ListFSM,
-  TestCluster,
-  type TestNodeOptions,
-} from '../../testing/runtime-fixture.ts';
 import { Configuration } from '../configuration.ts';
 import { ErrRaftShutdown } from '../errors.ts';
 import type { Future } from '../future.ts';

@@ -1,12 +1,12 @@
 import { utf8 } from '../../internal/bytes.ts';
 import type { Config } from '../config.ts';
-import type { CoreConfig, Self } from '../core/node.ts';
+import type { CoreConfig, Self } from '../core/new-node.ts';
 import { RaftError } from '../errors.ts';
-import type { FSM } from '../fsm.ts';
-import type { LogStore } from '../log.ts';
-import type { SnapshotStore } from '../snapshot.ts';
-import type { StableStore } from '../stable.ts';
-import type { Transport } from '../transport.ts';
+import type { FSM } from '../ports/fsm.ts';
+import type { LogStore } from '../ports/log.ts';
+import type { SnapshotStore } from '../ports/snapshot.ts';
+import type { StableStore } from '../ports/stable.ts';
+import type { Transport } from '../ports/transport.ts';
 import type { Limits } from './limits.ts';
 
 /** The parts of a node that the user provides. */

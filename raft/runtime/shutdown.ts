@@ -1,5 +1,5 @@
-import type { Clock } from '../../internal/clock.ts';
-import { isWithin } from '../../internal/wait.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { isWithin } from '../../internal/time/wait.ts';
 import { RaftError } from '../errors.ts';
 import type { Parts } from './self.ts';
 

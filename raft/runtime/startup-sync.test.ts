@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
+import { stranger } from '../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../dev/fixtures/core.ts';
+import { logOf, TestCluster } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { stranger } from '../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../testing/core-fixture.ts';
-import { logOf, TestCluster } from '../../testing/runtime-fixture.ts';
-import { SimDisk } from '../../testing/sim/disk.ts';
-import { AtomicDiskStore } from '../../testing/sim/disk-log-store.ts';
-import { SimProcess } from '../../testing/sim/virtual-clock.ts';
-import { AppendEntriesRequest } from '../messages.ts';
+import { SimDisk } from '../../testing/sim/disk/disk.ts';
+import { AtomicDiskStore } from '../../testing/sim/disk/disk-log-store.ts';
+import { SimProcess } from '../../testing/sim/world/scheduler.ts';
+import { AppendEntriesRequest } from '../ports/messages.ts';
 import { newRaft } from '../raft.ts';
 
 const SYNC_MS = 10;

@@ -1,17 +1,18 @@
 import { describe, expect, it } from 'vitest';
+import { configurationEntry, voteFor, voters } from '../../dev/fixtures/core.ts';
+import { AbleHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
+import { logOf } from '../../dev/fixtures/runtime.ts';
+import { setUp, snapshotsOf } from '../../dev/fixtures/startup.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { configurationEntry, voteFor, voters } from '../../testing/core-fixture.ts';
-import { AbleHookedStore, HookedStore, logOf } from '../../testing/runtime-fixture.ts';
-import { setUp, snapshotsOf } from '../../testing/startup-fixture.ts';
-import { type Log, LogType } from '../log.ts';
-import { hasExistingState } from '../recover.ts';
+import { hasExistingState } from '../bootstrap.ts';
+import { type Log, LogType } from '../ports/log.ts';
 import {
   KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   type StableStore,
-} from '../stable.ts';
+} from '../ports/stable.ts';
 import { readInitialState } from './startup.ts';
 
 const first = configurationEntry(1, 1, voters('a', 'b'));

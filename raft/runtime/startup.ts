@@ -1,14 +1,14 @@
 import type { Config } from '../config.ts';
 import { inConfiguration } from '../configuration.ts';
 import { decodePeers } from '../configuration-codec.ts';
-import { proposedIn } from '../core/cluster-id.ts';
-import { noteConfiguration } from '../core/configurations.ts';
+import { proposedIn } from '../core/admit/cluster-id.ts';
+import { noteConfiguration } from '../core/membership/configurations.ts';
 import {
   type Configurations,
   type InitialState,
   noConfigurations,
   type Self,
-} from '../core/node.ts';
+} from '../core/new-node.ts';
 import type { ClusterID, ProposedClusterID, Vote } from '../core/state.ts';
 import { TermIndex } from '../core/term-index.ts';
 import {
@@ -27,8 +27,8 @@ import {
   type Log,
   type LogStore,
   type MaybePromise,
-} from '../log.ts';
-import { newestSnapshot, type SnapshotAge, type SnapshotMeta } from '../snapshot.ts';
+} from '../ports/log.ts';
+import { newestSnapshot, type SnapshotAge, type SnapshotMeta } from '../ports/snapshot.ts';
 import {
   type Identity,
   KEY_CATCH_UP_INDEX,
@@ -41,7 +41,7 @@ import {
   readUint64,
   type StableStore,
   writeIdentity,
-} from '../stable.ts';
+} from '../ports/stable.ts';
 import {
   type ReadableSnapshots,
   type RestoreSources,

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { copyBytes } from '../internal/bytes.ts';
-import { randomInteger, seededRandom } from '../internal/random.ts';
+import { copyBytes } from '../../internal/bytes.ts';
+import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { type Codec, readItems, writeItems } from './item-frames.ts';
 
 const text: Codec = {

@@ -1,6 +1,6 @@
-import { concatBytes } from '../internal/bytes.ts';
-import { asError, RaftError } from './errors.ts';
-import type { SnapshotSink } from './snapshot.ts';
+import { concatBytes } from '../../internal/bytes.ts';
+import { asError, RaftError } from '../errors.ts';
+import type { SnapshotSink } from '../ports/snapshot.ts';
 
 /** Encodes values to bytes and decodes them to equal values, on every node. */
 export interface Codec {

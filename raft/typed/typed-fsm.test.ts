@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { typedFSM } from '../index.ts';
-import { concatBytes, utf8 } from '../internal/bytes.ts';
-import { newCowMap } from '../snapshot/cow-map.ts';
-import { newInmemSnapshotStore } from '../snapshot/inmem-snapshot-store.ts';
-import { addressTransport } from '../testing/conformance/snapshot-store.ts';
-import { FakeRaft } from '../testing/fake/fake-raft.ts';
-import { logOf, TestCluster } from '../testing/runtime-fixture.ts';
-import { Configuration } from './configuration.ts';
-import { type FSM, isBatchingFSM, isConfigurationStore } from './fsm.ts';
-import { type Log, LogType } from './log.ts';
-import { RaftState } from './state.ts';
+import { logOf, TestCluster } from '../../dev/fixtures/runtime.ts';
+import { typedFSM } from '../../index.ts';
+import { concatBytes, utf8 } from '../../internal/bytes.ts';
+import { newCowMap } from '../../snapshot/cow-map.ts';
+import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
+import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
+import { FakeRaft } from '../../testing/fake/fake-raft.ts';
+import { Configuration } from '../configuration.ts';
+import { type FSM, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
+import { type Log, LogType } from '../ports/log.ts';
+import { RaftState } from '../state.ts';
 import { type TypedFSM, type TypedLog, type TypedStateMachine, typed } from './typed-fsm.ts';
 
 type Command = { op: 'set'; key: string; value: unknown } | { op: 'get'; key: string };

@@ -1,12 +1,13 @@
-import { checkMethods, checkParts } from './arguments.ts';
-import type { Configuration } from './configuration.ts';
-import { asError, RaftError, throwIfError, wrapError } from './errors.ts';
-import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from './fsm.ts';
-import { type ApplyOutcome, type IndexFuture, rejectedFuture } from './future.ts';
+import { checkMethods } from '../../internal/checks.ts';
+import { checkParts } from '../arguments.ts';
+import type { Configuration } from '../configuration.ts';
+import { asError, RaftError, throwIfError, wrapError } from '../errors.ts';
+import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
+import type { RaftNode } from '../node.ts';
+import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from '../ports/fsm.ts';
+import { type Log, LogType, type MaybePromise } from '../ports/log.ts';
+import type { Timeout } from '../timeout.ts';
 import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
-import { type Log, LogType, type MaybePromise } from './log.ts';
-import type { RaftNode } from './node.ts';
-import type { Timeout } from './timeout.ts';
 
 /** A decoded command and its log entry. */
 export interface TypedLog<Command> {

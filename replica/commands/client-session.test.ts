@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import { seededRandom } from '../internal/random.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { seededRandom } from '../../internal/random.ts';
+import { REPLICA_LIMITS } from '../limits.ts';
 import {
   ClientSession,
   type Command,
@@ -9,7 +10,6 @@ import {
   type SessionInput,
 } from './client-session.ts';
 import { decodeEntry, type Entry, encodeEntry } from './entry.ts';
-import { REPLICA_LIMITS } from './limits.ts';
 import { SessionTable } from './session-table.ts';
 
 const commandOf = (text: string): Command => ({ machine: '', data: utf8(text) });

@@ -1,11 +1,11 @@
-import { cappedBackoffMs } from '../internal/backoff.ts';
-import { bytesEqual } from '../internal/bytes.ts';
-import { type Random, randomInteger } from '../internal/random.ts';
-import { RingBuffer } from '../internal/ring-buffer.ts';
-import type { ServerID } from '../raft/configuration.ts';
-import { RaftError } from '../raft/errors.ts';
+import { bytesEqual } from '../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../internal/random.ts';
+import { RingBuffer } from '../../internal/ring-buffer.ts';
+import { cappedBackoffMs } from '../../internal/time/backoff.ts';
+import type { ServerID } from '../../raft/configuration.ts';
+import { RaftError } from '../../raft/errors.ts';
+import { REPLICA_LIMITS, type ReplicaLimits } from '../limits.ts';
 import type { Entry, Nothing, SessionCommand } from './entry.ts';
-import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
 import type { Session } from './session-table.ts';
 
 /** A command of a caller. */

@@ -1,6 +1,6 @@
-import type { ServerID } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
+import type { ServerID } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 
 /**
  * A process that sends commands announces itself. Its session takes the place of the one that the

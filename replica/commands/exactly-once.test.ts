@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { runReplicas } from '../testing/replica/run.ts';
-import type { Trouble } from '../testing/replica/trouble.ts';
+import { runReplicas } from '../../dev/sim/replica/run.ts';
+import type { Trouble } from '../../dev/sim/replica/trouble.ts';
 
 describe('clients on every replica', () => {
   it.each<[string, Trouble[]]>([

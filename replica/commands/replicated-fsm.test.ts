@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { type Log, LogType } from '../raft/log.ts';
-import { KeptLog } from '../testing/log-fixture.ts';
-import { Register } from '../testing/replica/register.ts';
+import { KeptLog } from '../../dev/fixtures/log.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
 import type { SessionInput } from './client-session.ts';
 import { type Entry, encodeEntry } from './entry.ts';
 import { ReplicatedFSM, type StateMachine } from './replicated-fsm.ts';

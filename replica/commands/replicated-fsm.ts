@@ -1,17 +1,17 @@
-import { isPromiseLike } from '../internal/deferred.ts';
-import type { Configuration, ServerID } from '../raft/configuration.ts';
-import { RaftError } from '../raft/errors.ts';
-import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../raft/fsm.ts';
-import { framesOf } from '../raft/item-frames.ts';
-import type { Log, MaybePromise } from '../raft/log.ts';
-import type { Logger } from '../raft/logger.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Configuration, ServerID } from '../../raft/configuration.ts';
+import { RaftError } from '../../raft/errors.ts';
+import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
+import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import { framesOf } from '../../raft/typed/item-frames.ts';
 import {
   restoreItems,
   type SnapshotItems,
   TypedFSM,
   type TypedStateMachine,
-} from '../raft/typed-fsm.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
+} from '../../raft/typed/typed-fsm.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { Outcome, SessionInput } from './client-session.ts';
 import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
 import { type Session, SessionTable } from './session-table.ts';

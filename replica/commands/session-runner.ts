@@ -1,11 +1,11 @@
-import { onAbort } from '../internal/abort.ts';
-import type { Clock, TimerHandle } from '../internal/clock.ts';
-import { newDeferred } from '../internal/deferred.ts';
-import { runMicrotask } from '../internal/microtask.ts';
-import { isWithin } from '../internal/wait.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import { abortedBy, limitsOf, type Timeout } from '../raft/timeout.ts';
-import { validateCommandSize } from '../raft/validate-command.ts';
+import { onAbort } from '../../internal/abort.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { runMicrotask } from '../../internal/microtask.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import { isWithin } from '../../internal/time/wait.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { abortedBy, limitsOf, type Timeout } from '../../raft/timeout.ts';
+import { validateCommandSize } from '../../raft/validate-command.ts';
 import type {
   ClientSession,
   Command,

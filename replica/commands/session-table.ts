@@ -1,4 +1,4 @@
-import { type Configuration, type ServerID, serverOf } from '../raft/configuration.ts';
+import { type Configuration, type ServerID, serverOf } from '../../raft/configuration.ts';
 import type { Nothing, OpenSession, SessionCommand } from './entry.ts';
 
 /** The session of one server, as every replica knows it. */

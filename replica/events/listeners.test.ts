@@ -1,14 +1,17 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
-import { systemClock } from '../internal/clock.ts';
-import { LogType } from '../raft/log.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { RaftState } from '../raft/state.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
-import { Register } from '../testing/replica/register.ts';
-import { type SimulatedReplica, SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
-import type { ReplicaEvents } from './events.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import {
+  type SimulatedReplica,
+  SimulatedReplicas,
+} from '../../dev/sim/replica/simulated-replicas.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { LogType } from '../../raft/ports/log.ts';
+import { RaftState } from '../../raft/state.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import type { ReplicaEvents } from './listeners.ts';
 import { NodeEvents } from './node-events.ts';
 
 setFlagsFromString('--expose-gc');

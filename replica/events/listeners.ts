@@ -1,7 +1,7 @@
-import { isPromiseLike } from '../internal/deferred.ts';
-import type { Server } from '../raft/configuration.ts';
-import { asError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Server } from '../../raft/configuration.ts';
+import { asError } from '../../raft/errors.ts';
 import type { SnapshotStream } from './snapshot-stream.ts';
 
 /** A command that the state machines of a replica have applied. */

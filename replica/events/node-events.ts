@@ -1,29 +1,29 @@
-import { onAbort } from '../internal/abort.ts';
-import type { Clock } from '../internal/clock.ts';
-import { isPromiseLike } from '../internal/deferred.ts';
-import { runMicrotask } from '../internal/microtask.ts';
-import { type Configuration, inConfiguration } from '../raft/configuration.ts';
-import { asError } from '../raft/errors.ts';
-import type { Log } from '../raft/log.ts';
-import type { Logger } from '../raft/logger.ts';
-import type { Observation } from '../raft/observation.ts';
-import type { Raft } from '../raft/raft.ts';
-import type { OpenSnapshot } from '../raft/snapshot.ts';
-import { RaftState, raftStateToString } from '../raft/state.ts';
-import type { Transport } from '../raft/transport.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
+import { onAbort } from '../../internal/abort.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { runMicrotask } from '../../internal/microtask.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { type Configuration, inConfiguration } from '../../raft/configuration.ts';
+import { asError } from '../../raft/errors.ts';
+import type { Observation } from '../../raft/observation.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
+import type { Transport } from '../../raft/ports/transport.ts';
+import type { Raft } from '../../raft/raft.ts';
+import { RaftState, raftStateToString } from '../../raft/state.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import type { StateMachine } from '../commands/replicated-fsm.ts';
+import { LOCKS } from '../locks/lock-table.ts';
+import { repeat } from '../repeat.ts';
+import { isTimed } from '../time/ticker.ts';
 import {
   EventHub,
   type ReplicaEvents,
   type ReplicaListener,
   type ReplicaListeners,
-} from './events.ts';
-import { LOCKS } from './lock-table.ts';
-import { repeat } from './repeat.ts';
-import type { StateMachine } from './replicated-fsm.ts';
+} from './listeners.ts';
 import { SnapshotRequests } from './snapshot-requests.ts';
 import { decodeSnapshot, type SnapshotStream } from './snapshot-stream.ts';
-import { isTimed } from './ticker.ts';
 
 /** Time until a configuration that is not committed is looked at again. */
 const COMMIT_WAIT_MS = 50;

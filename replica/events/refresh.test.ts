@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Register } from '../testing/replica/register.ts';
-import { type SimulatedReplica, SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import {
+  type SimulatedReplica,
+  SimulatedReplicas,
+} from '../../dev/sim/replica/simulated-replicas.ts';
 import type { SnapshotStream } from './snapshot-stream.ts';
 
 /** A replica that was cut off for so long that the others no longer have what it needs. */

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Channel } from '../internal/channel.ts';
-import { newDeferred } from '../internal/deferred.ts';
-import { Configuration } from '../raft/configuration.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { InstallSnapshotRequest, InstallSnapshotResponse } from '../raft/messages.ts';
-import type { OpenSnapshot } from '../raft/snapshot.ts';
-import { RPC, type RPCResponse } from '../raft/transport.ts';
+import { Channel } from '../../internal/channel.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { Configuration } from '../../raft/configuration.ts';
+import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/ports/messages.ts';
+import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
+import { RPC, type RPCResponse } from '../../raft/ports/transport.ts';
 import { SnapshotRequests } from './snapshot-requests.ts';
 import { decodeSnapshot, encodeSnapshot } from './snapshot-stream.ts';
 

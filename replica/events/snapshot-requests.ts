@@ -1,12 +1,12 @@
-import { utf8ToString } from '../internal/bytes.ts';
-import { Channel } from '../internal/channel.ts';
-import { HeldReader } from '../internal/held-reader.ts';
-import { encodeConfiguration } from '../raft/configuration-codec.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import { InstallSnapshotRequest } from '../raft/messages.ts';
-import type { OpenSnapshot } from '../raft/snapshot.ts';
-import { RPC } from '../raft/transport.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
+import { Channel } from '../../internal/channel.ts';
+import { HeldReader } from '../../internal/held-reader.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { encodeConfiguration } from '../../raft/configuration-codec.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { InstallSnapshotRequest } from '../../raft/ports/messages.ts';
+import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
+import { RPC } from '../../raft/ports/transport.ts';
 
 /** What {@link SnapshotRequests} need. */
 export interface SnapshotRequestsOptions {

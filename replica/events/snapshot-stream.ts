@@ -1,10 +1,14 @@
-import { HeldReader } from '../internal/held-reader.ts';
-import { decodeConfiguration, encodeConfiguration } from '../raft/configuration-codec.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Raft } from '../raft/raft.ts';
-import { type OpenSnapshot, type SnapshotStore, SnapshotVersionMax } from '../raft/snapshot.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
-import { ReceiveBuffer } from '../transport/receive-buffer.ts';
+import { HeldReader } from '../../internal/held-reader.ts';
+import { decodeConfiguration, encodeConfiguration } from '../../raft/configuration-codec.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import {
+  type OpenSnapshot,
+  type SnapshotStore,
+  SnapshotVersionMax,
+} from '../../raft/ports/snapshot.ts';
+import type { Raft } from '../../raft/raft.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
 /** What a `ReadableStream` of the web has. */
 export interface WebStream {

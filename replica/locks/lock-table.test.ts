@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { MAX_TICK_MS } from './cluster-clock.ts';
+import { MAX_TICK_MS } from '../time/cluster-clock.ts';
 import { type LockCommand, LockTable } from './lock-table.ts';
 
 /** Locks on one replica, and the log that it applies. */

@@ -1,7 +1,7 @@
-import type { Log } from '../raft/log.ts';
-import type { TypedStateMachine } from '../raft/typed-fsm.ts';
-import { type ClockItem, ClusterClock, type Tick } from './cluster-clock.ts';
-import type { TimedMachine } from './ticker.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
+import { type ClockItem, ClusterClock, type Tick } from '../time/cluster-clock.ts';
+import type { TimedMachine } from '../time/ticker.ts';
 
 /** The name of the state machine that has the locks. */
 export const LOCKS = 'quorate/locks';

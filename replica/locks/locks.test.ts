@@ -1,10 +1,10 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { newDeferred } from '../internal/deferred.ts';
-import { randomInteger } from '../internal/random.ts';
-import { Register } from '../testing/replica/register.ts';
-import { SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
-import { Scheduler, SimProcess } from '../testing/sim/virtual-clock.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { randomInteger } from '../../internal/random.ts';
+import { Scheduler, SimProcess } from '../../testing/sim/world/scheduler.ts';
 import { LOCKS, type LockCommand, LockTable } from './lock-table.ts';
 import { Locks } from './locks.ts';
 

@@ -1,9 +1,9 @@
-import { onAbort } from '../internal/abort.ts';
-import type { Clock, TimerHandle } from '../internal/clock.ts';
-import { newDeferred } from '../internal/deferred.ts';
-import { isWithin } from '../internal/wait.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import { abortedBy, type Timeout } from '../raft/timeout.ts';
+import { onAbort } from '../../internal/abort.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import { isWithin } from '../../internal/time/wait.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { abortedBy, type Timeout } from '../../raft/timeout.ts';
 import type { LockCommand, LockTable } from './lock-table.ts';
 
 /** Options of `replica.lock`. */

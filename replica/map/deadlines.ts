@@ -1,5 +1,5 @@
-import { type CowMap, type CowMapSnapshot, newCowMap } from '../snapshot/cow-map.ts';
-import { MAX_TICK_MS } from './cluster-clock.ts';
+import { type CowMap, type CowMapSnapshot, newCowMap } from '../../snapshot/cow-map.ts';
+import { MAX_TICK_MS } from '../time/cluster-clock.ts';
 
 /** Keys that end together. A tick adds at most as much time as a slot has. */
 const SLOT_MS = MAX_TICK_MS;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Timestamp } from '../internal/timestamp.ts';
-import { LogType } from '../raft/log.ts';
-import { MAX_TICK_MS } from './cluster-clock.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import { LogType } from '../../raft/ports/log.ts';
+import { MAX_TICK_MS } from '../time/cluster-clock.ts';
 import type { MapChange, WatchOptions } from './map-history.ts';
 import { type MapCommand, type ReplicatedMap, replicatedMap } from './replicated-map.ts';
 

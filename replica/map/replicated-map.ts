@@ -1,14 +1,14 @@
-import { bytesEqual } from '../internal/bytes.ts';
-import { RaftError } from '../raft/errors.ts';
-import type { Log } from '../raft/log.ts';
-import type { SnapshotItems, TypedStateMachine } from '../raft/typed-fsm.ts';
-import { newCowMap } from '../snapshot/cow-map.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
-import { type ClockItem, ClusterClock, type Tick } from './cluster-clock.ts';
+import { bytesEqual } from '../../internal/bytes.ts';
+import { RaftError } from '../../raft/errors.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import type { SnapshotItems, TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
+import { newCowMap } from '../../snapshot/cow-map.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import type { ReplicaLimits } from '../limits.ts';
+import { type ClockItem, ClusterClock, type Tick } from '../time/cluster-clock.ts';
+import type { TimedMachine } from '../time/ticker.ts';
 import { Deadlines } from './deadlines.ts';
-import type { ReplicaLimits } from './limits.ts';
 import { type MapChange, MapHistory, type WatchOptions } from './map-history.ts';
-import type { TimedMachine } from './ticker.ts';
 
 /** A change of a {@link ReplicatedMap}. Both return the value that the key had. */
 export type MapCommand<K, V> =

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { RaftState } from '../raft/state.ts';
-import { Register } from '../testing/replica/register.ts';
-import { SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
-import { RequestKind } from './frames.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { RaftState } from '../../raft/state.ts';
+import { RequestKind } from '../peers/frames.ts';
 
 async function running(ids = ['a', 'b', 'c']) {
   const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });

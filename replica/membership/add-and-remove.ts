@@ -1,11 +1,11 @@
-import type { Clock } from '../internal/clock.ts';
-import { inConfiguration, type ServerAddress, votersOf } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Raft } from '../raft/raft.ts';
-import type { Timeout } from '../raft/timeout.ts';
-import type { Membership } from './membership.ts';
-import { repeat } from './repeat.ts';
-import type { Replicas } from './replicas.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { inConfiguration, type ServerAddress, votersOf } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import type { Raft } from '../../raft/raft.ts';
+import type { Timeout } from '../../raft/timeout.ts';
+import type { Replicas } from '../peers/peer-requests.ts';
+import { repeat } from '../repeat.ts';
+import type { Membership } from './joining.ts';
 
 /** Time between two attempts. */
 const ROUND_MS = 100;

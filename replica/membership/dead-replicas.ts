@@ -3,17 +3,17 @@ import {
   newAutopilot,
   type Promoter,
   type ServerStats,
-} from '../autopilot/index.ts';
-import type { Clock } from '../internal/clock.ts';
+} from '../../autopilot/index.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Clock } from '../../internal/time/clock.ts';
 import {
   type ServerAddress,
   type ServerID,
   ServerSuffrage,
   serverOf,
-} from '../raft/configuration.ts';
-import type { Logger } from '../raft/logger.ts';
-import type { Observation } from '../raft/observation.ts';
-import type { Raft } from '../raft/raft.ts';
+} from '../../raft/configuration.ts';
+import type { Observation } from '../../raft/observation.ts';
+import type { Raft } from '../../raft/raft.ts';
 import type { Discovery } from './discovered-founding.ts';
 
 /** Longer than a restart takes, as removing a replica that returns is needless work. */

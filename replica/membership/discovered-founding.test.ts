@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { randomInteger, seededRandom } from '../internal/random.ts';
-import { type ServerAddress, type ServerID, ServerSuffrage } from '../raft/configuration.ts';
-import { RaftState } from '../raft/state.ts';
-import { InmemStore } from '../store/inmem-store.ts';
-import { Register } from '../testing/replica/register.ts';
-import { type SimulatedReplica, SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import {
+  type SimulatedReplica,
+  SimulatedReplicas,
+} from '../../dev/sim/replica/simulated-replicas.ts';
+import { randomInteger, seededRandom } from '../../internal/random.ts';
+import { type ServerAddress, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
+import { RaftState } from '../../raft/state.ts';
+import { InmemStore } from '../../store/inmem-store.ts';
 import { DiscoveredFounding } from './discovered-founding.ts';
 import type { Answer, FoundingStep, Introduction } from './founding.ts';
 

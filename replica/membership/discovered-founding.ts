@@ -1,6 +1,6 @@
-import { utf8ToString } from '../internal/bytes.ts';
-import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import { readBytes, type StableStore } from '../raft/stable.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import { readBytes, type StableStore } from '../../raft/ports/stable.ts';
 import { type Answer, Founding, type FoundingStep, type Introduction } from './founding.ts';
 
 /** What gossip tells of the other replicas. It may be wrong: only their own answers count. */

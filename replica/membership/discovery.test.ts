@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { createGossip } from '../gossip/index.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
+import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { createGossip } from '../../gossip/index.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { type DiscoverOptions, replicatedMap, startReplica } from '../index.ts';
 import { GossipDiscovery } from './discovery.ts';
-import { type DiscoverOptions, replicatedMap, startReplica } from './index.ts';
 
 it('needs keys or TLS, as strangers could have the data sent to them', async () => {
   const data = await temporaryDirectory(onTestFinished);

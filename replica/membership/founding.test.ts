@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { randomInteger, seededRandom } from '../internal/random.ts';
+import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { type Answer, Founding, type Introduction } from './founding.ts';
 
 const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));

@@ -1,4 +1,4 @@
-import type { ServerAddress, ServerID } from '../raft/configuration.ts';
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 
 /** What a replica says of itself. */
 export interface Introduction {

@@ -1,13 +1,13 @@
-import type { Clock } from '../internal/clock.ts';
-import { type ServerAddress, type ServerID, votersOf } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import type { Raft } from '../raft/raft.ts';
-import type { StableStore } from '../raft/stable.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { type ServerAddress, type ServerID, votersOf } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import type { StableStore } from '../../raft/ports/stable.ts';
+import type { Raft } from '../../raft/raft.ts';
+import { repeat } from '../repeat.ts';
 import { DiscoveredFounding, type Discovery } from './discovered-founding.ts';
 import { type Answer, Founding, type FoundingStep, type Introduction } from './founding.ts';
 import type { Applicant } from './leader-duties.ts';
-import { repeat } from './repeat.ts';
 
 /** Time between two rounds of questions to the other replicas. */
 const ROUND_MS = 250;

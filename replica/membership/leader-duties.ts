@@ -4,13 +4,13 @@ import {
   type ServerID,
   ServerSuffrage,
   serverOf,
-} from '../raft/configuration.ts';
-import { ErrNotLeader, RaftError } from '../raft/errors.ts';
-import { type ApplyFuture, type IndexFuture, SettableFuture } from '../raft/future.ts';
-import type { Raft } from '../raft/raft.ts';
-import { RaftState } from '../raft/state.ts';
-import type { Rejection } from './commands.ts';
-import { openedFor } from './entry.ts';
+} from '../../raft/configuration.ts';
+import { ErrNotLeader, RaftError } from '../../raft/errors.ts';
+import { type ApplyFuture, type IndexFuture, SettableFuture } from '../../raft/future.ts';
+import type { Raft } from '../../raft/raft.ts';
+import { RaftState } from '../../raft/state.ts';
+import { openedFor } from '../commands/entry.ts';
+import type { Rejection } from '../commands/session-runner.ts';
 import type { Introduction } from './founding.ts';
 
 /** A server that wants to be a member. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { hasVote } from '../raft/configuration.ts';
-import { Register } from '../testing/replica/register.ts';
-import { SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { hasVote } from '../../raft/configuration.ts';
 
 const IDS = ['a', 'b', 'c'];
 

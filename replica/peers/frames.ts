@@ -1,7 +1,7 @@
-import { Decoder } from '../internal/msgpack/decode.ts';
-import { RaftError } from '../raft/errors.ts';
-import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
-import { ReceiveBuffer } from '../transport/receive-buffer.ts';
+import { Decoder } from '../../internal/msgpack/decode.ts';
+import { RaftError } from '../../raft/errors.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
 /** The first byte of a connection between replicas; see `docs/formats.md`. */
 export const PROTOCOL_HEADER = 0x71;

@@ -1,9 +1,13 @@
-import type { Clock, TimerHandle } from '../internal/clock.ts';
-import { DeadlineTimer } from '../internal/deadline-timer.ts';
-import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import type { ServerAddress } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { StreamConnection, StreamHandler, StreamLayer } from '../transport/stream-layer.ts';
+import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import type {
+  StreamConnection,
+  StreamHandler,
+  StreamLayer,
+} from '../../transport/stream/stream-layer.ts';
 import {
   AnswerKind,
   encodeFrame,

@@ -1,17 +1,22 @@
 import net from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import { systemClock } from '../internal/clock.ts';
-import { newDeferred } from '../internal/deferred.ts';
-import { RaftError } from '../raft/errors.ts';
-import { type LogFields, silentLogger } from '../raft/logger.ts';
-import { newVirtualClock } from '../testing/kit/virtual-clock.ts';
-import { AcceptQueue } from '../transport/accept-queue.ts';
-import { DEFAULT_SILENCE_MS } from '../transport/connection-limits.ts';
-import { newMux } from '../transport/mux.ts';
-import { newNetworkTransport } from '../transport/new-network-transport.ts';
-import type { StreamConnection, StreamHandler, StreamLayer } from '../transport/stream-layer.ts';
-import { newTCPStreamLayer } from '../transport/tcp-stream-layer.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { RaftError } from '../../raft/errors.ts';
+import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
+import { DEFAULT_SILENCE_MS } from '../../transport/network/connection-limits.ts';
+import { newNetworkTransport } from '../../transport/network/new-network-transport.ts';
+import { AcceptQueue } from '../../transport/stream/accept-queue.ts';
+import { newMux } from '../../transport/stream/mux.ts';
+import type {
+  StreamConnection,
+  StreamHandler,
+  StreamLayer,
+} from '../../transport/stream/stream-layer.ts';
+import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
+import { REPLICA_LIMITS as limits } from '../limits.ts';
 import {
   encodeFrame,
   FrameReader,
@@ -19,7 +24,6 @@ import {
   PROTOCOL_VERSION,
   RequestKind,
 } from './frames.ts';
-import { REPLICA_LIMITS as limits } from './limits.ts';
 import { PeerClient } from './peer-client.ts';
 import { PeerServer, type RequestHandler } from './peer-server.ts';
 

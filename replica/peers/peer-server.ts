@@ -1,13 +1,18 @@
-import type { Clock } from '../internal/clock.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import { AcceptLoop } from '../transport/accept-loop.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { AcceptLoop } from '../../transport/network/accept-loop.ts';
 import {
   ConnectionLimits,
   DEFAULT_SILENCE_MS,
   type LimitedConnection,
-} from '../transport/connection-limits.ts';
-import type { StreamConnection, StreamHandler, StreamLayer } from '../transport/stream-layer.ts';
+} from '../../transport/network/connection-limits.ts';
+import type {
+  StreamConnection,
+  StreamHandler,
+  StreamLayer,
+} from '../../transport/stream/stream-layer.ts';
+import type { ReplicaLimits } from '../limits.ts';
 import {
   AnswerKind,
   encodeFrame,
@@ -15,7 +20,6 @@ import {
   PROTOCOL_VERSION,
   type ReceivedFrame,
 } from './frames.ts';
-import type { ReplicaLimits } from './limits.ts';
 
 /** Answers a request; what it throws becomes the error of the caller. */
 export type RequestHandler = (kind: number, body: unknown) => Promise<unknown>;

@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { RaftState } from '../raft/state.ts';
-import { Register } from '../testing/replica/register.ts';
-import { type SimulatedReplica, SimulatedReplicas } from '../testing/replica/simulated-replicas.ts';
-import { encodeEntry } from './entry.ts';
+import { Register } from '../../dev/sim/replica/register.ts';
+import {
+  type SimulatedReplica,
+  SimulatedReplicas,
+} from '../../dev/sim/replica/simulated-replicas.ts';
+import { RaftState } from '../../raft/state.ts';
+import { encodeEntry } from '../commands/entry.ts';
+import { MAX_ADDING } from '../membership/leader-duties.ts';
 import { RequestKind } from './frames.ts';
-import { MAX_ADDING } from './leader-duties.ts';
 
 const IDS = ['a', 'b', 'c'];
 

@@ -1,4 +1,4 @@
-import type { Clock, TimerHandle } from '../internal/clock.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { ClusterClock, MAX_TICK_MS, type Tick } from './cluster-clock.ts';
 
 /** A state machine in which things end by themselves. */

@@ -2,12 +2,12 @@ import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import type { FileSystem, ReadableFile, WritableFile } from '../internal/file-system.ts';
-import { nodeFileSystem } from '../internal/node-file-system.ts';
-import { Configuration } from '../raft/configuration.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { addressTransport } from '../testing/conformance/snapshot-store.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import type { FileSystem, ReadableFile, WritableFile } from '../../internal/files/file-system.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { Configuration } from '../../raft/configuration.ts';
+import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';
 
 let home = '';

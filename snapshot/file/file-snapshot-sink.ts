@@ -1,9 +1,13 @@
-import { utf8 } from '../internal/bytes.ts';
-import { Crc64 } from '../internal/crc64.ts';
-import type { FileSystem, WritableFile } from '../internal/file-system.ts';
-import { asError, RaftError, wrapError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import type { OpenSnapshot, ReadableSnapshotSink, SnapshotMeta } from '../raft/snapshot.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { Crc64 } from '../../internal/checksum/crc64.ts';
+import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { asError, RaftError, wrapError } from '../../raft/errors.ts';
+import type {
+  OpenSnapshot,
+  ReadableSnapshotSink,
+  SnapshotMeta,
+} from '../../raft/ports/snapshot.ts';
 import { CHUNK_BYTES, FileSnapshotReader } from './file-snapshot-reader.ts';
 import { encodeSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { StateFile, WorkerSnapshotSink, WriteStateFile } from './state-file.ts';

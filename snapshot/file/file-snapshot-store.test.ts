@@ -3,19 +3,19 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { concatBytes, utf8, utf8ToString } from '../internal/bytes.ts';
-import { writesAsHclog } from '../internal/hclog.ts';
-import { nodeFileSystem } from '../internal/node-file-system.ts';
-import { Timestamp } from '../internal/timestamp.ts';
-import { Configuration } from '../raft/configuration.ts';
-import type { LogFields, Logger } from '../raft/logger.ts';
-import { silentLogger } from '../raft/logger.ts';
-import type { SnapshotSink, SnapshotStore } from '../raft/snapshot.ts';
-import type { StoreFactory } from '../testing/conformance/conformance.ts';
+import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { writesAsHclog } from '../../internal/log/hclog.ts';
+import type { LogFields, Logger } from '../../internal/log/logger.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import { Configuration } from '../../raft/configuration.ts';
+import type { SnapshotSink, SnapshotStore } from '../../raft/ports/snapshot.ts';
+import type { StoreFactory } from '../../testing/conformance/conformance.ts';
 import {
   addressTransport,
   snapshotStoreConformance,
-} from '../testing/conformance/snapshot-store.ts';
+} from '../../testing/conformance/snapshot-store.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';
 import { newFileSnapshotStore, newFileSnapshotStoreWithLogger } from './new-file-snapshot-store.ts';
 

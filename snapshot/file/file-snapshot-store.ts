@@ -1,10 +1,10 @@
-import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
-import { type Clock, systemClock } from '../internal/clock.ts';
-import type { FileSystem, ReadableFile } from '../internal/file-system.ts';
-import type { Configuration } from '../raft/configuration.ts';
-import { asError, performStep, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import { PartLogger, type WithLogger } from '../raft/part-logger.ts';
+import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
+import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { PartLogger, type WithLogger } from '../../internal/log/part-logger.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import type { Configuration } from '../../raft/configuration.ts';
+import { asError, performStep, RaftError } from '../../raft/errors.ts';
 import {
   type OpenSnapshot,
   type SnapshotMeta,
@@ -12,8 +12,9 @@ import {
   type SnapshotVersion,
   SnapshotVersionMax,
   SnapshotVersionMin,
-} from '../raft/snapshot.ts';
-import type { Transport } from '../raft/transport.ts';
+} from '../../raft/ports/snapshot.ts';
+import type { Transport } from '../../raft/ports/transport.ts';
+import { ageOf, newestFirst, newSnapshotMeta, snapshotName } from '../snapshot-name.ts';
 import {
   CHUNK_BYTES,
   checksumOf,
@@ -22,7 +23,6 @@ import {
 } from './file-snapshot-reader.ts';
 import { FileSnapshotSink } from './file-snapshot-sink.ts';
 import { decodeMetaOf, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
-import { ageOf, newestFirst, newSnapshotMeta, snapshotName } from './snapshot-name.ts';
 import type { FileWorkers } from './state-file.ts';
 
 const TEMPORARY_SUFFIX = '.tmp';

@@ -1,13 +1,13 @@
-import { nodeFileSystem } from '../internal/node-file-system.ts';
-import { type LineOutput, newLineLogger } from '../raft/line-logger.ts';
-import type { Logger } from '../raft/logger.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { type LineOutput, newLineLogger } from '../../internal/log/line-logger.ts';
+import type { Logger } from '../../internal/log/logger.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';
 import type { FileWorkers } from './state-file.ts';
 
 /** Loads the thread pool on first use. */
 const workers: FileWorkers = {
   async checksumOf(path) {
-    const { sharedWorkers } = await import('./worker/pool.ts');
+    const { sharedWorkers } = await import('../worker/pool.ts');
     return sharedWorkers().checksumOf(path);
   },
 };

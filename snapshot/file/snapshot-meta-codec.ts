@@ -1,10 +1,10 @@
-import { base64ToBytes, bytesToBase64 } from '../internal/base64.ts';
-import { utf8 } from '../internal/bytes.ts';
-import { crc32 } from '../internal/crc32.ts';
-import { Configuration, type Server, ServerSuffrage } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { SnapshotMeta } from '../raft/snapshot.ts';
-import { ageOf } from './snapshot-name.ts';
+import { base64ToBytes, bytesToBase64 } from '../../internal/base64.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { crc32 } from '../../internal/checksum/crc32.ts';
+import { Configuration, type Server, ServerSuffrage } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { ageOf } from '../snapshot-name.ts';
 
 /** What meta.json holds: the metadata and the CRC-64 of state.bin, `null` while unfinished. */
 export interface StoredSnapshotMeta {

@@ -1,5 +1,5 @@
-import { hasMethod } from '../internal/has-method.ts';
-import type { SnapshotSink } from '../raft/snapshot.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
 
 /** A state.bin with a path that worker threads can open. */
 export interface StateFile {

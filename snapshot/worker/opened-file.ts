@@ -1,6 +1,6 @@
 import { hasMethod } from '../../internal/has-method.ts';
-import { FileSnapshotReader } from '../file-snapshot-reader.ts';
-import type { StateFile } from '../state-file.ts';
+import { FileSnapshotReader } from '../file/file-snapshot-reader.ts';
+import type { StateFile } from '../file/state-file.ts';
 
 function wrapped(reader: AsyncIterable<Uint8Array>): unknown {
   return hasMethod(reader, 'wrappedReadCloser') ? reader.wrappedReadCloser() : reader;

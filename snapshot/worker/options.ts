@@ -1,5 +1,5 @@
-import { type Clock, systemClock } from '../../internal/clock.ts';
-import { checkObject, describe } from '../../raft/arguments.ts';
+import { checkObject, describe } from '../../internal/checks.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { SnapshotWorkers } from './pool.ts';
 import type { Pace, Source } from './slices.ts';

@@ -2,9 +2,9 @@ import { createRequire } from 'node:module';
 import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
 import { Piscina } from 'piscina';
-import { checkObject, describe } from '../../raft/arguments.ts';
+import { checkObject, describe } from '../../internal/checks.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
-import type { FileWorkers, StateFile } from '../state-file.ts';
+import type { FileWorkers, StateFile } from '../file/state-file.ts';
 import type { FileSummary, Outcome, Task } from './tasks.ts';
 import { Threads } from './threads.ts';
 

@@ -1,4 +1,4 @@
-import type { Clock } from '../../internal/clock.ts';
+import type { Clock } from '../../internal/time/clock.ts';
 import { wrapError } from '../../raft/errors.ts';
 import { Gatherer } from './gather.ts';
 import type { PipeWriter } from './pipe.ts';

@@ -1,5 +1,5 @@
 import type { MessagePort } from 'node:worker_threads';
-import type { StateFile } from '../state-file.ts';
+import type { StateFile } from '../file/state-file.ts';
 
 /** Computes the checksum of a file. */
 export interface ChecksumTask {

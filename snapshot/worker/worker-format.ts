@@ -1,4 +1,4 @@
-import type { ItemFormat } from '../../raft/item-frames.ts';
+import type { ItemFormat } from '../../raft/typed/item-frames.ts';
 import type { WorkerEncoding, WorkerOptions } from './options.ts';
 import { paceOf, SNAPSHOT_SHARE } from './options.ts';
 import { itemsInWorker } from './worker-restore.ts';

@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { checkStream } from '../../raft/arguments.ts';
+import { checkStream } from '../../internal/checks.ts';
 import { asError, codeOf } from '../../raft/errors.ts';
-import type { StateFile } from '../state-file.ts';
+import type { StateFile } from '../file/state-file.ts';
 import { stateFileOf } from './opened-file.ts';
 import { moduleOf, paceOf, RESTORE_SHARE, type WorkerRestoreInit } from './options.ts';
 import { PipeClosedError, PipeReader, PipeWriter } from './pipe.ts';

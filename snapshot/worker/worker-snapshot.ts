@@ -1,7 +1,7 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import type { FSMSnapshot } from '../../raft/fsm.ts';
-import type { SnapshotSink } from '../../raft/snapshot.ts';
-import { isWorkerSnapshotSink } from '../state-file.ts';
+import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
+import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
+import { isWorkerSnapshotSink } from '../file/state-file.ts';
 import { moduleOf, paceOf, SNAPSHOT_SHARE, type WorkerSnapshotInit } from './options.ts';
 import { PipeReader, PipeWriter } from './pipe.ts';
 import { sharedWorkers } from './pool.ts';

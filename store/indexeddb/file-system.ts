@@ -3,7 +3,7 @@ import type {
   FileSystem,
   ReadableFile,
   WritableFile,
-} from '../../internal/file-system.ts';
+} from '../../internal/files/file-system.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { Database } from './database.ts';
 

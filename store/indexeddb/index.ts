@@ -11,8 +11,8 @@
  *
  * @packageDocumentation
  */
-import { checkObject } from '../../raft/arguments.ts';
-import { FileSnapshotStore } from '../../snapshot/file-snapshot-store.ts';
+import { checkObject } from '../../internal/checks.ts';
+import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import { Database } from './database.ts';
 import { DatabaseFileSystem } from './file-system.ts';
 import { IndexedDBStore, readEnds } from './indexeddb-store.ts';

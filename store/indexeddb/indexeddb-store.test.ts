@@ -1,15 +1,15 @@
 import 'fake-indexeddb/auto';
 import { forceCloseDatabase, IDBDatabase, IDBFactory, IDBObjectStore } from 'fake-indexeddb';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { TabLocks } from '../../dev/fixtures/tab.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import { type Log, LogType } from '../../raft/log.ts';
-import { KEY_CURRENT_TERM } from '../../raft/stable.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
+import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
 import { allBytes } from '../../testing/kit/all-bytes.ts';
-import { TabLocks } from '../../testing/tab-fixture.ts';
 import { Database } from './database.ts';
 import { type IndexedDBStore, newIndexedDBStore } from './index.ts';
 

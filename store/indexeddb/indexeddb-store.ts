@@ -6,8 +6,8 @@ import type {
   MonotonicLogStore,
   RangeReadingLogStore,
   TailReplacingLogStore,
-} from '../../raft/log.ts';
-import type { FileSnapshotStore } from '../../snapshot/file-snapshot-store.ts';
+} from '../../raft/ports/log.ts';
+import type { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import {
   checkConsecutive,
   checkDeletion,

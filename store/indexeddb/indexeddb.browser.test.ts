@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
-import { BROWSERS, newProfile } from '../../testing/browser/browser.ts';
+import { BROWSERS, newProfile } from '../../dev/browser/browser.ts';
 
-const path = 'testing/browser/pages/indexeddb.ts';
-type Pages = typeof import('../../testing/browser/pages/indexeddb.ts');
+const path = 'dev/browser/pages/indexeddb.ts';
+type Pages = typeof import('../../dev/browser/pages/indexeddb.ts');
 
 describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
   it('keeps the contract of a log, a stable and a snapshot store', async () => {

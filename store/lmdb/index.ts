@@ -11,14 +11,14 @@
  *
  * @packageDocumentation
  */
-import { checkObject } from '../raft/arguments.ts';
-import { ErrLogNotFound } from '../raft/errors.ts';
-import type { Log, RangeReadingLogStore, TailReplacingLogStore } from '../raft/log.ts';
-import { checkInteger, checkLogs, checkRange, collectRange } from './arguments.ts';
-import { decodeRecord, decodeUint64, encodeLog, encodeUint64, type Pair } from './entry-codec.ts';
+import { checkObject } from '../../internal/checks.ts';
+import { ErrLogNotFound } from '../../raft/errors.ts';
+import type { Log, RangeReadingLogStore, TailReplacingLogStore } from '../../raft/ports/log.ts';
+import { checkInteger, checkLogs, checkRange, collectRange } from '../arguments.ts';
+import { decodeRecord, decodeUint64, encodeLog, encodeUint64, type Pair } from '../entry-codec.ts';
+import { StableKeys } from '../stable-keys.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
 import { readBinary, readError } from './lmdb-errors.ts';
-import { StableKeys } from './stable-keys.ts';
 
 /** How to open an {@link LMDBStore}. */
 export interface LMDBStoreOptions {

@@ -3,12 +3,12 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { randomInteger, seededRandom } from '../internal/random.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { LogType } from '../raft/log.ts';
-import { bundleProgram } from '../testing/bundled-program.ts';
+import { bundleProgram } from '../../dev/fixtures/bundled-program.ts';
+import { randomInteger, seededRandom } from '../../internal/random.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { LogType } from '../../raft/ports/log.ts';
+import { type LMDBStore, newLMDBStore } from './index.ts';
 import { checkPages } from './lmdb-check.ts';
-import { type LMDBStore, newLMDBStore } from './lmdb-store.ts';
 
 /** Uses a store for each path that it is given, and says how that ended: a crash says nothing. */
 const PROGRAM = `

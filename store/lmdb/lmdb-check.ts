@@ -1,8 +1,8 @@
 import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
-import { utf8ToString } from '../internal/bytes.ts';
-import { DAMAGE_ADVICE, RaftError } from '../raft/errors.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
+import { DAMAGE_ADVICE, RaftError } from '../../raft/errors.ts';
 import {
   damaged,
   HEADER_BYTES,

@@ -1,14 +1,14 @@
 import { mkdir, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
-import { utf8, utf8ToString } from '../internal/bytes.ts';
-import { RaftError } from '../raft/errors.ts';
-import { throwInvalid } from './arguments.ts';
-import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from './data-files.ts';
-import { DirectoryLock } from './directory-lock.ts';
-import type { Pair } from './entry-codec.ts';
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { RaftError } from '../../raft/errors.ts';
+import { throwInvalid } from '../arguments.ts';
+import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
+import { DirectoryLock } from '../directory-lock.ts';
+import type { Pair } from '../entry-codec.ts';
+import { checkKeys, type KeyDatabase } from '../stable-keys.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
-import { checkKeys, type KeyDatabase } from './stable-keys.ts';
 
 const FORMAT_KEY = utf8('format');
 /** Address space reserved at the start; LMDB extends it, so this is no limit. */

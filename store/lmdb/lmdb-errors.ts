@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
-import { asError, RaftError, wrapError } from '../raft/errors.ts';
-import { freeBytes } from './data-files.ts';
+import { asError, RaftError, wrapError } from '../../raft/errors.ts';
+import { freeBytes } from '../data-files.ts';
 
 const MDB_MAP_FULL = -30_792;
 /** Even a transaction without entries writes a few pages. */

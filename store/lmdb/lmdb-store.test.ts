@@ -2,14 +2,14 @@ import { readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { ErrLogNotFound } from '../raft/errors.ts';
-import { type Log, LogType } from '../raft/log.ts';
-import { KEY_CURRENT_TERM } from '../raft/stable.ts';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
-import { encodeUint64 } from './entry-codec.ts';
-import { type LMDBStore, newLMDBStore } from './lmdb-store.ts';
+import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { ErrLogNotFound } from '../../raft/errors.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
+import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
+import { encodeUint64 } from '../entry-codec.ts';
+import { type LMDBStore, newLMDBStore } from './index.ts';
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
 

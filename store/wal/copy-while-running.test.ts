@@ -2,9 +2,9 @@ import { cp, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { type Log, LogType } from '../raft/log.ts';
-import { newWALStore, type WALStore } from './wal-store.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
+import { newWALStore, type WALStore } from './index.ts';
 
 const MOMENTS = 4;
 

@@ -1,5 +1,5 @@
-import type { ReadableFile } from '../internal/file-system.ts';
-import { getUint32 } from './entry-codec.ts';
+import type { ReadableFile } from '../../internal/files/file-system.ts';
+import { getUint32 } from '../entry-codec.ts';
 
 /** Keeps a part of a file in memory, and moves it as the reader advances. */
 export class FileWindow {

@@ -11,14 +11,14 @@
  * @packageDocumentation
  */
 
-import { nodeFileSystem } from '../internal/node-file-system.ts';
-import { checkObject } from '../raft/arguments.ts';
-import { checkInteger } from './arguments.ts';
-import { LMDBEnvironment } from './lmdb-environment.ts';
-import { openError } from './lmdb-errors.ts';
-import { openSegments, WALStore } from './wal.ts';
+import { checkObject } from '../../internal/checks.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { checkInteger } from '../arguments.ts';
+import { LMDBEnvironment } from '../lmdb/lmdb-environment.ts';
+import { openError } from '../lmdb/lmdb-errors.ts';
+import { openSegments, WALStore } from './wal-store.ts';
 
-export { WALStore } from './wal.ts';
+export { WALStore } from './wal-store.ts';
 
 /** How to open a {@link WALStore}. */
 export interface WALStoreOptions {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { type Log, LogType } from '../raft/log.ts';
-import { entryBytes } from './entry-codec.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
+import { entryBytes } from '../entry-codec.ts';
 import { FRAME_HEAD_BYTES, frameBytes, readSegment, seedOf, writeFrame } from './segment-frame.ts';
 
 const NAME = 'segment-1-a';

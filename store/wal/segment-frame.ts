@@ -1,7 +1,7 @@
-import { utf8 } from '../internal/bytes.ts';
-import { crc32 } from '../internal/crc32.ts';
-import { isTracked, type Log } from '../raft/log.ts';
-import { throwInvalid } from './arguments.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { crc32 } from '../../internal/checksum/crc32.ts';
+import { isTracked, type Log } from '../../raft/ports/log.ts';
+import { throwInvalid } from '../arguments.ts';
 import {
   corrupt,
   decodeRecord,
@@ -12,7 +12,7 @@ import {
   TWO_TO_32,
   typeOf,
   writeEntry,
-} from './entry-codec.ts';
+} from '../entry-codec.ts';
 
 /** A disk writes a sector completely or not at all; every frame begins with one. */
 export const SECTOR_BYTES = 512;

@@ -1,10 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { copyBytes } from '../internal/bytes.ts';
-import type { DirectoryEntry, EditableFile, EditableFileSystem } from '../internal/file-system.ts';
-import { type Random, randomInteger, seededRandom } from '../internal/random.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { isTracked, type Log, LogType } from '../raft/log.ts';
-import { SimDirectory, SimFile, SimFiles } from '../testing/sim/sim-files.ts';
+import { copyBytes } from '../../internal/bytes.ts';
+import type {
+  DirectoryEntry,
+  EditableFile,
+  EditableFileSystem,
+} from '../../internal/files/file-system.ts';
+import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { isTracked, type Log, LogType } from '../../raft/ports/log.ts';
+import { SimDirectory, SimFile, SimFiles } from '../../testing/sim/disk/sim-files.ts';
 import { SegmentLog } from './segment-log.ts';
 
 const SECTOR_BYTES = 512;

@@ -1,9 +1,9 @@
-import { assert } from '../internal/assert.ts';
-import { utf8, utf8ToString } from '../internal/bytes.ts';
-import { ErrLogNotFound } from '../raft/errors.ts';
-import { isTracked, type Log } from '../raft/log.ts';
-import { checkConsecutive, checkDeletion } from './arguments.ts';
-import { corrupt } from './entry-codec.ts';
+import { assert } from '../../internal/assert.ts';
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { ErrLogNotFound } from '../../raft/errors.ts';
+import { isTracked, type Log } from '../../raft/ports/log.ts';
+import { checkConsecutive, checkDeletion } from '../arguments.ts';
+import { corrupt } from '../entry-codec.ts';
 import { Segment, type SegmentOptions } from './segment.ts';
 import { frameBytes } from './segment-frame.ts';
 

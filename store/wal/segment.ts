@@ -1,9 +1,13 @@
-import { assert } from '../internal/assert.ts';
-import type { EditableFile, EditableFileSystem, ReadableFile } from '../internal/file-system.ts';
-import { sliceOf } from '../internal/slab.ts';
-import { RaftError, wrapError } from '../raft/errors.ts';
-import type { Log } from '../raft/log.ts';
-import { corrupt, decodeRecord, KEY_BYTES, RECORD_HEAD_BYTES, TWO_TO_32 } from './entry-codec.ts';
+import { assert } from '../../internal/assert.ts';
+import type {
+  EditableFile,
+  EditableFileSystem,
+  ReadableFile,
+} from '../../internal/files/file-system.ts';
+import { sliceOf } from '../../internal/slab.ts';
+import { RaftError, wrapError } from '../../raft/errors.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import { corrupt, decodeRecord, KEY_BYTES, RECORD_HEAD_BYTES, TWO_TO_32 } from '../entry-codec.ts';
 import { FileWindow } from './file-window.ts';
 import { OffsetIndex } from './offset-index.ts';
 import {

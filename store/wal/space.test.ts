@@ -1,16 +1,16 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { type Config, defaultConfig } from '../raft/config.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { newRaft } from '../raft/raft.ts';
-import { bootstrapCluster } from '../raft/recover.ts';
-import { newInmemSnapshotStore } from '../snapshot/inmem-snapshot-store.ts';
-import { newWALStore, type WALStore } from '../store/wal-store.ts';
-import { newInmemTransport } from '../transport/inmem-transport.ts';
-import { voters } from './core-fixture.ts';
-import { temporaryDirectory } from './machine-fixture.ts';
-import { logOf } from './runtime-fixture.ts';
+import { voters } from '../../dev/fixtures/core.ts';
+import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { logOf } from '../../dev/fixtures/runtime.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { bootstrapCluster } from '../../raft/bootstrap.ts';
+import { type Config, defaultConfig } from '../../raft/config.ts';
+import { newRaft } from '../../raft/raft.ts';
+import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
+import { newInmemTransport } from '../../transport/inmem-transport.ts';
+import { newWALStore, type WALStore } from './index.ts';
 
 const SEGMENT_BYTES = 2 ** 20;
 /** Two files: those of the last entries, or theirs and one that is kept for the next segment. */

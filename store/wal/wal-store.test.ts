@@ -1,9 +1,9 @@
 import { mkdir, open, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../testing/machine-fixture.ts';
-import { logOf } from '../testing/runtime-fixture.ts';
-import { newWALStore } from './wal-store.ts';
+import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { logOf } from '../../dev/fixtures/runtime.ts';
+import { newWALStore } from './index.ts';
 
 /** Where the first entry of a file has its length. */
 const LENGTH_AT = 36;

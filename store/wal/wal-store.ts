@@ -1,5 +1,5 @@
-import type { EditableFileSystem } from '../internal/file-system.ts';
-import { ErrLogNotFound } from '../raft/errors.ts';
+import type { EditableFileSystem } from '../../internal/files/file-system.ts';
+import { ErrLogNotFound } from '../../raft/errors.ts';
 import type {
   CommitTrackingLogStore,
   ConfigurationTrackingLogStore,
@@ -7,12 +7,12 @@ import type {
   MonotonicLogStore,
   RangeReadingLogStore,
   TailReplacingLogStore,
-} from '../raft/log.ts';
-import { checkInteger, checkLogs, checkRange } from './arguments.ts';
+} from '../../raft/ports/log.ts';
+import { checkInteger, checkLogs, checkRange } from '../arguments.ts';
+import { type KeyDatabase, putValues, readValue, StableKeys } from '../stable-keys.ts';
+import { StagedCommitIndex } from '../staged-commit-index.ts';
+import { dataBytes } from '../store-telemetry.ts';
 import { KEY_SEGMENTS, LOG_DIRECTORY, SegmentLog } from './segment-log.ts';
-import { type KeyDatabase, putValues, readValue, StableKeys } from './stable-keys.ts';
-import { StagedCommitIndex } from './staged-commit-index.ts';
-import { dataBytes } from './store-telemetry.ts';
 
 /**
  * A log and stable store: each entry is written once, to the newest of a series of files, and is on

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { doubtfulHistory, goodHistory } from '../../dev/fixtures/random-history.ts';
 import {
   checkLinearizable,
   type KeyValueInput,
@@ -7,7 +8,6 @@ import {
   keyValueModel,
   type SequentialModel,
 } from './index.ts';
-import { doubtfulHistory, goodHistory } from './random-history.ts';
 
 /** Tries every order of every choice of unknown operations: slow, and too simple to be wrong. */
 function bruteForce(history: readonly KeyValueOperation[]): boolean {

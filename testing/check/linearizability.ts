@@ -1,4 +1,4 @@
-import { checkArray, checkMethods } from '../../raft/arguments.ts';
+import { checkArray, checkMethods } from '../../internal/checks.ts';
 import type { Operation, SequentialModel } from './history.ts';
 
 /** Limits of the search. */

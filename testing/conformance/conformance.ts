@@ -1,6 +1,6 @@
 import { assert } from '../../internal/assert.ts';
-import { checkMethods } from '../../raft/arguments.ts';
-import type { MaybePromise } from '../../raft/log.ts';
+import { checkMethods } from '../../internal/checks.ts';
+import type { MaybePromise } from '../../raft/ports/log.ts';
 
 /** One check of an interface's contract. `run` rejects when the contract is violated. */
 export interface ConformanceCase {

@@ -1,8 +1,8 @@
 import { assert } from '../../internal/assert.ts';
 import { bytesEqual, utf8 } from '../../internal/bytes.ts';
-import { Timestamp } from '../../internal/timestamp.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import { type Log, type LogStore, LogType } from '../../raft/log.ts';
+import { type Log, type LogStore, LogType } from '../../raft/ports/log.ts';
 import { assertSame, failureOf } from './conformance.ts';
 
 export const NOW = new Timestamp(1_700_000_000, 123_456_789, 3600);

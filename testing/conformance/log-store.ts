@@ -1,5 +1,5 @@
 import { assert } from '../../internal/assert.ts';
-import { Timestamp, ZERO_TIME } from '../../internal/timestamp.ts';
+import { Timestamp, ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import {
   isCommitTracking,
@@ -10,7 +10,7 @@ import {
   type Log,
   type LogStore,
   LogType,
-} from '../../raft/log.ts';
+} from '../../raft/ports/log.ts';
 import {
   assertSame,
   type Checks,

@@ -3,8 +3,8 @@ import { bytesEqual, concatBytes, utf8, utf8ToString } from '../../internal/byte
 import { Channel } from '../../internal/channel.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { encodePeers } from '../../raft/configuration-codec.ts';
-import type { SnapshotSink, SnapshotStore } from '../../raft/snapshot.ts';
-import type { Transport } from '../../raft/transport.ts';
+import type { SnapshotSink, SnapshotStore } from '../../raft/ports/snapshot.ts';
+import type { Transport } from '../../raft/ports/transport.ts';
 import { allBytes } from '../kit/all-bytes.ts';
 import {
   assertSame,

@@ -8,7 +8,7 @@ import {
   readBytes,
   readUint64,
   type StableStore,
-} from '../../raft/stable.ts';
+} from '../../raft/ports/stable.ts';
 import {
   assertSame,
   type Checks,

@@ -1,9 +1,13 @@
 import { assert } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { Timestamp } from '../../internal/timestamp.ts';
-import type { Log, MaybePromise } from '../../raft/log.ts';
-import { AppendEntriesRequest, AppendEntriesResponse, type RPCReply } from '../../raft/messages.ts';
-import type { RPC, Transport } from '../../raft/transport.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import {
+  AppendEntriesRequest,
+  AppendEntriesResponse,
+  type RPCReply,
+} from '../../raft/ports/messages.ts';
+import type { RPC, Transport } from '../../raft/ports/transport.ts';
 import { assertSame } from './conformance.ts';
 
 /** Two transports, the first of which can reach the second by its `localAddr()`. */

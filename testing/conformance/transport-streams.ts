@@ -1,8 +1,8 @@
 import { assert } from '../../internal/assert.ts';
 import { bytesEqual } from '../../internal/bytes.ts';
 import { asError, ErrPipelineShutdown } from '../../raft/errors.ts';
-import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/messages.ts';
-import type { RPC } from '../../raft/transport.ts';
+import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/ports/messages.ts';
+import type { RPC } from '../../raft/ports/transport.ts';
 import { allBytes } from '../kit/all-bytes.ts';
 import { assertSame, type Checks, failureOf } from './conformance.ts';
 import {

@@ -1,9 +1,9 @@
 import { assert } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { Timestamp } from '../../internal/timestamp.ts';
-import { checkMethods } from '../../raft/arguments.ts';
+import { checkMethods } from '../../internal/checks.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import { ErrTransportShutdown } from '../../raft/errors.ts';
-import { LogType } from '../../raft/log.ts';
+import { LogType } from '../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -13,14 +13,14 @@ import {
   RequestVoteResponse,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../../raft/messages.ts';
+} from '../../raft/ports/messages.ts';
 import {
   type PeerName,
   type RPC,
   supportsClose,
   supportsDisconnectHandler,
   supportsPreVote,
-} from '../../raft/transport.ts';
+} from '../../raft/ports/transport.ts';
 import { assertSame, type Checks, type ConformanceCase, failureOf } from './conformance.ts';
 import {
   appendRequest,

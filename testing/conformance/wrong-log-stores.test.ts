@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { logOf } from '../../dev/fixtures/runtime.ts';
 import { ErrLogNotFound, RaftError } from '../../raft/errors.ts';
-import type { Log, LogStore, MaybePromise } from '../../raft/log.ts';
+import type { Log, LogStore, MaybePromise } from '../../raft/ports/log.ts';
 import { InmemCommitTrackingStore, InmemStore } from '../../store/inmem-store.ts';
-import { logOf } from '../runtime-fixture.ts';
 import type { StoreFactory } from './conformance.ts';
 import { logStoreConformance } from './log-store.ts';
 

@@ -8,8 +8,8 @@ import type {
   SnapshotMeta,
   SnapshotSink,
   SnapshotStore,
-} from '../../raft/snapshot.ts';
-import type { Transport } from '../../raft/transport.ts';
+} from '../../raft/ports/snapshot.ts';
+import type { Transport } from '../../raft/ports/transport.ts';
 import { newDiscardSnapshotStore } from '../../snapshot/discard-snapshot-store.ts';
 import type { StoreFactory } from './conformance.ts';
 import { snapshotStoreConformance } from './snapshot-store.ts';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import type { StableStore, StableWrite } from '../../raft/stable.ts';
+import type { StableStore, StableWrite } from '../../raft/ports/stable.ts';
 import { InmemStore } from '../../store/inmem-store.ts';
 import type { StoreFactory } from './conformance.ts';
 import { stableStoreConformance } from './stable-store.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { utf8 } from '../../internal/bytes.ts';
-import { Timestamp } from '../../internal/timestamp.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -9,7 +9,7 @@ import {
   RequestVoteRequest,
   type RPCReply,
   TimeoutNowRequest,
-} from '../../raft/messages.ts';
+} from '../../raft/ports/messages.ts';
 import {
   type AppendPipeline,
   RPC,
@@ -19,7 +19,7 @@ import {
   type WithClose,
   type WithDisconnectHandler,
   type WithPreVote,
-} from '../../raft/transport.ts';
+} from '../../raft/ports/transport.ts';
 import {
   type InmemTransport,
   newInmemTransportWithTimeout,

@@ -1,6 +1,6 @@
 import { Channel, overrideNotify } from '../../internal/channel.ts';
-import { systemClock } from '../../internal/clock.ts';
 import { isPromiseLike, newDeferred } from '../../internal/deferred.ts';
+import { systemClock } from '../../internal/time/clock.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import { defaultConfig, type ReloadableConfig, reloadableOf } from '../../raft/config.ts';
 import {
@@ -20,7 +20,6 @@ import {
   ErrUnsupportedProtocol,
   throwIfError,
 } from '../../raft/errors.ts';
-import { type FSM, isBatchingFSM, isConfigurationStore } from '../../raft/fsm.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,
@@ -32,10 +31,11 @@ import {
   SettableFuture,
   type SnapshotFuture,
 } from '../../raft/future.ts';
-import { type Log, LogType, type MaybePromise } from '../../raft/log.ts';
 import type { LeaderInfo, LogInput, RaftNode } from '../../raft/node.ts';
 import type { ObservationData, ObservationSink } from '../../raft/observation.ts';
-import type { SnapshotMeta } from '../../raft/snapshot.ts';
+import { type FSM, isBatchingFSM, isConfigurationStore } from '../../raft/ports/fsm.ts';
+import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
+import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
 import { FakeSnapshot, persisted } from './fake-snapshot.ts';

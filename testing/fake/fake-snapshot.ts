@@ -1,8 +1,8 @@
 import { concatBytes } from '../../internal/bytes.ts';
-import type { FSMSnapshot } from '../../raft/fsm.ts';
 import { SettableFuture, type SnapshotFuture } from '../../raft/future.ts';
+import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
+import type { OpenSnapshot, SnapshotMeta, SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { persistInto } from '../../raft/runtime/fsm/persist.ts';
-import type { OpenSnapshot, SnapshotMeta, SnapshotSink } from '../../raft/snapshot.ts';
 
 /** The bytes that a snapshot writes. */
 export async function persisted(snapshot: FSMSnapshot): Promise<Uint8Array> {

@@ -1,5 +1,5 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
-import type { MaybePromise } from '../../raft/log.ts';
+import type { MaybePromise } from '../../raft/ports/log.ts';
 
 /** Runs one thing after the other; at once when nothing is under way. */
 export class InOrder {

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { logOf } from '../../dev/fixtures/runtime.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { seededRandom } from '../../internal/random.ts';
 import type { Config } from '../../raft/config.ts';
-import type { FSM } from '../../raft/fsm.ts';
-import type { Log } from '../../raft/log.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
+import type { Log } from '../../raft/ports/log.ts';
 import { RaftState } from '../../raft/state.ts';
-import { logOf } from '../runtime-fixture.ts';
 import type { Cluster } from './cluster.ts';
 import {
   inmemConfig,

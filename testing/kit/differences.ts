@@ -1,6 +1,6 @@
 import { bytesEqual } from '../../internal/bytes.ts';
 import { RaftError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
 import { getMockFSM, type MockFSM } from './mock-fsm.ts';
 
 /** The {@link MockFSM} of a node; throws when it has none, since nothing can be compared then. */

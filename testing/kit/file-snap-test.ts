@@ -1,11 +1,11 @@
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { Clock } from '../../internal/clock.ts';
-import type { FileSystem } from '../../internal/file-system.ts';
-import { nodeFileSystem } from '../../internal/node-file-system.ts';
-import { type Logger, silentLogger } from '../../raft/logger.ts';
-import { FileSnapshotStore } from '../../snapshot/file-snapshot-store.ts';
+import type { FileSystem } from '../../internal/files/file-system.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { type Logger, silentLogger } from '../../internal/log/logger.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 
 /** How many snapshots the stores of the kit keep, as Go's do. */
 const RETAINED = 3;

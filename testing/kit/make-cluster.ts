@@ -1,13 +1,13 @@
+import { checkObject } from '../../internal/checks.ts';
+import { type Logger, silentLogger } from '../../internal/log/logger.ts';
 import { type Random, seededRandom } from '../../internal/random.ts';
 import { newLogger } from '../../observer/logger.ts';
-import { checkObject } from '../../raft/arguments.ts';
+import { bootstrapCluster } from '../../raft/bootstrap.ts';
 import { type Config, clockOf, defaultConfig, randomOf } from '../../raft/config.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import type { FSM } from '../../raft/fsm.ts';
-import type { LogStore } from '../../raft/log.ts';
-import { type Logger, silentLogger } from '../../raft/logger.ts';
-import { bootstrapCluster } from '../../raft/recover.ts';
-import { FileSnapshotStore } from '../../snapshot/file-snapshot-store.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
+import type { LogStore } from '../../raft/ports/log.ts';
+import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import { checkInteger } from '../../store/arguments.ts';
 import {
   type InmemStore,

@@ -3,8 +3,8 @@ import type {
   FileSystem,
   ReadableFile,
   WritableFile,
-} from '../../internal/file-system.ts';
-import { SimDirectory, SimFile, SimFiles } from '../sim/sim-files.ts';
+} from '../../internal/files/file-system.ts';
+import { SimDirectory, SimFile, SimFiles } from '../sim/disk/sim-files.ts';
 
 /**
  * A file system in memory, for file snapshots in tests on virtual time: its operations take no

@@ -2,9 +2,9 @@ import { hasMethod } from '../../internal/has-method.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
 import type { Configuration } from '../../raft/configuration.ts';
-import type { ConfigurationStore, FSM, FSMSnapshot } from '../../raft/fsm.ts';
-import type { Log, MaybePromise } from '../../raft/log.ts';
-import type { SnapshotSink } from '../../raft/snapshot.ts';
+import type { ConfigurationStore, FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
+import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { allBytes } from './all-bytes.ts';
 
 /** The snapshot of a {@link MockFSM}: its commands so far. Go: `MockSnapshot`. */

@@ -1,7 +1,7 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import { RaftError } from '../../raft/errors.ts';
-import type { Log, LogStore, MaybePromise, MonotonicLogStore } from '../../raft/log.ts';
+import type { Log, LogStore, MaybePromise, MonotonicLogStore } from '../../raft/ports/log.ts';
 
 /**
  * Wraps a log store so that it does not allow gaps, to test a node with such a store. Stricter than

@@ -1,4 +1,4 @@
-import type { Clock } from '../../internal/clock.ts';
+import type { Clock } from '../../internal/time/clock.ts';
 import type { FilterFn, Observation, ObservationSink } from '../../raft/observation.ts';
 
 /** Maximum number of unread observations; further ones are dropped, as by Go's channel. */

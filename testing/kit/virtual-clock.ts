@@ -1,6 +1,6 @@
-import type { Clock, TimerHandle } from '../../internal/clock.ts';
-import type { Timestamp } from '../../internal/timestamp.ts';
-import { Scheduler, SimProcess } from '../sim/virtual-clock.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import type { Timestamp } from '../../internal/time/timestamp.ts';
+import { Scheduler, SimProcess } from '../sim/world/scheduler.ts';
 
 /**
  * A clock for tests that never waits: as soon as nothing is left to do, it jumps to the next timer.

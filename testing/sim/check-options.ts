@@ -1,11 +1,11 @@
+import { describe } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { describe } from '../../raft/arguments.ts';
 import { RaftError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
-import { faultKinds } from './fault-kinds.ts';
-import type { DelaySpread } from './network.ts';
-import { drawProfile } from './profile.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
+import { faultKinds } from './faults/fault-kinds.ts';
+import type { DelaySpread } from './network/network.ts';
+import { drawProfile } from './world/profile.ts';
 
 /** The requirement for an option, and its check. */
 interface Rule {

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { runSimulation } from '../../dev/sim/raft/simulator.ts';
 import { typedFSM } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { asError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
-import type { Log, MaybePromise } from '../../raft/log.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
+import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';
 import { MockFSM } from '../kit/mock-fsm.ts';
 import { type HuntOptions, huntClusters } from './hunt.ts';
-import { runSimulation } from './simulator.ts';
 
 interface Command {
   readonly key: string;

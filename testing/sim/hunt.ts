@@ -3,16 +3,16 @@ import { isPromiseLike } from '../../internal/deferred.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
 import { checkHuntOptions, checkStateMachine } from './check-options.ts';
-import type { FaultKind } from './fault-kinds.ts';
-import { oneOf } from './one-of.ts';
-import { onPlatform } from './platform.ts';
-import { drawSwarm } from './profile.ts';
-import { fewest } from './shrink.ts';
+import type { FaultKind } from './faults/fault-kinds.ts';
+import { fewest } from './fewest.ts';
 import { newSimulatedCluster, type SimulatedClusterOptions } from './simulated-cluster.ts';
-import { hashText } from './trace.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
+import { oneOf } from './world/one-of.ts';
+import { onPlatform } from './world/platform.ts';
+import { drawSwarm } from './world/profile.ts';
+import { Scheduler, SimProcess } from './world/scheduler.ts';
+import { hashText } from './world/trace.ts';
 
 /** What a state machine takes: values for a `typedFSM`, bytes for any other. */
 export type CommandOf<F> = F extends {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import type { FSM, FSMSnapshot } from '../../raft/fsm.ts';
-import type { Log } from '../../raft/log.ts';
+import type { FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
+import type { Log } from '../../raft/ports/log.ts';
 import { newSimulatedCluster } from './simulated-cluster.ts';
 
 /** Counts words: what a user might write. */

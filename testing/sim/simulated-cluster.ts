@@ -1,12 +1,12 @@
 import { copyBytes } from '../../internal/bytes.ts';
+import { checkBytes } from '../../internal/checks.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { checkBytes } from '../../raft/arguments.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
 import type { ApplyFuture } from '../../raft/future.ts';
 import type { RaftNode } from '../../raft/node.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
 import { LIMITS } from '../../raft/runtime/limits.ts';
 import {
   checkClusterOptions,
@@ -14,22 +14,22 @@ import {
   checkCrashKind,
   checkDuration,
 } from './check-options.ts';
-import { SimCluster } from './cluster.ts';
-import { isolate } from './fault.ts';
-import { FaultInjector } from './fault-injector.ts';
-import { type FaultKind, faultKinds } from './fault-kinds.ts';
-import { readable } from './first-difference.ts';
-import { InvariantChecker, type Violation } from './invariant-checker.ts';
+import { InvariantChecker, type Violation } from './checker/invariant-checker.ts';
+import { FaultInjector } from './faults/fault-injector.ts';
+import { type FaultKind, faultKinds } from './faults/fault-kinds.ts';
+import { isolate } from './faults/strike.ts';
 import { invariants } from './invariants/index.ts';
-import { SimNetwork } from './network.ts';
-import { leavePlatform } from './platform.ts';
-import { drawProfile } from './profile.ts';
-import type { ReplicaState } from './replicas.ts';
-import type { SimNode } from './sim-node.ts';
-import { hashText, Trace } from './trace.ts';
-import { newTraceRecorder, traceWriter, type WriteLine } from './trace-recorder.ts';
-import { UserMachines } from './user-machines.ts';
-import { Scheduler, type SimProcess } from './virtual-clock.ts';
+import { readable } from './machines/first-difference.ts';
+import type { ReplicaState } from './machines/state-comparison.ts';
+import { UserMachines } from './machines/user-machines.ts';
+import { SimNetwork } from './network/network.ts';
+import { SimCluster } from './world/cluster.ts';
+import { leavePlatform } from './world/platform.ts';
+import { drawProfile } from './world/profile.ts';
+import { Scheduler, type SimProcess } from './world/scheduler.ts';
+import type { SimNode } from './world/sim-node.ts';
+import { hashText, Trace } from './world/trace.ts';
+import { newTraceRecorder, traceWriter, type WriteLine } from './world/trace-recorder.ts';
 
 function durationOf(ms: number): string {
   if (ms < 1000) return `${ms} ms`;

@@ -1,4 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
+import { until } from '../../dev/fixtures/machine.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,
@@ -15,9 +16,8 @@ import { utf8 } from '../../internal/bytes.ts';
 import { InmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { MockFSM } from '../../testing/kit/mock-fsm.ts';
-import { until } from '../../testing/machine-fixture.ts';
-import type { NetworkTransport } from '../network-transport.ts';
-import { newNetworkTransport } from '../new-network-transport.ts';
+import type { NetworkTransport } from '../network/network-transport.ts';
+import { newNetworkTransport } from '../network/new-network-transport.ts';
 import { type ChannelLike, type MessageStreamLayer, newMessageStreamLayer } from './index.ts';
 
 /** So long that nobody campaigns unless it is told to, or its leader has ended. */

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
+import { ScriptedChannel } from '../../dev/fixtures/scripted-channel.ts';
+import { Receiver } from '../../dev/fixtures/stream.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { type Clock, systemClock } from '../../internal/clock.ts';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
-import { ScriptedChannel } from '../../testing/scripted-channel.ts';
-import { Receiver } from '../../testing/stream-fixture.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { type MessageLink, type MessageStreamLayer, newMessageStreamLayer } from './index.ts';
 import { decodeMessage, encodeCount, encodeHello, encodeMessage, Kind } from './message.ts';
 import { MESSAGE_COST_BYTES, WINDOW_BYTES } from './message-stream.ts';

@@ -1,9 +1,9 @@
 import { utf8ToString } from '../../internal/bytes.ts';
-import type { Clock } from '../../internal/clock.ts';
-import { DeadlineTimer } from '../../internal/deadline-timer.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
 import { randomInteger, systemRandom } from '../../internal/random.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
 import {

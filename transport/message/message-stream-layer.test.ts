@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { Receiver } from '../../dev/fixtures/stream.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { Receiver } from '../../testing/stream-fixture.ts';
-import { isRefusal, type StreamConnection, type StreamLayer } from '../stream-layer.ts';
-import { newTCPStreamLayer } from '../tcp-stream-layer.ts';
+import { isRefusal, type StreamConnection, type StreamLayer } from '../stream/stream-layer.ts';
+import { newTCPStreamLayer } from '../stream/tcp-stream-layer.ts';
 import { type ChannelLike, type MessageStreamLayer, newMessageStreamLayer } from './index.ts';
 
 const open: { close(): unknown }[] = [];

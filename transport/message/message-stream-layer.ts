@@ -1,14 +1,18 @@
 import { onAbort } from '../../internal/abort.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { type Clock, systemClock } from '../../internal/clock.ts';
+import { checkObject } from '../../internal/checks.ts';
 import { newDeferred } from '../../internal/deferred.ts';
-import { checkObject } from '../../raft/arguments.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { supportsLogger } from '../../internal/log/part-logger.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, codeOf, RaftError } from '../../raft/errors.ts';
-import type { Logger } from '../../raft/logger.ts';
-import { supportsLogger } from '../../raft/part-logger.ts';
-import { AcceptQueue } from '../accept-queue.ts';
-import { checkConnection, type StreamConnection, type StreamLayer } from '../stream-layer.ts';
+import { AcceptQueue } from '../stream/accept-queue.ts';
+import {
+  checkConnection,
+  type StreamConnection,
+  type StreamLayer,
+} from '../stream/stream-layer.ts';
 import type { ChannelLike } from './channel-like.ts';
 import { Link, type MessageLink } from './link.ts';
 import { MAX_ADDRESS_BYTES, MIN_PAYLOAD_BYTES } from './message.ts';

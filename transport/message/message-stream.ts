@@ -3,7 +3,7 @@ import { runMicrotask } from '../../internal/microtask.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { RaftError } from '../../raft/errors.ts';
-import type { StreamConnection, StreamHandler } from '../stream-layer.ts';
+import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import { decodeCount, encodeCount, Kind, malformed } from './message.ts';
 
 /**

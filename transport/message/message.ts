@@ -1,5 +1,5 @@
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { crc32 } from '../../internal/crc32.ts';
+import { crc32 } from '../../internal/checksum/crc32.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { RaftError } from '../../raft/errors.ts';
 

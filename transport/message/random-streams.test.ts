@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import { ScriptedChannel } from '../../dev/fixtures/scripted-channel.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
-import { ScriptedChannel } from '../../testing/scripted-channel.ts';
-import type { StreamConnection, StreamHandler } from '../stream-layer.ts';
+import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import { type MessageStreamLayer, newMessageStreamLayer } from './index.ts';
 
 /** One message of each run is damaged in this way. */

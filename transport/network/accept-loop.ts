@@ -1,7 +1,11 @@
-import type { Clock } from '../internal/clock.ts';
-import { codeOf } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import { checkConnection, type StreamConnection, type StreamLayer } from './stream-layer.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { codeOf } from '../../raft/errors.ts';
+import {
+  checkConnection,
+  type StreamConnection,
+  type StreamLayer,
+} from '../stream/stream-layer.ts';
 
 /** Wait after the first failure to accept a connection, in milliseconds; doubled each time. */
 const FIRST_RETRY_MS = 5;

@@ -1,12 +1,12 @@
-import type { Clock } from '../internal/clock.ts';
-import { DeadlineTimer } from '../internal/deadline-timer.ts';
-import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import type { Decoder } from '../internal/msgpack/decode.ts';
-import { RingBuffer } from '../internal/ring-buffer.ts';
-import type { ServerAddress } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
+import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import type { Decoder } from '../../internal/msgpack/decode.ts';
+import { RingBuffer } from '../../internal/ring-buffer.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { type StreamConnection, type StreamHandler, writeAll } from '../stream/stream-layer.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
-import { type StreamConnection, type StreamHandler, writeAll } from './stream-layer.ts';
 import { type Answer, type Reader, readAnswer, VALUES_PER_REPLY } from './wire.ts';
 
 interface Pending {

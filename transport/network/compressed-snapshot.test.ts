@@ -1,14 +1,14 @@
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { newDeferred } from '../internal/deferred.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { InstallSnapshotRequest, InstallSnapshotResponse } from '../raft/messages.ts';
-import type { RPC } from '../raft/transport.ts';
-import { TestAuthority } from '../testing/certificates.ts';
+import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/ports/messages.ts';
+import type { RPC } from '../../raft/ports/transport.ts';
+import { newTCPTransport } from '../stream/tcp-stream-layer.ts';
+import { newTLSTransport, type TLSCredentials } from '../stream/tls-stream-layer.ts';
 import type { NetworkTransport } from './network-transport.ts';
-import { newTCPTransport } from './tcp-stream-layer.ts';
-import { newTLSTransport, type TLSCredentials } from './tls-stream-layer.ts';
 
 const SIZE = 3_000_000;
 const request = new InstallSnapshotRequest({ size: SIZE });

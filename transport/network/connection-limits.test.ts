@@ -1,19 +1,19 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { concatBytes } from '../internal/bytes.ts';
-import { type LogFields, silentLogger } from '../raft/logger.ts';
+import { concatBytes } from '../../internal/bytes.ts';
+import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
   InstallSnapshotRequest,
-} from '../raft/messages.ts';
-import type { RPC } from '../raft/transport.ts';
-import { newVirtualClock, type VirtualClock } from '../testing/kit/virtual-clock.ts';
+} from '../../raft/ports/messages.ts';
+import type { RPC } from '../../raft/ports/transport.ts';
+import { newVirtualClock, type VirtualClock } from '../../testing/kit/virtual-clock.ts';
+import { Inbox } from '../inbox.ts';
+import type { StreamConnection } from '../stream/stream-layer.ts';
+import { TRANSPORT_LIMITS } from '../transport-limits.ts';
 import { ConnectionLimits, type Limits } from './connection-limits.ts';
-import { Inbox } from './inbox.ts';
 import { silentNetInstruments } from './net-telemetry.ts';
 import { ServerConnection } from './server-connection.ts';
-import type { StreamConnection } from './stream-layer.ts';
-import { TRANSPORT_LIMITS } from './transport-limits.ts';
 import { encodeRequest } from './wire.ts';
 
 const SILENCE_MS = 1000;

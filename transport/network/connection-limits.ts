@@ -1,9 +1,9 @@
-import type { Clock } from '../internal/clock.ts';
-import { DeadlineTimer } from '../internal/deadline-timer.ts';
-import { runMicrotask } from '../internal/microtask.ts';
-import { RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import type { TransportLimits } from './transport-limits.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { runMicrotask } from '../../internal/microtask.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
+import { RaftError } from '../../raft/errors.ts';
+import type { TransportLimits } from '../transport-limits.ts';
 
 /** Limits for all incoming connections together. */
 export interface Limits extends Pick<TransportLimits, 'maxConnections' | 'maxBytes'> {

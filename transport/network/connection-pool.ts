@@ -1,6 +1,6 @@
-import { utf8ToString } from '../internal/bytes.ts';
-import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import type { WithRPCHeader } from '../raft/messages.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import type { WithRPCHeader } from '../../raft/ports/messages.ts';
 import type { ClientConnection } from './client-connection.ts';
 
 /**

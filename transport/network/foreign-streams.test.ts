@@ -2,14 +2,14 @@ import net from 'node:net';
 import { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Channel } from '../internal/channel.ts';
-import { type LogFields, silentLogger } from '../raft/logger.ts';
-import { TimeoutNowRequest, TimeoutNowResponse } from '../raft/messages.ts';
-import { TestAuthority } from '../testing/certificates.ts';
+import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { Channel } from '../../internal/channel.ts';
+import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
+import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
+import { SocketConnection, type SocketLike } from '../stream/socket-connection.ts';
+import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import type { NetworkTransport } from './network-transport.ts';
 import { newNetworkTransport } from './new-network-transport.ts';
-import { SocketConnection, type SocketLike } from './socket-connection.ts';
-import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 import { encodeRequest } from './wire.ts';
 
 /** Brings a socket that came in to the layer, sooner or later. */

@@ -1,12 +1,12 @@
 import net from 'node:net';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../internal/random.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../raft/messages.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { seededRandom } from '../../internal/random.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
+import { newTCPTransport } from '../stream/tcp-stream-layer.ts';
+import { TRANSPORT_LIMITS } from '../transport-limits.ts';
 import type { NetworkTransport } from './network-transport.ts';
-import { newTCPTransport } from './tcp-stream-layer.ts';
-import { TRANSPORT_LIMITS } from './transport-limits.ts';
 import { encodeRequest } from './wire.ts';
 
 const response = new AppendEntriesResponse({ term: 1, success: true });

@@ -1,11 +1,11 @@
-import { isHeartbeat, type RPCRequest } from '../raft/messages.ts';
+import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import {
   type Instruments,
   instrumentsOf,
   type Meter,
   type MetricLabels,
   silentMeter,
-} from '../raft/metrics.ts';
+} from '../../raft/ports/metrics.ts';
 
 function labelled(rpcType: string): MetricLabels {
   return Object.freeze({ rpcType });

@@ -1,10 +1,10 @@
 import net from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { concatBytes, utf8 } from '../internal/bytes.ts';
-import { type Clock, systemClock } from '../internal/clock.ts';
-import { MsgpackError } from '../internal/msgpack/error.ts';
-import { Timestamp } from '../internal/timestamp.ts';
-import { type LogFields, silentLogger } from '../raft/logger.ts';
+import { concatBytes, utf8 } from '../../internal/bytes.ts';
+import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -17,15 +17,15 @@ import {
   type RPCReply,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../raft/messages.ts';
-import type { RPC, Transport } from '../raft/transport.ts';
+} from '../../raft/ports/messages.ts';
+import type { RPC, Transport } from '../../raft/ports/transport.ts';
+import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
+import { newTCPTransportWithConfig } from '../stream/tcp-stream-layer.ts';
 import { ClientConnection } from './client-connection.ts';
 import { ConnectionPool } from './connection-pool.ts';
 import type { NetworkTransport } from './network-transport.ts';
 import type { NetworkTransportConfig } from './network-transport-config.ts';
 import { newNetworkTransportWithConfig } from './new-network-transport.ts';
-import type { StreamConnection, StreamLayer } from './stream-layer.ts';
-import { newTCPTransportWithConfig } from './tcp-stream-layer.ts';
 import { encodeRequest } from './wire.ts';
 
 const open: { close(): unknown }[] = [];

@@ -1,9 +1,9 @@
-import type { Clock } from '../internal/clock.ts';
-import { RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import type { ServerAddressProvider } from '../raft/transport.ts';
-import type { StreamLayer } from './stream-layer.ts';
-import type { TransportLimits } from './transport-limits.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { RaftError } from '../../raft/errors.ts';
+import type { ServerAddressProvider } from '../../raft/ports/transport.ts';
+import type { StreamLayer } from '../stream/stream-layer.ts';
+import type { TransportLimits } from '../transport-limits.ts';
 
 /**
  * The time limit for sending a snapshot is one `timeout` for every 256 KiB. Go:

@@ -1,22 +1,22 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, systemClock, type TimerHandle } from '../internal/clock.ts';
+import { until } from '../../dev/fixtures/machine.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
 import {
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
   ErrTransportShutdown,
-} from '../raft/errors.ts';
-import { silentLogger } from '../raft/logger.ts';
+} from '../../raft/errors.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
   InstallSnapshotRequest,
   TimeoutNowRequest,
-} from '../raft/messages.ts';
-import type { RPC, Transport } from '../raft/transport.ts';
-import { until } from '../testing/machine-fixture.ts';
+} from '../../raft/ports/messages.ts';
+import type { RPC, Transport } from '../../raft/ports/transport.ts';
+import { newTCPTransportWithConfig } from '../stream/tcp-stream-layer.ts';
 import type { NetworkTransport } from './network-transport.ts';
 import type { NetworkTransportConfig } from './network-transport-config.ts';
-import { newTCPTransportWithConfig } from './tcp-stream-layer.ts';
 
 const open: NetworkTransport[] = [];
 

@@ -1,17 +1,19 @@
-import { utf8, utf8ToString } from '../internal/bytes.ts';
-import type { Channel } from '../internal/channel.ts';
-import { type Clock, systemClock } from '../internal/clock.ts';
-import { isPromiseLike } from '../internal/deferred.ts';
-import type { TimeFormat } from '../internal/msgpack/encode.ts';
-import { checkObject, checkParts } from '../raft/arguments.ts';
-import type { ServerAddress, ServerID } from '../raft/configuration.ts';
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import type { Channel } from '../../internal/channel.ts';
+import { checkObject } from '../../internal/checks.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { type PartLogger, supportsLogger } from '../../internal/log/part-logger.ts';
+import type { TimeFormat } from '../../internal/msgpack/encode.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import { checkParts } from '../../raft/arguments.ts';
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import {
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
   ErrTransportShutdown,
   RaftError,
-} from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
+} from '../../raft/errors.ts';
 import type {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -25,9 +27,8 @@ import type {
   TimeoutNowRequest,
   TimeoutNowResponse,
   WithRPCHeader,
-} from '../raft/messages.ts';
-import type { Meter, WithMeter } from '../raft/metrics.ts';
-import { type PartLogger, supportsLogger } from '../raft/part-logger.ts';
+} from '../../raft/ports/messages.ts';
+import type { Meter, WithMeter } from '../../raft/ports/metrics.ts';
 import type {
   AppendPipeline,
   PeerName,
@@ -37,13 +38,20 @@ import type {
   WithClose,
   WithDisconnectHandler,
   WithPreVote,
-} from '../raft/transport.ts';
+} from '../../raft/ports/transport.ts';
+import { Inbox } from '../inbox.ts';
+import { newNetLogger } from '../loggers.ts';
+import { newMux } from '../stream/mux.ts';
+import {
+  checkConnection,
+  isRefusal,
+  type StreamConnection,
+  type StreamLayer,
+} from '../stream/stream-layer.ts';
+import { TRANSPORT_LIMITS } from '../transport-limits.ts';
 import { ClientConnection } from './client-connection.ts';
 import { ConnectionLimits, DEFAULT_SILENCE_MS } from './connection-limits.ts';
 import { ConnectionPool, isAnswerOf } from './connection-pool.ts';
-import { Inbox } from './inbox.ts';
-import { newNetLogger } from './loggers.ts';
-import { newMux } from './mux.ts';
 import { netInstruments, silentNetInstruments } from './net-telemetry.ts';
 import {
   DEFAULT_RPCS_IN_FLIGHT,
@@ -54,13 +62,6 @@ import {
 import { BoundedPipeline } from './pipeline.ts';
 import { Server } from './server.ts';
 import { sendSnapshot } from './snapshot-stream.ts';
-import {
-  checkConnection,
-  isRefusal,
-  type StreamConnection,
-  type StreamLayer,
-} from './stream-layer.ts';
-import { TRANSPORT_LIMITS } from './transport-limits.ts';
 import {
   encodeParts,
   encodeRequest,

@@ -1,9 +1,9 @@
-import type { LineOutput } from '../raft/line-logger.ts';
-import type { Logger } from '../raft/logger.ts';
-import { loggerOf } from './loggers.ts';
+import type { LineOutput } from '../../internal/log/line-logger.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { loggerOf } from '../loggers.ts';
+import type { StreamLayer } from '../stream/stream-layer.ts';
 import { NetworkTransport } from './network-transport.ts';
 import type { NetworkTransportConfig } from './network-transport-config.ts';
-import type { StreamLayer } from './stream-layer.ts';
 
 /**
  * A transport over any stream layer. Throws `ERR_INVALID_CONFIG` for a bad number.

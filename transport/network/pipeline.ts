@@ -1,10 +1,10 @@
-import { Channel } from '../internal/channel.ts';
-import { type Clock, systemClock, type TimerHandle } from '../internal/clock.ts';
-import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import { RingBuffer } from '../internal/ring-buffer.ts';
-import { asError, ErrPipelineShutdown, RaftError } from '../raft/errors.ts';
-import type { AppendEntriesRequest, AppendEntriesResponse } from '../raft/messages.ts';
-import type { AppendFuture, AppendPipeline } from '../raft/transport.ts';
+import { Channel } from '../../internal/channel.ts';
+import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { RingBuffer } from '../../internal/ring-buffer.ts';
+import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
+import { asError, ErrPipelineShutdown, RaftError } from '../../raft/errors.ts';
+import type { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
+import type { AppendFuture, AppendPipeline } from '../../raft/ports/transport.ts';
 
 /** Receives the result of one request: its response or an error. Only the first call counts. */
 export type AppendDone = (error: Error | null, response: AppendEntriesResponse | null) => void;

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { concatBytes } from '../internal/bytes.ts';
+import { concatBytes } from '../../internal/bytes.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 
 function bytes(length: number, first: number): Uint8Array {

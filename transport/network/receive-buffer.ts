@@ -1,5 +1,5 @@
-import { Decoder } from '../internal/msgpack/decode.ts';
-import { Scanner } from '../internal/msgpack/scan.ts';
+import { Decoder } from '../../internal/msgpack/decode.ts';
+import { Scanner } from '../../internal/msgpack/scan.ts';
 
 const nothing = new Uint8Array(0);
 

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { concatBytes, utf8 } from '../internal/bytes.ts';
-import { systemClock } from '../internal/clock.ts';
-import { Encoder } from '../internal/msgpack/encode.ts';
-import type { LogFields } from '../raft/logger.ts';
-import { silentLogger } from '../raft/logger.ts';
+import { concatBytes, utf8 } from '../../internal/bytes.ts';
+import type { LogFields } from '../../internal/log/logger.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { Encoder } from '../../internal/msgpack/encode.ts';
+import { systemClock } from '../../internal/time/clock.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -12,14 +12,14 @@ import {
   type RPCReply,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../raft/messages.ts';
-import type { RPC } from '../raft/transport.ts';
+} from '../../raft/ports/messages.ts';
+import type { RPC } from '../../raft/ports/transport.ts';
+import { Inbox } from '../inbox.ts';
+import type { StreamConnection } from '../stream/stream-layer.ts';
+import { TRANSPORT_LIMITS } from '../transport-limits.ts';
 import { ConnectionLimits } from './connection-limits.ts';
-import { Inbox } from './inbox.ts';
 import { silentNetInstruments } from './net-telemetry.ts';
 import { ServerConnection } from './server-connection.ts';
-import type { StreamConnection } from './stream-layer.ts';
-import { TRANSPORT_LIMITS } from './transport-limits.ts';
 import { encodeRequest, writeAnswer } from './wire.ts';
 
 /** The far end of a connection, held by the test. */

@@ -1,19 +1,19 @@
-import { utf8ToString } from '../internal/bytes.ts';
-import type { Clock } from '../internal/clock.ts';
-import { runMicrotask } from '../internal/microtask.ts';
-import { Encoder, type TimeFormat } from '../internal/msgpack/encode.ts';
-import { RingBuffer } from '../internal/ring-buffer.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import { isHeartbeat, type RPCRequest } from '../raft/messages.ts';
-import { type PeerName, RPC, type RPCResponse } from '../raft/transport.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { runMicrotask } from '../../internal/microtask.ts';
+import { Encoder, type TimeFormat } from '../../internal/msgpack/encode.ts';
+import { RingBuffer } from '../../internal/ring-buffer.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
+import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
+import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport.ts';
+import type { Inbox } from '../inbox.ts';
+import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
+import type { TransportLimits } from '../transport-limits.ts';
 import type { ConnectionLimits, LimitedConnection } from './connection-limits.ts';
-import type { Inbox } from './inbox.ts';
 import { labelsOf, type NetInstruments } from './net-telemetry.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { IncomingSnapshot } from './snapshot-stream.ts';
-import type { StreamConnection, StreamHandler } from './stream-layer.ts';
-import type { TransportLimits } from './transport-limits.ts';
 import { checkRequestType, checkStructHead, decodeRequest, writeAnswer } from './wire.ts';
 
 /** Initial buffer size for the reply to an AppendEntries, in bytes; it grows when needed. */

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Channel } from '../internal/channel.ts';
-import { type Clock, systemClock } from '../internal/clock.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { until } from '../testing/machine-fixture.ts';
+import { until } from '../../dev/fixtures/machine.ts';
+import { Channel } from '../../internal/channel.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { NetworkTransport } from './network-transport.ts';
 import { newNetworkTransport, newNetworkTransportWithConfig } from './new-network-transport.ts';
-import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 
 /** Timers that fire when told to. */
 class ManualClock implements Clock {

@@ -1,7 +1,7 @@
-import type { PeerName } from '../raft/transport.ts';
+import type { PeerName } from '../../raft/ports/transport.ts';
+import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
 import { ServerConnection, type ServerContext } from './server-connection.ts';
-import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 
 /** What a {@link Server} needs. */
 export interface ServerOptions extends ServerContext {

@@ -1,20 +1,20 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { Decoder } from '../internal/msgpack/decode.ts';
-import { Encoder } from '../internal/msgpack/encode.ts';
-import { MsgpackError } from '../internal/msgpack/error.ts';
-import type { Struct } from '../internal/msgpack/struct.ts';
-import { Timestamp } from '../internal/timestamp.ts';
-import { Configuration } from '../raft/configuration.ts';
+import { Decoder } from '../../internal/msgpack/decode.ts';
+import { Encoder } from '../../internal/msgpack/encode.ts';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
+import type { Struct } from '../../internal/msgpack/struct.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import { Configuration } from '../../raft/configuration.ts';
 import {
   decodeConfiguration,
   decodePeers,
   encodeConfiguration,
   encodePeers,
-} from '../raft/configuration-codec.ts';
-import type { RPCReply } from '../raft/messages.ts';
-import * as messages from '../raft/messages.ts';
+} from '../../raft/configuration-codec.ts';
+import type { RPCReply } from '../../raft/ports/messages.ts';
+import * as messages from '../../raft/ports/messages.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import {
   decodeRequest,
@@ -29,7 +29,7 @@ import {
 } from './wire.ts';
 import { structs } from './wire-structs.ts';
 
-/** What the Go program says of one value; see interop/go/vectors. */
+/** What the Go program says of one value; see dev/interop/go/vectors. */
 interface Vector {
   readonly name: string;
   readonly kind: string;
@@ -57,7 +57,7 @@ interface Described {
 const header = ['ProtocolVersion', 'ID', 'Addr'];
 
 function load(file: string): Vector[] {
-  const url = new URL(`../interop/vectors/${file}.json`, import.meta.url);
+  const url = new URL(`../../dev/interop/vectors/${file}.json`, import.meta.url);
   return JSON.parse(readFileSync(url, 'utf8'));
 }
 

@@ -1,6 +1,6 @@
-import type { Decoder } from '../internal/msgpack/decode.ts';
-import { Encoder } from '../internal/msgpack/encode.ts';
-import { MsgpackError } from '../internal/msgpack/error.ts';
+import type { Decoder } from '../../internal/msgpack/decode.ts';
+import { Encoder } from '../../internal/msgpack/encode.ts';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
 import {
   bool,
   bytes,
@@ -9,9 +9,9 @@ import {
   int,
   Struct,
   uint,
-} from '../internal/msgpack/struct.ts';
-import { ZERO_TIME } from '../internal/timestamp.ts';
-import { isLogType, type Log, LogType } from '../raft/log.ts';
+} from '../../internal/msgpack/struct.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { isLogType, type Log, LogType } from '../../raft/ports/log.ts';
 import type {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -24,7 +24,7 @@ import type {
   RPCHeader,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../raft/messages.ts';
+} from '../../raft/ports/messages.ts';
 
 /** A message with more entries counts as damaged; Go sends at most 1024. */
 export const MAX_ENTRIES = 65_536;

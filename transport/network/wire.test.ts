@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
-import { concatBytes } from '../internal/bytes.ts';
-import { Decoder } from '../internal/msgpack/decode.ts';
-import { Encoder } from '../internal/msgpack/encode.ts';
-import { MsgpackError } from '../internal/msgpack/error.ts';
-import { Timestamp } from '../internal/timestamp.ts';
-import type { Log } from '../raft/log.ts';
+import { concatBytes } from '../../internal/bytes.ts';
+import { Decoder } from '../../internal/msgpack/decode.ts';
+import { Encoder } from '../../internal/msgpack/encode.ts';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import type { Log } from '../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -15,9 +15,9 @@ import {
   RequestVoteResponse,
   type RPCRequest,
   TimeoutNowRequest,
-} from '../raft/messages.ts';
+} from '../../raft/ports/messages.ts';
+import { writeAll } from '../stream/stream-layer.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
-import { writeAll } from './stream-layer.ts';
 import {
   decodeRequest,
   encodeParts,

@@ -1,9 +1,9 @@
-import type { Decoder } from '../internal/msgpack/decode.ts';
-import { Encoder, type TimeFormat } from '../internal/msgpack/encode.ts';
-import { hexByte, MsgpackError } from '../internal/msgpack/error.ts';
-import type { Struct } from '../internal/msgpack/struct.ts';
-import { RaftError } from '../raft/errors.ts';
-import type { Log } from '../raft/log.ts';
+import type { Decoder } from '../../internal/msgpack/decode.ts';
+import { Encoder, type TimeFormat } from '../../internal/msgpack/encode.ts';
+import { hexByte, MsgpackError } from '../../internal/msgpack/error.ts';
+import type { Struct } from '../../internal/msgpack/struct.ts';
+import { RaftError } from '../../raft/errors.ts';
+import type { Log } from '../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -18,8 +18,8 @@ import {
   type RPCRequest,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../raft/messages.ts';
-import type { RPCResponse } from '../raft/transport.ts';
+} from '../../raft/ports/messages.ts';
+import type { RPCResponse } from '../../raft/ports/transport.ts';
 import { headerDraft, structs } from './wire-structs.ts';
 
 /** The first byte of a request: its type. */

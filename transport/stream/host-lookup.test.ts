@@ -1,6 +1,6 @@
 import type { LookupAddress } from 'node:dns';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { newVirtualClock, type VirtualClock } from '../testing/kit/virtual-clock.ts';
+import { newVirtualClock, type VirtualClock } from '../../testing/kit/virtual-clock.ts';
 import { HostLookup, type NameSources } from './host-lookup.ts';
 import { addressesIn, fullNames } from './name-servers.ts';
 

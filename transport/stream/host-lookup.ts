@@ -1,8 +1,8 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
-import { type Clock, systemClock, type TimerHandle } from '../internal/clock.ts';
-import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import { asError, codeOf, RaftError } from '../raft/errors.ts';
+import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
+import { asError, codeOf, RaftError } from '../../raft/errors.ts';
 import { askNameServers } from './name-servers.ts';
 
 /** After this time a lookup is slow, and a second way is tried in parallel. */

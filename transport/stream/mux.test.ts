@@ -1,13 +1,13 @@
 import net from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import { seededRandom } from '../internal/random.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { TimeoutNowRequest, TimeoutNowResponse } from '../raft/messages.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { seededRandom } from '../../internal/random.ts';
+import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
+import type { NetworkTransport } from '../network/network-transport.ts';
+import { newNetworkTransport } from '../network/new-network-transport.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { MAX_SILENT_CONNECTIONS, type Mux, newMux } from './mux.ts';
-import type { NetworkTransport } from './network-transport.ts';
-import { newNetworkTransport } from './new-network-transport.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from './stream-layer.ts';
 import { newTCPStreamLayer, newTCPTransportWithConfig } from './tcp-stream-layer.ts';
 

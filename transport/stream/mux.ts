@@ -1,8 +1,8 @@
-import { checkParts } from '../raft/arguments.ts';
-import type { ServerAddress } from '../raft/configuration.ts';
-import { asError, RaftError } from '../raft/errors.ts';
-import type { Logger } from '../raft/logger.ts';
-import { supportsLogger } from '../raft/part-logger.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { supportsLogger } from '../../internal/log/part-logger.ts';
+import { checkParts } from '../../raft/arguments.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
+import { asError, RaftError } from '../../raft/errors.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { PeekedConnection } from './peeked-connection.ts';
 import { checkConnection, type StreamConnection, type StreamLayer } from './stream-layer.ts';

@@ -1,7 +1,7 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { codeOf } from '../raft/errors.ts';
+import { codeOf } from '../../raft/errors.ts';
 
 /** Time limit in milliseconds for one query to one server, and number of attempts. */
 const QUERY_OPTIONS = { timeout: 1000, tries: 2 };

@@ -1,4 +1,4 @@
-import type { ServerAddress } from '../raft/configuration.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
 import { type StreamConnection, type StreamHandler, writeAll } from './stream-layer.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type net from 'node:net';
-import type { ServerAddress } from '../raft/configuration.ts';
-import { RaftError } from '../raft/errors.ts';
-import { checkOpenFiles } from './open-files.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
+import { RaftError } from '../../raft/errors.ts';
+import { checkOpenFiles } from '../network/open-files.ts';
 
 /** The error for a bound address that peers cannot use. Go: `errNotAdvertisable`. */
 function notAdvertisable(address: string): RaftError {

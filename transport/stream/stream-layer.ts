@@ -1,5 +1,5 @@
-import type { ServerAddress } from '../raft/configuration.ts';
-import { codeOf, RaftError } from '../raft/errors.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
+import { codeOf, RaftError } from '../../raft/errors.ts';
 
 /** Receives the events of a {@link StreamConnection}. */
 export interface StreamHandler {

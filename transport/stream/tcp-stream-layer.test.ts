@@ -1,7 +1,7 @@
 import net from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
-import { silentLogger } from '../raft/logger.ts';
-import { TimeoutNowRequest, TimeoutNowResponse } from '../raft/messages.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
 import { HostLookup, SLOW_MS } from './host-lookup.ts';
 import { newTCPTransport, TCPStreamLayer } from './tcp-stream-layer.ts';
 

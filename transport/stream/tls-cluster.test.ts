@@ -1,4 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
+import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { until } from '../../dev/fixtures/machine.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,
@@ -11,15 +13,13 @@ import {
   ServerSuffrage,
   silentLogger,
   TimeoutNowRequest,
-} from '../index.ts';
-import { utf8 } from '../internal/bytes.ts';
-import type { LogFields } from '../raft/logger.ts';
-import { InmemSnapshotStore } from '../snapshot/inmem-snapshot-store.ts';
-import { newInmemStore } from '../store/inmem-store.ts';
-import type { NetworkTransport } from '../transport/network-transport.ts';
-import { newTLSTransport, type TLSCredentials } from '../transport/tls-stream-layer.ts';
-import { TestAuthority } from './certificates.ts';
-import { until } from './machine-fixture.ts';
+} from '../../index.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import type { LogFields } from '../../internal/log/logger.ts';
+import { InmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
+import { newInmemStore } from '../../store/inmem-store.ts';
+import type { NetworkTransport } from '../network/network-transport.ts';
+import { newTLSTransport, type TLSCredentials } from './tls-stream-layer.ts';
 
 const SERVER_NAME = 'server.raft.internal';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { silentLogger } from '../raft/logger.ts';
-import { TestAuthority } from '../testing/certificates.ts';
+import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
 import {
   newTLSStreamLayer,
   type TLSCredentials,

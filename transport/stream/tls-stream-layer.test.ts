@@ -1,11 +1,11 @@
 import net from 'node:net';
 import tls from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { type LogFields, silentLogger } from '../raft/logger.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../raft/messages.ts';
-import { TestAuthority } from '../testing/certificates.ts';
-import { until } from '../testing/machine-fixture.ts';
-import type { NetworkTransport } from './network-transport.ts';
+import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { until } from '../../dev/fixtures/machine.ts';
+import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
+import type { NetworkTransport } from '../network/network-transport.ts';
 import {
   MAX_HANDSHAKES,
   newTLSStreamLayer,

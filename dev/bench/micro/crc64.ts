@@ -2,7 +2,7 @@
  * How fast the checksum of a snapshot is computed, on this thread: `npm run bench:crc64`. What it
  * says is no promise but a measure of this machine.
  */
-import { Crc64 } from '../internal/crc64.ts';
+import { Crc64 } from '../../../internal/checksum/crc64.ts';
 
 const ROUNDS = 9;
 const CHUNKS = 256;

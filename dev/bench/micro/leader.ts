@@ -1,13 +1,13 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import { Effects } from '../../raft/core/effect.ts';
-import type { MainInput, PeerInput, Proposal } from '../../raft/core/input.ts';
-import { NodeState } from '../../raft/core/node.ts';
-import { stepMain, stepPeer } from '../../raft/core/step.ts';
-import { TermIndex } from '../../raft/core/term-index.ts';
-import { silentLogger } from '../../raft/logger.ts';
-import { AppendEntriesResponse, RequestVoteResponse } from '../../raft/messages.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { Effects } from '../../../raft/core/effect.ts';
+import type { MainInput, PeerInput, Proposal } from '../../../raft/core/input.ts';
+import { NodeState } from '../../../raft/core/new-node.ts';
+import { stepMain, stepPeer } from '../../../raft/core/step.ts';
+import { TermIndex } from '../../../raft/core/term-index.ts';
+import { AppendEntriesResponse, RequestVoteResponse } from '../../../raft/ports/messages.ts';
 
 const NOW = { ms: 0, wall: ZERO_TIME };
 const TIMEOUT_MS = 1000;

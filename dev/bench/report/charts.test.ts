@@ -1,9 +1,9 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
+import { allRows } from '../rows.ts';
 import { chartsOf } from './charts.ts';
 import { measuredOf, rowsPageOf, withMeasured } from './performance-page.ts';
 import { comparisonsOf, type RowResult } from './results.ts';
-import { allRows } from './rows.ts';
 
 /** A run in which ours is twice as fast as everybody else, and four times with best settings. */
 function madeUp(): RowResult[] {
@@ -83,7 +83,7 @@ describe('the page', () => {
   };
 
   it('takes the summary of a run between its marks, and another one in its place', async () => {
-    const page = await readFile(new URL('../docs/performance.md', import.meta.url), 'utf8');
+    const page = await readFile(new URL('../../../docs/performance.md', import.meta.url), 'utf8');
     const measured = measuredOf(run, chartsOf(run.rows));
     const once = withMeasured(page, measured);
     expect(once).toContain('2026-01-01 10:20 UTC by `made up`.\n2 cores of');

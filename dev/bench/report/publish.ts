@@ -1,5 +1,5 @@
 /**
- * Puts the newest run in bench/results into docs/performance.md, with its charts and all rows:
+ * Puts the newest run in dev/bench/results into docs/performance.md, with its charts and all rows:
  * `npm run bench:publish`, or with the name of another run's file.
  */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { chartsOf } from './charts.ts';
 import { measuredOf, rowsPageOf, withMeasured } from './performance-page.ts';
 import type { Results } from './results.ts';
 
-const RESULTS = 'bench/results';
+const RESULTS = 'dev/bench/results';
 const PAGE = 'docs/performance.md';
 const CHARTS = 'docs/performance';
 

@@ -1,8 +1,8 @@
-import { type ContenderName, contenders } from './contenders.ts';
-import type { DiscoveryCost } from './discovery.ts';
-import type { Machine } from './machine.ts';
-import type { Sample } from './measure.ts';
-import type { Row } from './rows.ts';
+import { type ContenderName, contenders } from '../contenders.ts';
+import type { DiscoveryCost } from '../discovery.ts';
+import type { Machine } from '../machine.ts';
+import type { Sample } from '../measure.ts';
+import type { Row } from '../rows.ts';
 import { type Interval, median, ratioOfMedians } from './statistics.ts';
 
 /** The rounds of a row, in the order in which they were made; an aborted one is not among them. */
@@ -13,7 +13,7 @@ export interface RowResult {
   readonly repeated: Readonly<Partial<Record<ContenderName, number>>>;
 }
 
-/** A whole run, as it is written to bench/results. */
+/** A whole run, as it is written to dev/bench/results. */
 export interface Results {
   readonly date: string;
   readonly command: string;

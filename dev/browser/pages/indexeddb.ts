@@ -1,12 +1,12 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { Configuration } from '../../../raft/configuration.ts';
 import { asError, codeOf } from '../../../raft/errors.ts';
-import { KEY_CURRENT_TERM } from '../../../raft/stable.ts';
+import { KEY_CURRENT_TERM } from '../../../raft/ports/stable.ts';
 import { type IndexedDBStore, newIndexedDBStore } from '../../../store/indexeddb/index.ts';
-import { entries, entry } from '../../conformance/log-entries.ts';
-import { addressTransport } from '../../conformance/snapshot-store.ts';
-import { indexedDBCases } from '../../indexeddb-cases.ts';
-import { allBytes } from '../../kit/all-bytes.ts';
+import { entries, entry } from '../../../testing/conformance/log-entries.ts';
+import { addressTransport } from '../../../testing/conformance/snapshot-store.ts';
+import { allBytes } from '../../../testing/kit/all-bytes.ts';
+import { indexedDBCases } from '../../fixtures/indexeddb-cases.ts';
 
 /** Runs the conformance suites; returns how many cases there are, and what has failed. */
 export async function runCases(): Promise<{ count: number; failures: string[] }> {

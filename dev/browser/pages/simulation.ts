@@ -1,4 +1,4 @@
-import { runSimulation } from 'quorate/testing/sim';
+import { runSimulation } from '../../sim/raft/simulator.ts';
 
 /** The hash over everything that happened in the run of each seed. */
 export async function hashesOf(seeds: readonly number[]): Promise<string[]> {

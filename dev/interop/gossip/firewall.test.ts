@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
-import { killChildren } from '../suite/child-process.ts';
-import { freeAddress } from '../suite/ports.ts';
-import { waitFor } from '../suite/wait.ts';
+import { killChildren } from '../../processes/cluster/child-process.ts';
+import { freeAddress } from '../../processes/cluster/ports.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { startMember, waitForTags } from './members.ts';
 import { SerfAgent } from './serf-agent.ts';
 import { Wiretap } from './wiretap.ts';

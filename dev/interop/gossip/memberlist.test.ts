@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { killChildren } from '../suite/child-process.ts';
+import { killChildren } from '../../processes/cluster/child-process.ts';
 import { median } from './median.ts';
 import {
   type ClusterOptions,

@@ -1,6 +1,6 @@
-import { PeerProcess } from '../suite/peer-process.ts';
-import { freeAddress } from '../suite/ports.ts';
-import { waitFor } from '../suite/wait.ts';
+import { PeerProcess } from '../../processes/cluster/peer-process.ts';
+import { freeAddress } from '../../processes/cluster/ports.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 
 /** What all members of a cluster are started with. */
 export interface ClusterOptions {
@@ -34,8 +34,8 @@ export interface Member {
 export const LIMIT_MS = 120_000;
 
 const PROGRAMS = {
-  go: ['interop/go/bin/gossip'],
-  ts: [process.execPath, 'dist/interop/gossip/peer.js'],
+  go: ['dev/interop/go/bin/gossip'],
+  ts: [process.execPath, 'dist/dev/interop/gossip/peer.js'],
 } as const satisfies Record<string, readonly [string, ...string[]]>;
 
 /** Starts a member alone. Its tag `kind` says which program it is. */

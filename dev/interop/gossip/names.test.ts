@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { killChildren } from '../suite/child-process.ts';
-import { waitFor } from '../suite/wait.ts';
+import { killChildren } from '../../processes/cluster/child-process.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { LIMIT_MS, type Member, startMember, waitForEvent } from './members.ts';
 import { SerfAgent } from './serf-agent.ts';
 

@@ -1,17 +1,17 @@
 /**
  * Runs one member of `quorate/gossip`, driven line by line over standard input and output: the
- * counterpart of `interop/go/gossip`, which does the same with hashicorp/memberlist.
+ * counterpart of `dev/interop/go/gossip`, which does the same with hashicorp/memberlist.
  */
 import process from 'node:process';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
-import { createGossip } from '../../gossip/create-gossip.ts';
-import type { Gossip } from '../../gossip/gossip.ts';
-import type { Tags } from '../../gossip/tags.ts';
-import { asError } from '../../raft/errors.ts';
-import { outcomeOf } from '../peer/ops.ts';
-import { objectOf } from '../peer/options.ts';
-import { Request } from '../peer/request.ts';
+import { createGossip } from '../../../gossip/create-gossip.ts';
+import type { Gossip } from '../../../gossip/gossip.ts';
+import type { Tags } from '../../../gossip/tags.ts';
+import { asError } from '../../../raft/errors.ts';
+import { outcomeOf } from '../../processes/peer/ops.ts';
+import { objectOf } from '../../processes/peer/options.ts';
+import { Request } from '../../processes/peer/request.ts';
 
 /** As in the Go program, so that no message misses a member by chance. */
 const RETRANSMIT_MULT = 12;

@@ -1,12 +1,12 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { startChild } from '../suite/child-process.ts';
-import { freeAddress } from '../suite/ports.ts';
-import { waitFor } from '../suite/wait.ts';
+import { startChild } from '../../processes/cluster/child-process.ts';
+import { freeAddress } from '../../processes/cluster/ports.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import { LIMIT_MS } from './members.ts';
 
-const SERF = 'interop/go/bin/serf';
+const SERF = 'dev/interop/go/bin/serf';
 const run = promisify(execFile);
 
 /** What `serf members` says of one member. */

@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
-import { type Random, randomInteger } from '../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 
 function portOf(address: string): number {
   return Number(address.slice(address.indexOf(':') + 1));

@@ -1,11 +1,6 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import path from 'node:path';
-import { fileURLToPath } from 'node:url';
-
-const top = fileURLToPath(new URL('../..', import.meta.url));
-/** The repository, whether this runs from its sources or from what was built of them. */
-const root = path.basename(top) === 'dist' ? path.dirname(top) : top;
+import { ROOT } from '../../root.ts';
 
 /** Processes that have not ended. */
 const running = new Set<ChildProcessWithoutNullStreams>();
@@ -15,7 +10,7 @@ export function startChild(
   command: string,
   args: readonly string[],
 ): ChildProcessWithoutNullStreams {
-  const child = spawn(command, args, { cwd: root, stdio: 'pipe' });
+  const child = spawn(command, args, { cwd: ROOT, stdio: 'pipe' });
   running.add(child);
   child.once('close', () => running.delete(child));
   // Writing to a process that has just been killed is no mistake.

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { LinkProxy } from './suite/link-proxy.ts';
-import { closeClusters, startCluster } from './suite/test-cluster.ts';
-import { waitFor } from './suite/wait.ts';
+import { LinkProxy } from './link-proxy.ts';
+import { closeClusters, startCluster } from './test-cluster.ts';
+import { waitFor } from './wait.ts';
 
 afterEach(closeClusters);
 

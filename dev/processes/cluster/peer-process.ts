@@ -6,14 +6,14 @@ import { startChild } from './child-process.ts';
 /** Which implementation a node runs; the last one is hashicorp/raft before 1.7. */
 export type Kind = 'go' | 'ts' | 'old-go';
 
-const GO_PEER = 'interop/go/bin/peer';
+const GO_PEER = 'dev/interop/go/bin/peer';
 const REQUEST_LIMIT_MS = 120_000;
 
 /** The command line of a peer. `INTEROP_PEER` names another build of ours. */
 function commandOf(kind: Kind): [string, ...string[]] {
   if (kind === 'go') return [GO_PEER];
   if (kind === 'old-go') return [`${GO_PEER}-before17`];
-  const { INTEROP_PEER = 'dist/interop/peer.js' } = process.env;
+  const { INTEROP_PEER = 'dist/dev/processes/peer/main.js' } = process.env;
   return [process.execPath, INTEROP_PEER];
 }
 

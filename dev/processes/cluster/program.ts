@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startChild } from '../../interop/suite/child-process.ts';
+import { startChild } from './child-process.ts';
 
 const POLL_MS = 20;
 
@@ -56,6 +56,6 @@ export function runProgram(script: string, args: readonly string[] = []): Promis
 
 /** Builds when the sources are newer. @throws Error with the compiler's output */
 export async function buildFirst(): Promise<void> {
-  const { code, out, err } = await runProgram('scripts/build-if-stale.mjs');
+  const { code, out, err } = await runProgram('dev/scripts/build-if-stale.mjs');
   if (code !== 0) throw new Error(`the build failed:\n${out}${err}`);
 }

@@ -1,12 +1,13 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import process from 'node:process';
-import { findPorts } from '../../examples/kv/servers.ts';
-import { waitFor } from '../../interop/suite/wait.ts';
-import { codeBlocks } from '../readme/code-blocks.ts';
-import { userDirectory } from '../readme/examples.ts';
-import { ROOT, readText } from '../tidy/source-tree.ts';
+import { findPorts } from '../../../examples/kv/servers.ts';
+import { readText } from '../../lint/source-tree.ts';
+import { codeBlocks } from '../../pages/code-blocks.ts';
+import { userDirectory } from '../../pages/examples.ts';
+import { ROOT } from '../../root.ts';
 import { type Program, startProgram } from './program.ts';
+import { waitFor } from './wait.ts';
 
 /** HTTP is 1000 above: `fetch` refuses some ports, but none from 4200 to 5059. */
 const FIRST_PORT = 3200;

@@ -1,5 +1,5 @@
-import type { RPCReply } from '../../raft/messages.ts';
-import { ReceiveBuffer } from '../../transport/receive-buffer.ts';
+import type { RPCReply } from '../../../raft/ports/messages.ts';
+import { ReceiveBuffer } from '../../../transport/network/receive-buffer.ts';
 import {
   decodeRequest,
   type Reader,
@@ -10,7 +10,7 @@ import {
   readRequestVoteResponse,
   readTimeoutNowResponse,
   VALUES_PER_REPLY,
-} from '../../transport/wire.ts';
+} from '../../../transport/network/wire.ts';
 
 /** Reads one direction of a connection that may be cut anywhere. */
 export interface StreamReader {

@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { killChildren } from '../../interop/suite/child-process.ts';
-import { buildFirst, runProgram } from './program.ts';
+import { killChildren } from '../cluster/child-process.ts';
+import { buildFirst, runProgram } from '../cluster/program.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);
@@ -13,13 +13,13 @@ describe('real processes', () => {
     ['garbage.js', ['--rounds', '300']],
     ['disk-full.js', []],
   ])('%s holds', async (script, args) => {
-    const { code, out } = await runProgram(`dist/testing/e2e/${script}`, args);
+    const { code, out } = await runProgram(`dist/dev/processes/e2e/${script}`, args);
     expect(out).toMatch(/^ok: /m);
     expect(code).toBe(0);
   });
 
   it('refuse bad arguments', async () => {
-    const { code, out } = await runProgram('dist/testing/e2e/kill.js', ['--rounds', 'many']);
+    const { code, out } = await runProgram('dist/dev/processes/e2e/kill.js', ['--rounds', 'many']);
     expect(out).toMatch(/^FAILED: .*--rounds: expected a whole number/);
     expect(code).toBe(2);
   });

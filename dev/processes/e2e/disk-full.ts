@@ -1,4 +1,4 @@
-import { waitFor } from '../../interop/suite/wait.ts';
+import { waitFor } from '../cluster/wait.ts';
 import { limitFiles } from '../torture/disk-faults.ts';
 import { restart } from '../torture/setup.ts';
 import { underLoad } from '../torture/under-load.ts';

@@ -4,7 +4,7 @@
  * as the log still does in the first million.
  */
 import { join } from 'node:path';
-import { type NodeSpec, ProcessCluster } from '../../interop/suite/process-cluster.ts';
+import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { bytesBelow } from '../torture/small-disk.ts';
 import { check, numbersOf, runCheck } from './run-check.ts';
 

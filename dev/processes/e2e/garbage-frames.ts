@@ -1,17 +1,17 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { Decoder } from '../../internal/msgpack/decode.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { LogType } from '../../raft/log.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Decoder } from '../../../internal/msgpack/decode.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { LogType } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   InstallSnapshotRequest,
   RequestPreVoteRequest,
   RequestVoteRequest,
   type RPCHeader,
-} from '../../raft/messages.ts';
-import { decodeRequest, encodeRequest } from '../../transport/wire.ts';
-import { oneOf } from '../sim/one-of.ts';
+} from '../../../raft/ports/messages.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { decodeRequest, encodeRequest } from '../../../transport/network/wire.ts';
 
 /** Requests of term 0, which every node refuses: what is left to test is how they are read. */
 function harmlessFrames(): Uint8Array[] {

@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
-import { waitFor } from '../../interop/suite/wait.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ProcessCluster } from '../cluster/process-cluster.ts';
+import { waitFor } from '../cluster/wait.ts';
 import { underLoad } from '../torture/under-load.ts';
 import { garbage } from './garbage-frames.ts';
 import { check, nodes, numbersOf, runCheck } from './run-check.ts';

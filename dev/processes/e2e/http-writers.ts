@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ThreeProcesses } from '../cluster/three-processes.ts';
 import { check } from './run-check.ts';
-import type { ThreeProcesses } from './three-processes.ts';
 
 /** A writer that got no answer asks another replica after this time, in milliseconds. */
 const RETRY_MS = 20;

@@ -1,4 +1,4 @@
-import { randomInteger } from '../../internal/random.ts';
+import { randomInteger } from '../../../internal/random.ts';
 import { faults } from '../torture/faults.ts';
 import { checkRules, underLoad } from '../torture/under-load.ts';
 import { nodes, numbersOf, runCheck } from './run-check.ts';

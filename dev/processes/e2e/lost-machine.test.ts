@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
-import { waitFor } from '../../interop/suite/wait.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { example, ThreeProcesses } from '../cluster/three-processes.ts';
+import { waitFor } from '../cluster/wait.ts';
 import { compare, HTTPWriters } from './http-writers.ts';
-import { buildFirst } from './program.ts';
-import { example, ThreeProcesses } from './three-processes.ts';
 
-const PROGRAM = 'testing/e2e/replica-server.js';
+const PROGRAM = 'dev/processes/e2e/replica-server.js';
 const WRITERS = 8;
 const PAUSE_MS = 50;
 /** Commands that are applied before the machine is lost, and after another one has its place. */

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import tls from 'node:tls';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { freeAddress } from '../../interop/suite/ports.ts';
-import { bundleProgram } from '../bundled-program.ts';
-import { TestAuthority } from '../certificates.ts';
+import { bundleProgram } from '../../fixtures/bundled-program.ts';
+import { TestAuthority } from '../../fixtures/certificates.ts';
+import { freeAddress } from '../cluster/ports.ts';
 
 const OPEN_FILES = 100;
 const STRANGERS = 400;

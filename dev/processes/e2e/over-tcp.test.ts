@@ -1,8 +1,8 @@
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { FAST, type ProcessCluster } from '../../interop/suite/process-cluster.ts';
-import { closeClusters, startCluster } from '../../interop/suite/test-cluster.ts';
+import { FAST, type ProcessCluster } from '../cluster/process-cluster.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { closeClusters, startCluster } from '../cluster/test-cluster.ts';
 import { addMember, removeMember } from '../torture/setup.ts';
-import { buildFirst } from './program.ts';
 
 beforeAll(buildFirst);
 afterEach(closeClusters);

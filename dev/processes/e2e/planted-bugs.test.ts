@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { editsOf } from '../sim/mutants/mutant.ts';
-import { applyEdit } from '../sim/mutants/plant.ts';
+import { editsOf } from '../../planted-bugs/mutant.ts';
+import { applyEdit } from '../../planted-bugs/plant.ts';
 import { HANGS, type TestedBug, testedBugs } from './planted-bugs.ts';
 
 /** For those that hang; a test that is only slow would not show that no bug is missed. */

@@ -1,4 +1,4 @@
-import type { Planting } from '../sim/mutants/mutant.ts';
+import type { Planting } from '../../planted-bugs/mutant.ts';
 
 /** A bug in what no simulation has: files, locks, pipes and threads of the machine. */
 export type TestedBug = Planting & {
@@ -50,7 +50,7 @@ export const testedBugs: readonly TestedBug[] = [
   {
     name: 'damaged-key-is-no-key',
     title: 'a store forgets its vote or deletes its log, because the name of a key is damaged',
-    file: 'store/lmdb-environment.ts',
+    file: 'store/lmdb/lmdb-environment.ts',
     find: '    checkKeys(this, [...this.#values.getKeys()]);\n',
     replace: '',
     test: 'store/changed-bits.test.ts',
@@ -60,10 +60,10 @@ export const testedBugs: readonly TestedBug[] = [
   {
     name: 'snapshot-under-way-removed',
     title: 'opening a snapshot store removes the snapshot that a node is writing',
-    file: 'snapshot/file-snapshot-store.ts',
+    file: 'snapshot/file/file-snapshot-store.ts',
     find: '      store.#testPermissions(),\n',
     replace: '      store.#removeLeftovers(),\n',
-    test: 'snapshot/file-snapshot-store.test.ts',
+    test: 'snapshot/file/file-snapshot-store.test.ts',
     caughtBy: 'keeps the snapshot that is being written when somebody else opens it to read',
     failure: 'ENOENT',
   },
@@ -73,14 +73,14 @@ export const testedBugs: readonly TestedBug[] = [
     file: 'store/data-files.ts',
     find: '    return checkPages(file);\n',
     replace: '    return undefined;\n',
-    test: 'store/lmdb-check.test.ts',
+    test: 'store/lmdb/lmdb-check.test.ts',
     caughtBy: 'answers for each file that was copied while it changed, and does not crash',
     failure: 'to deeply equal',
   },
   {
     name: 'unlisted-directory-refused',
     title: 'a directory that may not be listed cannot be synced, and is refused',
-    file: 'internal/sync-directory.ts',
+    file: 'internal/files/sync-directory.ts',
     find: "  'EACCES',\n",
     replace: '',
     test: 'store/data-files.test.ts',
@@ -90,10 +90,10 @@ export const testedBugs: readonly TestedBug[] = [
   {
     name: 'log-waits-for-its-reader',
     title: 'a log line is written to a pipe that nobody reads, and the process waits',
-    file: 'internal/log-output.ts',
+    file: 'internal/log/log-output.ts',
     find: '  if (fs.fstatSync(fd).isFile()) return fd;\n',
     replace: '  if (fd > 0) return fd;\n',
-    test: 'internal/log-output.test.ts',
+    test: 'internal/log/log-output.test.ts',
     caughtBy: 'does not stop the process, and its last lines come out at process.exit(3)',
     failure: HANGS,
   },
@@ -110,10 +110,10 @@ export const testedBugs: readonly TestedBug[] = [
   {
     name: 'dead-names-take-all-threads',
     title: 'names that no server answers for hold every thread that looks up names',
-    file: 'transport/host-lookup.ts',
+    file: 'transport/stream/host-lookup.ts',
     find: '    if (this.#running !== null || next === undefined) return;\n',
     replace: '    if (next === undefined) return;\n',
-    test: 'transport/host-lookup.test.ts',
+    test: 'transport/stream/host-lookup.test.ts',
     caughtBy: 'hold one thread at most, and keep no other name from being found',
     failure: 'to be less than or equal to 1',
   },
@@ -122,7 +122,7 @@ export const testedBugs: readonly TestedBug[] = [
     title: 'after the first name that does not exist the system is asked for no other one',
     edits: [
       {
-        file: 'transport/host-lookup.ts',
+        file: 'transport/stream/host-lookup.ts',
         find: '        (found) => this.#found(next, found),\n',
         replace:
           '        (found) => {\n' +
@@ -131,12 +131,12 @@ export const testedBugs: readonly TestedBug[] = [
           '        },\n',
       },
       {
-        file: 'transport/host-lookup.ts',
+        file: 'transport/stream/host-lookup.ts',
         find: '      )\n      .then(ended);',
         replace: '      );',
       },
     ],
-    test: 'transport/host-lookup.test.ts',
+    test: 'transport/stream/host-lookup.test.ts',
     caughtBy: 'that does not exist leaves the thread to the next one',
     failure: "expected [ 'gone' ] to deeply equal",
   },

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { buildFirst } from '../cluster/program.ts';
 import { cut } from '../power-cut/cut.ts';
 import { makeScratch, record } from '../power-cut/record.ts';
-import { buildFirst } from './program.ts';
 
-const PROGRAM = 'dist/testing/power-cut/recorded-node.js';
+const PROGRAM = 'dist/dev/processes/power-cut/recorded-node.js';
 let scratch = '';
 
 beforeAll(buildFirst);

@@ -2,9 +2,9 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import process from 'node:process';
 import { text } from 'node:stream/consumers';
-import { ServerSuffrage } from '../../raft/configuration.ts';
-import { startReplica } from '../../replica/index.ts';
-import { Register } from '../replica/register.ts';
+import { ServerSuffrage } from '../../../raft/configuration.ts';
+import { startReplica } from '../../../replica/index.ts';
+import { Register } from '../../sim/replica/register.ts';
 
 /** From the first of their ports to the first one for gossip. */
 const GOSSIP_PORTS = 4;

@@ -1,7 +1,7 @@
-import { randomInteger, seededRandom } from '../../internal/random.ts';
+import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import { example, ThreeProcesses } from '../cluster/three-processes.ts';
 import { compare, HTTPWriters } from './http-writers.ts';
 import { numbersOf, runCheck } from './run-check.ts';
-import { example, ThreeProcesses } from './three-processes.ts';
 
 const WRITERS = 64;
 /** Commands that must be applied between two kills. */
@@ -10,7 +10,9 @@ const MAX_WRITES_BETWEEN = 2000;
 await runCheck('kill -9 of replicas', async () => {
   const { rounds, seed } = numbersOf({ rounds: 50, seed: Math.floor(Math.random() * 2 ** 31) + 1 });
   const random = seededRandom(seed);
-  await using processes = await ThreeProcesses.start(example('testing/e2e/replica-server.js'));
+  await using processes = await ThreeProcesses.start(
+    example('dev/processes/e2e/replica-server.js'),
+  );
   const { names } = processes;
   const writers = new HTTPWriters(processes, WRITERS);
   const writing = writers.run();

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
-import type { NodeSpec } from '../../interop/suite/process-cluster.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError } from '../../../raft/errors.ts';
+import type { NodeSpec } from '../cluster/process-cluster.ts';
 import { CONFIG } from '../torture/torture.ts';
 
 /** An argument that cannot be used; the text is meant for the terminal. */

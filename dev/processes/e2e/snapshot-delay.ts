@@ -19,13 +19,13 @@ import {
   type Raft,
   ServerSuffrage,
   type SnapshotSink,
-} from '../../index.ts';
-import { writeItems } from '../../raft/item-frames.ts';
-import { newCowMap, newFileSnapshotStore } from '../../snapshot/index.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import { workerSnapshot } from '../../snapshot/worker/index.ts';
-import { newWALStore } from '../../store/wal-store.ts';
-import { newInmemTransport } from '../../transport/index.ts';
+} from '../../../index.ts';
+import { writeItems } from '../../../raft/typed/item-frames.ts';
+import { newCowMap, newFileSnapshotStore } from '../../../snapshot/index.ts';
+import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
+import { workerSnapshot } from '../../../snapshot/worker/index.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
+import { newInmemTransport } from '../../../transport/index.ts';
 import { numbersOf, runCheck } from './run-check.ts';
 
 const VALUE_BYTES = 100;

@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { closeClusters, startCluster } from '../../interop/suite/test-cluster.ts';
-import { buildFirst } from './program.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { closeClusters, startCluster } from '../cluster/test-cluster.ts';
 
 beforeAll(buildFirst);
 afterEach(closeClusters);

@@ -1,11 +1,11 @@
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { killChildren } from '../../interop/suite/child-process.ts';
-import { buildFirst, runProgram } from './program.ts';
+import { killChildren } from '../cluster/child-process.ts';
+import { buildFirst, runProgram } from '../cluster/program.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);
 
-const torture = (...args: string[]) => runProgram('dist/testing/torture/main.js', args);
+const torture = (...args: string[]) => runProgram('dist/dev/processes/torture/main.js', args);
 
 /** What `npm run torture` does at length. */
 describe('torture', () => {

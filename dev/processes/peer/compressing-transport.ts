@@ -1,11 +1,14 @@
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
-import { Channel } from '../../internal/channel.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import type { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/messages.ts';
-import { RPC } from '../../raft/transport.ts';
-import { NetworkTransport } from '../../transport/network-transport.ts';
-import type { NetworkTransportConfig } from '../../transport/network-transport-config.ts';
+import { Channel } from '../../../internal/channel.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import type {
+  InstallSnapshotRequest,
+  InstallSnapshotResponse,
+} from '../../../raft/ports/messages.ts';
+import { RPC } from '../../../raft/ports/transport.ts';
+import { NetworkTransport } from '../../../transport/network/network-transport.ts';
+import type { NetworkTransportConfig } from '../../../transport/network/network-transport-config.ts';
 
 /** The first `size` bytes of what was compressed: a sender may keep its side open behind them. */
 async function* inflated(

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { LogStore } from '../../raft/log.ts';
-import type { StableStore } from '../../raft/stable.ts';
+import type { LogStore } from '../../../raft/ports/log.ts';
+import type { StableStore } from '../../../raft/ports/stable.ts';
 
 type Store = LogStore & StableStore;
 

@@ -1,14 +1,14 @@
 /**
  * Runs one node with a key-value state machine, driven line by line over standard input and output:
- * the counterpart of `interop/go/peer`, which does the same with hashicorp/raft.
+ * the counterpart of `dev/interop/go/peer`, which does the same with hashicorp/raft.
  */
 import process from 'node:process';
-import { asError } from '../raft/errors.ts';
-import { type PeerNode, startNode } from './peer/node.ts';
-import { observe, watchLeadership } from './peer/observe.ts';
-import { ops, outcomeOf } from './peer/ops.ts';
-import { objectOf, parseOptions } from './peer/options.ts';
-import { Request } from './peer/request.ts';
+import { asError } from '../../../raft/errors.ts';
+import { type PeerNode, startNode } from './node.ts';
+import { observe, watchLeadership } from './observe.ts';
+import { ops, outcomeOf } from './ops.ts';
+import { objectOf, parseOptions } from './options.ts';
+import { Request } from './request.ts';
 
 function print(line: object): void {
   process.stdout.write(`${JSON.stringify(line)}\n`);

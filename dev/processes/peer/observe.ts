@@ -1,9 +1,9 @@
-import { Channel } from '../../internal/channel.ts';
-import { newObserver } from '../../observer/observer.ts';
-import { serverSuffrageToString } from '../../raft/configuration.ts';
-import type { Observation, ObservationData } from '../../raft/observation.ts';
-import type { Raft } from '../../raft/raft.ts';
-import { raftStateToString } from '../../raft/state.ts';
+import { Channel } from '../../../internal/channel.ts';
+import { newObserver } from '../../../observer/observer.ts';
+import { serverSuffrageToString } from '../../../raft/configuration.ts';
+import type { Observation, ObservationData } from '../../../raft/observation.ts';
+import type { Raft } from '../../../raft/raft.ts';
+import { raftStateToString } from '../../../raft/state.ts';
 
 const OBSERVATIONS_KEPT = 1024;
 

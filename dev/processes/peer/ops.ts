@@ -1,9 +1,9 @@
 import { cp } from 'node:fs/promises';
 import path from 'node:path';
-import { Configuration, serverSuffrageToString } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
-import type { ApplyFuture, IndexFuture } from '../../raft/future.ts';
-import { raftStateToString } from '../../raft/state.ts';
+import { Configuration, serverSuffrageToString } from '../../../raft/configuration.ts';
+import { asError } from '../../../raft/errors.ts';
+import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
+import { raftStateToString } from '../../../raft/state.ts';
 import { bench } from './bench.ts';
 import { calledFunctions, traceCalls, tracedCalls } from './functions.ts';
 import { memory } from './memory.ts';

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { type Config, defaultConfig } from '../../raft/config.ts';
-import { asError } from '../../raft/errors.ts';
-import type { TLSCredentials } from '../../transport/tls-stream-layer.ts';
+import { type Config, defaultConfig } from '../../../raft/config.ts';
+import { asError } from '../../../raft/errors.ts';
+import type { TLSCredentials } from '../../../transport/stream/tls-stream-layer.ts';
 
 /** What the command line says. */
 export interface PeerOptions {

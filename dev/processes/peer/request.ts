@@ -1,4 +1,4 @@
-import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
+import { type Server, ServerSuffrage } from '../../../raft/configuration.ts';
 
 /** One line of the input, whose fields are checked as they are asked for. */
 export class Request {

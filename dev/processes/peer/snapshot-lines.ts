@@ -1,5 +1,5 @@
-import type { SnapshotSink } from '../../raft/snapshot.ts';
-import { type CowMap, newCowMap } from '../../snapshot/cow-map.ts';
+import type { SnapshotSink } from '../../../raft/ports/snapshot.ts';
+import { type CowMap, newCowMap } from '../../../snapshot/cow-map.ts';
 import { objectOf } from './options.ts';
 import type { StateNumbers } from './state.ts';
 

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
-import type { Configuration } from '../../raft/configuration.ts';
-import type { BatchingFSM, ConfigurationStore, FSM, FSMSnapshot } from '../../raft/fsm.ts';
-import { type Log, LogType } from '../../raft/log.ts';
-import { type CowMap, newCowMap } from '../../snapshot/cow-map.ts';
+import type { Configuration } from '../../../raft/configuration.ts';
+import type { BatchingFSM, ConfigurationStore, FSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { type CowMap, newCowMap } from '../../../snapshot/cow-map.ts';
 import { persistLines, readLines } from './snapshot-lines.ts';
 
 const FOLD_START = 2166136261;

@@ -1,18 +1,18 @@
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { silentLogger } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
+import { silentLogger } from '../../../index.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
 import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-} from '../../raft/stable.ts';
-import { newFileSnapshotStoreWithLogger } from '../../snapshot/new-file-snapshot-store.ts';
-import { newWALStore } from '../../store/wal-store.ts';
-import { newInmemTransport } from '../../transport/index.ts';
-import { temporaryDirectory } from '../machine-fixture.ts';
-import { logOf } from '../runtime-fixture.ts';
+} from '../../../raft/ports/stable.ts';
+import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
+import { newInmemTransport } from '../../../transport/index.ts';
+import { temporaryDirectory } from '../../fixtures/machine.ts';
+import { logOf } from '../../fixtures/runtime.ts';
 import { Acknowledged, type AcknowledgedEntry, type Acknowledgement } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
 

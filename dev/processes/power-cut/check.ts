@@ -1,18 +1,18 @@
 import { join } from 'node:path';
-import { verify } from '../../cli/verify.ts';
-import { newRaft, silentLogger } from '../../index.ts';
-import { utf8ToString } from '../../internal/bytes.ts';
-import { defaultConfig } from '../../raft/config.ts';
-import { ErrLogNotFound } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
+import { verify } from '../../../cli/verify.ts';
+import { newRaft, silentLogger } from '../../../index.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { defaultConfig } from '../../../raft/config.ts';
+import { ErrLogNotFound } from '../../../raft/errors.ts';
+import type { FSM } from '../../../raft/ports/fsm.ts';
 import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-} from '../../raft/stable.ts';
-import { newFileSnapshotStoreWithLogger } from '../../snapshot/new-file-snapshot-store.ts';
-import { newWALStore, type WALStore } from '../../store/wal-store.ts';
-import { newInmemTransport } from '../../transport/index.ts';
+} from '../../../raft/ports/stable.ts';
+import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
+import { newWALStore, type WALStore } from '../../../store/wal/index.ts';
+import { newInmemTransport } from '../../../transport/index.ts';
 import type { Acknowledged, AcknowledgedEntry } from './acknowledged.ts';
 
 const NEVER_MS = 600_000;

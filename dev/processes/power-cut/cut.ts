@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { seededRandom } from '../../internal/random.ts';
-import { asError } from '../../raft/errors.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { asError } from '../../../raft/errors.ts';
 import { Acknowledged, type Acknowledgement } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
 import { type Loss, RecordedDisk } from './disk.ts';

@@ -1,6 +1,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import type { Random } from '../../internal/random.ts';
+import type { Random } from '../../../internal/random.ts';
 import { descriptorOf, lastNumberOf, type SystemCall, stringsOf } from './system-calls.ts';
 
 /** What a power cut does to data that was not synced. */

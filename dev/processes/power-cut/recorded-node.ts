@@ -5,23 +5,23 @@
  * peer that lives in this process too.
  */
 import { writeSync } from 'node:fs';
-import { newRaft, type Raft, silentLogger } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { defaultConfig } from '../../raft/config.ts';
-import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import { encodeConfiguration } from '../../raft/configuration-codec.ts';
-import type { FSM } from '../../raft/fsm.ts';
-import { type Log, LogType } from '../../raft/log.ts';
+import { newRaft, type Raft, silentLogger } from '../../../index.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { bootstrapCluster } from '../../../raft/bootstrap.ts';
+import { defaultConfig } from '../../../raft/config.ts';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { encodeConfiguration } from '../../../raft/configuration-codec.ts';
+import type { FSM } from '../../../raft/ports/fsm.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   InstallSnapshotRequest,
   RequestVoteRequest,
-} from '../../raft/messages.ts';
-import { bootstrapCluster } from '../../raft/recover.ts';
-import { newFileSnapshotStoreWithLogger } from '../../snapshot/new-file-snapshot-store.ts';
-import { newWALStore } from '../../store/wal-store.ts';
-import { type InmemTransport, newInmemTransportWithTimeout } from '../../transport/index.ts';
+} from '../../../raft/ports/messages.ts';
+import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
+import { type InmemTransport, newInmemTransportWithTimeout } from '../../../transport/index.ts';
 import type { AcknowledgedEntry, Acknowledgement } from './acknowledged.ts';
 
 const [role = '', directory = ''] = process.argv.slice(2);

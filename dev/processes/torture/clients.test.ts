@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyValueInput } from '../check/index.ts';
+import type { KeyValueInput } from '../../../testing/check/index.ts';
 import { mayHaveHappened, outputOf } from './clients.ts';
 
 const set: KeyValueInput = { op: 'set', key: 'k', value: 'a' };

@@ -1,12 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { Line } from '../../interop/suite/peer-process.ts';
-import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
-import { waitFor } from '../../interop/suite/wait.ts';
-import { asError } from '../../raft/errors.ts';
-import type { KeyValueInput, KeyValueOperation, KeyValueOutput } from '../check/index.ts';
-import { drawInput } from '../check/random-history.ts';
-import { oneOf } from '../sim/one-of.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { asError } from '../../../raft/errors.ts';
+import type {
+  KeyValueInput,
+  KeyValueOperation,
+  KeyValueOutput,
+} from '../../../testing/check/index.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { drawInput } from '../../fixtures/random-history.ts';
+import type { Line } from '../cluster/peer-process.ts';
+import type { ProcessCluster } from '../cluster/process-cluster.ts';
+import { waitFor } from '../cluster/wait.ts';
 
 /** Shorter than a pause: a client that waits for a paused leader comes to the next one. */
 const ASK_LIMIT_MS = 2000;

@@ -1,17 +1,17 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { verify } from '../../cli/verify.ts';
-import { silentLogger } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { seededRandom } from '../../internal/random.ts';
-import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import { KEY_CURRENT_TERM } from '../../raft/stable.ts';
-import { newFileSnapshotStoreWithLogger } from '../../snapshot/new-file-snapshot-store.ts';
-import { newLMDBStore } from '../../store/lmdb-store.ts';
-import { newInmemTransport } from '../../transport/index.ts';
-import { temporaryDirectory } from '../machine-fixture.ts';
-import { logOf } from '../runtime-fixture.ts';
+import { verify } from '../../../cli/verify.ts';
+import { silentLogger } from '../../../index.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { KEY_CURRENT_TERM } from '../../../raft/ports/stable.ts';
+import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
+import { newInmemTransport } from '../../../transport/index.ts';
+import { temporaryDirectory } from '../../fixtures/machine.ts';
+import { logOf } from '../../fixtures/runtime.ts';
 import { flipBit, recordsOf, snapshotsOf, type Target } from './damage.ts';
 import { SmallDisk } from './small-disk.ts';
 

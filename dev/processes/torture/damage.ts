@@ -1,13 +1,13 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { LMDBFile } from '../../cli/lmdb-file.ts';
-import { entriesOnDisk, readLog } from '../../cli/read-log.ts';
-import { readSnapshots } from '../../cli/read-snapshots.ts';
-import { utf8ToString } from '../../internal/bytes.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { decodeUint64 } from '../../store/entry-codec.ts';
-import { readSegment, seedOf } from '../../store/segment-frame.ts';
-import { runProgram } from '../e2e/program.ts';
+import { LMDBFile } from '../../../cli/lmdb-file.ts';
+import { entriesOnDisk, readLog } from '../../../cli/read-log.ts';
+import { readSnapshots } from '../../../cli/read-snapshots.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { decodeUint64 } from '../../../store/entry-codec.ts';
+import { readSegment, seedOf } from '../../../store/wal/segment-frame.ts';
+import { runProgram } from '../cluster/program.ts';
 
 /** Something on the disk of a node that does not run. */
 export interface Target {

@@ -3,10 +3,10 @@ import { cp, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { randomInteger } from '../../internal/random.ts';
-import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
-import { waitFor } from '../../interop/suite/wait.ts';
-import { asError } from '../../raft/errors.ts';
+import { randomInteger } from '../../../internal/random.ts';
+import { asError } from '../../../raft/errors.ts';
+import type { ProcessCluster } from '../cluster/process-cluster.ts';
+import { waitFor } from '../cluster/wait.ts';
 import { flipBit, recordsOf, runVerify, snapshotsOf, type Target } from './damage.ts';
 import { checkDamage } from './rules.ts';
 import {

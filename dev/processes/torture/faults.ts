@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { randomInteger } from '../../internal/random.ts';
+import { randomInteger } from '../../../internal/random.ts';
 import type { Clients } from './clients.ts';
 import { diskFaults } from './disk-faults.ts';
 import { secondProcess } from './second-process.ts';
@@ -52,7 +52,7 @@ async function withLinks(
   for (const link of setup.cluster.links()) link.set('open');
 }
 
-/** Every fault by its name. Numbers are those of hashicorp's fuzz tests in docs/behaviour.md. */
+/** Every fault by its name. Numbers are those of hashicorp's fuzz tests in docs/maintainers/behaviour.md. */
 export const faults: Readonly<Record<string, Fault>> = {
   'nothing (test 155)': async ({ clients }) => clients.progress(100),
   'kill -9': async (setup) => {

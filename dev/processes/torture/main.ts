@@ -6,7 +6,7 @@
  */
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { asError } from '../../raft/errors.ts';
+import { asError } from '../../../raft/errors.ts';
 import { check, runCheck, UsageError } from '../e2e/run-check.ts';
 import { faults } from './faults.ts';
 import { type PlantedBug, plantedBugs, withPlanted } from './planted-bugs.ts';

@@ -1,9 +1,9 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { mutants } from '../../planted-bugs/index.ts';
+import { editsOf, type Planting } from '../../planted-bugs/mutant.ts';
+import { buildPlanted } from '../../planted-bugs/plant.ts';
 import { testedBugs } from '../e2e/planted-bugs.ts';
-import { mutants } from '../sim/mutants/index.ts';
-import { editsOf, type Planting } from '../sim/mutants/mutant.ts';
-import { buildPlanted } from '../sim/mutants/plant.ts';
 import type { Rule } from './rules.ts';
 
 /** A bug planted in every node of ours, to see that torture finds it. */
@@ -32,7 +32,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'tail-lost-at-restart',
     title: 'a node forgets the last entries of its log when it starts again',
-    file: 'interop/peer/node.ts',
+    file: 'dev/processes/peer/node.ts',
     find: "  const opened = await openStore(options.store, path.join(options.data, 'raft'));\n",
     replace:
       "  const opened = await openStore(options.store, path.join(options.data, 'raft'));\n" +
@@ -44,7 +44,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'read-from-anybody',
     title: 'every node serves linear reads, leader or not',
-    file: 'interop/peer/ops.ts',
+    file: 'dev/processes/peer/ops.ts',
     find: "  if (mode === 'index') await raft.readIndex();\n",
     replace: '',
     fault: 'slow links',
@@ -53,7 +53,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'key-lost-at-restore',
     title: 'a state machine loses a key when it is restored from a snapshot',
-    file: 'interop/peer/state.ts',
+    file: 'dev/processes/peer/state.ts',
     find: '    this.#data = data;\n',
     replace:
       '    this.#data = data;\n' +
@@ -65,7 +65,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   {
     name: 'strangers-pile-up',
     title: 'a transport keeps every connection that is opened',
-    file: 'transport/connection-limits.ts',
+    file: 'transport/network/connection-limits.ts',
     find: '    if (this.#connections.size <= this.#limits.maxConnections) return;\n',
     replace: '    if (this.#connections.size > 0) return;\n',
     fault: 'strangers at the ports',
@@ -85,7 +85,7 @@ export async function withPlanted(
   await mkdir(folder, { recursive: true });
   try {
     const program = join(folder, 'peer.js');
-    await buildPlanted('interop/peer.ts', program, editsOf(bug));
+    await buildPlanted('dev/processes/peer/main.ts', program, editsOf(bug));
     await use(program);
   } finally {
     await rm(folder, { recursive: true });

@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import type { KeyValueInput, KeyValueOperation, KeyValueOutput } from '../check/index.ts';
+import type {
+  KeyValueInput,
+  KeyValueOperation,
+  KeyValueOutput,
+} from '../../../testing/check/index.ts';
 import {
   checkDamage,
   checkHistory,

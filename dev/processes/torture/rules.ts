@@ -1,10 +1,10 @@
-import { termsOfTwoLeaders } from '../../interop/suite/process-cluster.ts';
 import {
   type CheckOptions,
   checkLinearizable,
   type KeyValueOperation,
   keyValueModel,
-} from '../check/index.ts';
+} from '../../../testing/check/index.ts';
+import { termsOfTwoLeaders } from '../cluster/process-cluster.ts';
 
 /** What must hold of real processes, whatever happens to them. */
 export type Rule =

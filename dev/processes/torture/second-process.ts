@@ -1,10 +1,10 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { randomInteger } from '../../internal/random.ts';
-import { PeerProcess } from '../../interop/suite/peer-process.ts';
-import { freeAddress } from '../../interop/suite/ports.ts';
-import { asError } from '../../raft/errors.ts';
-import { DATA_FILE } from '../../store/data-files.ts';
+import { randomInteger } from '../../../internal/random.ts';
+import { asError } from '../../../raft/errors.ts';
+import { DATA_FILE } from '../../../store/data-files.ts';
+import { PeerProcess } from '../cluster/peer-process.ts';
+import { freeAddress } from '../cluster/ports.ts';
 import { Violation } from './rules.ts';
 import { type Fault, ofOurs, type Setup } from './setup.ts';
 

@@ -1,6 +1,6 @@
-import type { Random } from '../../internal/random.ts';
-import type { ProcessCluster } from '../../interop/suite/process-cluster.ts';
-import { waitFor } from '../../interop/suite/wait.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { ProcessCluster } from '../cluster/process-cluster.ts';
+import { waitFor } from '../cluster/wait.ts';
 import type { Clients } from './clients.ts';
 
 /** Where faults happen. */

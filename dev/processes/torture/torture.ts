@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
-import { randomInteger, seededRandom } from '../../internal/random.ts';
-import type { NodeSpec } from '../../interop/suite/process-cluster.ts';
+import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import type { NodeSpec } from '../cluster/process-cluster.ts';
 import { faults } from './faults.ts';
 import type { Setup } from './setup.ts';
 import { checkRules, underLoad } from './under-load.ts';
@@ -60,7 +60,7 @@ async function play(setup: Setup, options: TortureOptions): Promise<TortureRepor
 /** Tortures five nodes, one of them Go where its peer is built. @throws as `underLoad` */
 export function torture(options: TortureOptions): Promise<TortureReport> {
   const { minutes, seed, isPlanted } = options;
-  const withGo = !isPlanted && existsSync('interop/go/bin/peer');
+  const withGo = !isPlanted && existsSync('dev/interop/go/bin/peer');
   const nodes = withGo ? 'one node of five Go' : 'no Go';
   console.log(`torture: seed ${seed}, ${minutes} min, ${nodes}`);
   return underLoad({ specs: specsOf(withGo), seed, keepsData: !isPlanted }, (setup) =>

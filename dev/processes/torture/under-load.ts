@@ -1,6 +1,6 @@
-import { seededRandom } from '../../internal/random.ts';
-import { killChildren } from '../../interop/suite/child-process.ts';
-import { type NodeSpec, ProcessCluster } from '../../interop/suite/process-cluster.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { killChildren } from '../cluster/child-process.ts';
+import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { Clients } from './clients.ts';
 import { checkHistory, checkLeaders, checkStates, type StateView } from './rules.ts';
 import type { Setup } from './setup.ts';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import type { GossipInput } from '../../gossip/core/input.ts';
-import type { WireOptions } from '../../gossip/messages.ts';
-import { GossipError } from '../../gossip/wire/errors.ts';
-import { decodePacket, encodePacket } from '../../gossip/wire/packet.ts';
-import { randomInteger, seededRandom } from '../../internal/random.ts';
+import type { GossipInput } from '../../../gossip/core/input.ts';
+import type { WireOptions } from '../../../gossip/messages.ts';
+import { GossipError } from '../../../gossip/wire/errors.ts';
+import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
+import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import { SimulatedGossip } from './simulated-gossip.ts';
 
 const PACKETS = 100_000;

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import type { PingMessage, PushPullNode } from '../../gossip/messages.ts';
-import { decodeSerf, encodeSerf, type SerfExchange } from '../../gossip/serf-messages.ts';
-import { encodeTags } from '../../gossip/tags.ts';
-import type { PacketMessage } from '../../gossip/wire/packet.ts';
-import type { StreamMessage } from '../../gossip/wire/stream-body.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { Encoder } from '../../internal/msgpack/encode.ts';
+import type { PingMessage, PushPullNode } from '../../../gossip/messages.ts';
+import { decodeSerf, encodeSerf, type SerfExchange } from '../../../gossip/serf-messages.ts';
+import { encodeTags } from '../../../gossip/tags.ts';
+import type { PacketMessage } from '../../../gossip/wire/packet.ts';
+import type { StreamMessage } from '../../../gossip/wire/stream-body.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Encoder } from '../../../internal/msgpack/encode.ts';
 import { SimulatedGossip } from './simulated-gossip.ts';
 import type { SimulatedMember } from './simulated-member.ts';
 

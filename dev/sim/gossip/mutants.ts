@@ -1,4 +1,4 @@
-import type { Edit } from '../sim/mutants/mutant.ts';
+import type { Edit } from '../../planted-bugs/mutant.ts';
 import type { Scenario } from './scenarios.ts';
 
 /** A bug planted on purpose in the rules of gossip. */
@@ -10,7 +10,7 @@ export interface GossipMutant {
   readonly scenario: Scenario;
 }
 
-const MEMBERSHIP = 'gossip/core/membership.ts';
+const MEMBERSHIP = 'gossip/core/members/alive-suspect-dead.ts';
 
 export const gossipMutants: readonly GossipMutant[] = [
   {
@@ -61,7 +61,7 @@ export const gossipMutants: readonly GossipMutant[] = [
     title: 'a helper relays the ack under its own number',
     edits: [
       {
-        file: 'gossip/core/probe.ts',
+        file: 'gossip/core/probing/probe.ts',
         find: "[{ kind: 'ack', seqNo: relay.seqNo, payload: null }]",
         replace: "[{ kind: 'ack', seqNo: ack.seqNo, payload: null }]",
       },
@@ -72,7 +72,7 @@ export const gossipMutants: readonly GossipMutant[] = [
     title: 'a process answers pings for another name',
     edits: [
       {
-        file: 'gossip/core/ping.ts',
+        file: 'gossip/core/probing/ping.ts',
         find: "if (ping.node === '' || ping.node === self.name) return true;",
         replace: "if (ping.node !== '-' || self.name === '') return true;",
       },
@@ -99,7 +99,7 @@ export const gossipMutants: readonly GossipMutant[] = [
     title: 'versions are compared after the members were adopted',
     edits: [
       {
-        file: 'gossip/core/push-pull.ts',
+        file: 'gossip/core/spreading/push-pull.ts',
         find: '  const problem = findVersionMismatch(node, message);\n',
         replace:
           '  const problem = node.leaving === "no" ? null : findVersionMismatch(node, message);\n',
@@ -116,7 +116,7 @@ export const gossipMutants: readonly GossipMutant[] = [
     title: 'failed members are not tried again',
     edits: [
       {
-        file: 'gossip/core/reconnect.ts',
+        file: 'gossip/core/spreading/reconnect.ts',
         find: 'if (member !== undefined) tryAgain(node, member, out);',
         replace: 'if (member === node.self) tryAgain(node, member, out);',
       },

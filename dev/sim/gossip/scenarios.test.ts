@@ -2,8 +2,8 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, it } from 'vitest';
-import type { Edit } from '../sim/mutants/mutant.ts';
-import { buildPlanted, sourcePath } from '../sim/mutants/plant.ts';
+import type { Edit } from '../../planted-bugs/mutant.ts';
+import { buildPlanted, sourcePath } from '../../planted-bugs/plant.ts';
 import { gossipMutants } from './mutants.ts';
 import { runRandomly } from './random-run.ts';
 import { scenarios } from './scenarios.ts';
@@ -15,7 +15,7 @@ async function plant(edits: readonly Edit[]): Promise<typeof scenarios> {
   const folder = await mkdtemp(join(cache, 'quorate-gossip-'));
   try {
     const outfile = join(folder, 'scenarios.mjs');
-    await buildPlanted('testing/gossip/scenarios.ts', outfile, edits);
+    await buildPlanted('dev/sim/gossip/scenarios.ts', outfile, edits);
     const planted = await import(/* @vite-ignore */ pathToFileURL(outfile).href);
     return planted.scenarios;
   } finally {

@@ -1,12 +1,12 @@
-import type { Effects } from '../../gossip/core/effect.ts';
-import { newGossipNode } from '../../gossip/core/node.ts';
-import { step } from '../../gossip/core/step.ts';
-import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from '../../gossip/core/versions.ts';
-import type { AliveMessage } from '../../gossip/messages.ts';
-import { encodeTags } from '../../gossip/tags.ts';
-import type { PacketMessage } from '../../gossip/wire/packet.ts';
-import { assert } from '../../internal/assert.ts';
-import { seededRandom } from '../../internal/random.ts';
+import type { Effects } from '../../../gossip/core/effect.ts';
+import { newGossipNode } from '../../../gossip/core/node.ts';
+import { step } from '../../../gossip/core/step.ts';
+import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from '../../../gossip/core/versions.ts';
+import type { AliveMessage } from '../../../gossip/messages.ts';
+import { encodeTags } from '../../../gossip/tags.ts';
+import type { PacketMessage } from '../../../gossip/wire/packet.ts';
+import { assert } from '../../../internal/assert.ts';
+import { seededRandom } from '../../../internal/random.ts';
 import { SimulatedGossip } from './simulated-gossip.ts';
 import { SIMULATED_CONFIG, type SimulatedMember } from './simulated-member.ts';
 

@@ -1,9 +1,9 @@
-import { type Endpoint, formatEndpoint } from '../../gossip/core/address.ts';
-import type { GossipEffect, MemberChange } from '../../gossip/core/effect.ts';
-import type { GossipInput } from '../../gossip/core/input.ts';
-import type { MemberStatus } from '../../gossip/messages.ts';
-import { type Random, seededRandom } from '../../internal/random.ts';
-import { EventQueue, type QueuedEvent } from '../sim/event-queue.ts';
+import { type Endpoint, formatEndpoint } from '../../../gossip/core/address.ts';
+import type { GossipEffect, MemberChange } from '../../../gossip/core/effect.ts';
+import type { GossipInput } from '../../../gossip/core/input.ts';
+import type { MemberStatus } from '../../../gossip/messages.ts';
+import { type Random, seededRandom } from '../../../internal/random.ts';
+import { EventQueue, type QueuedEvent } from '../../../testing/sim/world/event-queue.ts';
 import { DEFAULT_SETTINGS, type MemberSettings, SimulatedMember } from './simulated-member.ts';
 import { SimulatedNetwork } from './simulated-network.ts';
 

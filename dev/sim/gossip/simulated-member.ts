@@ -1,12 +1,12 @@
-import type { Endpoint } from '../../gossip/core/address.ts';
-import { type GossipConfig, LAN_PROFILE } from '../../gossip/core/config.ts';
-import type { Effects, GossipEffect } from '../../gossip/core/effect.ts';
-import type { GossipInput } from '../../gossip/core/input.ts';
-import { type GossipNode, newGossipNode } from '../../gossip/core/node.ts';
-import { nextTimerMs, step } from '../../gossip/core/step.ts';
-import { SERF_VERSIONS } from '../../gossip/core/versions.ts';
-import { encodeTags } from '../../gossip/tags.ts';
-import type { Random } from '../../internal/random.ts';
+import type { Endpoint } from '../../../gossip/core/address.ts';
+import { type GossipConfig, LAN_PROFILE } from '../../../gossip/core/config.ts';
+import type { Effects, GossipEffect } from '../../../gossip/core/effect.ts';
+import type { GossipInput } from '../../../gossip/core/input.ts';
+import { type GossipNode, newGossipNode } from '../../../gossip/core/node.ts';
+import { nextTimerMs, step } from '../../../gossip/core/step.ts';
+import { SERF_VERSIONS } from '../../../gossip/core/versions.ts';
+import { encodeTags } from '../../../gossip/tags.ts';
+import type { Random } from '../../../internal/random.ts';
 
 /** Packets that the socket of a suspended process holds; the system drops the others. */
 const MAX_UNREAD_PACKETS = 150;

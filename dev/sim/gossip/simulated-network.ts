@@ -1,4 +1,4 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 
 /** The shortest and the longest time that a packet travels, in milliseconds. */
 const LATENCY_MS = { min: 1, max: 5 };

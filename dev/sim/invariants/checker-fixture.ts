@@ -1,10 +1,10 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { seededRandom } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { Configuration, type Server, ServerSuffrage } from '../../raft/configuration.ts';
-import { encodeConfiguration } from '../../raft/configuration-codec.ts';
-import { KnownConfiguration } from '../../raft/future.ts';
-import { type Log, LogType } from '../../raft/log.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { Configuration, type Server, ServerSuffrage } from '../../../raft/configuration.ts';
+import { encodeConfiguration } from '../../../raft/configuration-codec.ts';
+import { KnownConfiguration } from '../../../raft/future.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -12,15 +12,15 @@ import {
   InstallSnapshotResponse,
   RequestVoteRequest,
   RequestVoteResponse,
-} from '../../raft/messages.ts';
-import { LIMITS } from '../../raft/runtime/limits.ts';
-import { RaftState } from '../../raft/state.ts';
-import { SimDisk } from './disk.ts';
-import type { DiskWrite } from './disk-image.ts';
-import { InvariantChecker, type NodeView } from './invariant-checker.ts';
-import { invariants } from './invariants/index.ts';
-import type { Tuning } from './profile.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
+} from '../../../raft/ports/messages.ts';
+import { LIMITS } from '../../../raft/runtime/limits.ts';
+import { RaftState } from '../../../raft/state.ts';
+import { InvariantChecker, type NodeView } from '../../../testing/sim/checker/invariant-checker.ts';
+import { SimDisk } from '../../../testing/sim/disk/disk.ts';
+import type { DiskWrite } from '../../../testing/sim/disk/disk-image.ts';
+import { invariants } from '../../../testing/sim/invariants/index.ts';
+import type { Tuning } from '../../../testing/sim/world/profile.ts';
+import { Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
 
 export const members = new Configuration(
   ['a', 'b', 'c'].map((id) => ({ suffrage: ServerSuffrage.Voter, id, address: `sim:${id}` })),

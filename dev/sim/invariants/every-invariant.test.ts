@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { invariants } from './invariants/index.ts';
+import { invariants } from '../../../testing/sim/invariants/index.ts';
 
 const here = new URL('.', import.meta.url);
 const scenarios = readdirSync(here)

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import { LogType } from '../../raft/log.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { LogType } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   InstallSnapshotRequest,
@@ -10,8 +10,8 @@ import {
   RequestVoteResponse,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../../raft/messages.ts';
-import { RaftState } from '../../raft/state.ts';
+} from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
 import {
   appended,
   breaks,

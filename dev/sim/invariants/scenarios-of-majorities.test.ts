@@ -1,13 +1,14 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { Configuration } from '../../raft/configuration.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration } from '../../../raft/configuration.ts';
 import {
   AppendEntriesRequest,
   RequestPreVoteRequest,
   RequestPreVoteResponse,
   TimeoutNowRequest,
-} from '../../raft/messages.ts';
-import { RaftState } from '../../raft/state.ts';
+} from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
+import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
 import {
   appended,
   breaks,
@@ -21,7 +22,6 @@ import {
   type Scenarios,
   voteOf,
 } from './checker-fixture.ts';
-import { DiskImage } from './disk-image.ts';
 
 /** Scenarios that break, or keep, what makes a majority one. */
 const scenarios: Scenarios = {

@@ -1,11 +1,12 @@
 import { expect, it } from 'vitest';
-import { Configuration } from '../../raft/configuration.ts';
+import { Configuration } from '../../../raft/configuration.ts';
 import {
   AppendEntriesRequest,
   RequestVoteRequest,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../../raft/messages.ts';
+} from '../../../raft/ports/messages.ts';
+import { SimDirectory, SimFile } from '../../../testing/sim/disk/sim-files.ts';
 import {
   appended,
   breaks,
@@ -20,7 +21,6 @@ import {
   type Scenarios,
   state,
 } from './checker-fixture.ts';
-import { SimDirectory, SimFile } from './sim-files.ts';
 
 const withoutA = new Configuration(members.servers.filter(({ id }) => id !== 'a'));
 

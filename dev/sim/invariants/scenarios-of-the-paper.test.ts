@@ -1,13 +1,13 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { Configuration } from '../../raft/configuration.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration } from '../../../raft/configuration.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
   RequestPreVoteRequest,
   RequestPreVoteResponse,
-} from '../../raft/messages.ts';
-import { RaftState } from '../../raft/state.ts';
+} from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
 import {
   appended,
   breaks,

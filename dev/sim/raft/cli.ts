@@ -1,6 +1,6 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { BranchWatch } from './branches.ts';
+import { BranchWatch } from '../branches.ts';
 import { gapsOf } from './coverage.ts';
 import { judgeNeedlessWork } from './needless-work.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
@@ -134,7 +134,7 @@ async function main(): Promise<number> {
   );
   console.log(`${describeHunt(results, seconds())}, ${needless.text}`);
   if (needless.isTooMuch) {
-    console.error('the servers do more for nothing than testing/sim/needless-work.ts allows');
+    console.error('the servers do more for nothing than dev/sim/raft/needless-work.ts allows');
     return 1;
   }
   if (branches === null) return 0;

@@ -1,5 +1,5 @@
-import { faultKinds } from './fault-kinds.ts';
-import { momentKinds } from './moments.ts';
+import { faultKinds } from '../../../testing/sim/faults/fault-kinds.ts';
+import { momentKinds } from '../../../testing/sim/faults/moments.ts';
 import type { SimulationResult } from './run-options.ts';
 
 /** Every way in which a node may come from one role to another. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { SimCluster } from './cluster.ts';
-import type { Profile } from './profile.ts';
-import type { SimNode } from './sim-node.ts';
+import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
+import type { Profile } from '../../../testing/sim/world/profile.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { runSimulation } from './simulator.ts';
 
 const HEARTBEAT_TIMEOUT_MS = 1000;

@@ -5,9 +5,15 @@ import {
   RequestPreVoteResponse,
   RequestVoteRequest,
   TimeoutNowRequest,
-} from '../../raft/messages.ts';
-import { RaftState } from '../../raft/state.ts';
-import { CheckerFixture, entry, header, snapshotOf, voteOf } from './checker-fixture.ts';
+} from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
+import {
+  CheckerFixture,
+  entry,
+  header,
+  snapshotOf,
+  voteOf,
+} from '../invariants/checker-fixture.ts';
 import { judgeNeedlessWork, NeedlessWorkCounter } from './needless-work.ts';
 
 /** `a` leads term 1, and all have heard it at time 0. */

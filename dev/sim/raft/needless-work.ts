@@ -3,11 +3,11 @@ import type {
   RequestPreVoteRequest,
   RequestVoteRequest,
   RPCRequest,
-} from '../../raft/messages.ts';
-import { RaftState } from '../../raft/state.ts';
-import type { Facts } from './facts.ts';
-import type { NodeView, Watcher } from './invariant-checker.ts';
-import { hasMajority } from './plain-rules.ts';
+} from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
+import type { Facts } from '../../../testing/sim/checker/facts.ts';
+import type { NodeView, Watcher } from '../../../testing/sim/checker/invariant-checker.ts';
+import { hasMajority } from '../../../testing/sim/checker/plain-rules.ts';
 
 /** What a cluster did although nothing made it necessary. It breaks no rule, but costs time. */
 export interface NeedlessWork {

@@ -1,10 +1,10 @@
-import type { Random } from '../../internal/random.ts';
-import type { SimCluster } from './cluster.ts';
-import type { FaultKind } from './fault-kinds.ts';
-import type { Violation } from './invariant-checker.ts';
-import type { MomentKind } from './moments.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
+import type { MomentKind } from '../../../testing/sim/faults/moments.ts';
+import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
+import type { Profile } from '../../../testing/sim/world/profile.ts';
 import type { NeedlessWork } from './needless-work.ts';
-import type { Profile } from './profile.ts';
 
 /** What to simulate. The same options give the same run, byte for byte. */
 export interface SimulationOptions {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../raft/runtime/limits.ts';
-import { RaftState } from '../../raft/state.ts';
-import type { SimCluster } from './cluster.ts';
+import { LIMITS } from '../../../raft/runtime/limits.ts';
+import { RaftState } from '../../../raft/state.ts';
+import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { gapsOf } from './coverage.ts';
 import type { SimulationOptions } from './run-options.ts';
 import { shrink, testLine } from './shrink.ts';
-import type { SimNode } from './sim-node.ts';
 import { describeFailure, runCleanly, runSimulation } from './simulator.ts';
 
 const SEEDS = 1000;

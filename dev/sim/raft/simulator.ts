@@ -1,9 +1,9 @@
-import { type Random, seededRandom } from '../../internal/random.ts';
-import { RaftState } from '../../raft/state.ts';
-import { checkSimulationOptions } from './check-options.ts';
-import { SimCluster } from './cluster.ts';
-import { MAX_JOURNEY_MS } from './delays.ts';
-import { FaultInjector } from './fault-injector.ts';
+import { type Random, seededRandom } from '../../../internal/random.ts';
+import { RaftState } from '../../../raft/state.ts';
+import { checkSimulationOptions } from '../../../testing/sim/check-options.ts';
+import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
+import { Workload } from '../../../testing/sim/clients/workload.ts';
+import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import {
   addressFaults,
   clientFaults,
@@ -12,23 +12,23 @@ import {
   serviceFaults,
   swarmFaults,
   waitingFaults,
-} from './fault-kinds.ts';
-import { InvariantChecker } from './invariant-checker.ts';
-import { invariants } from './invariants/index.ts';
-import { narrowed } from './narrow-runs.ts';
+} from '../../../testing/sim/faults/fault-kinds.ts';
+import { Neighbours } from '../../../testing/sim/faults/neighbours.ts';
+import { invariants } from '../../../testing/sim/invariants/index.ts';
+import { SimNetwork } from '../../../testing/sim/network/network.ts';
+import { SNAPSHOT_TIMEOUT_FACTOR } from '../../../testing/sim/network/sim-transport.ts';
+import { SimCluster } from '../../../testing/sim/world/cluster.ts';
+import { MAX_JOURNEY_MS } from '../../../testing/sim/world/delays.ts';
+import { drawProfile, drawSegmentBytes, drawSwarm } from '../../../testing/sim/world/profile.ts';
+import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
+import type { World } from '../../../testing/sim/world/sim-node.ts';
+import { drawTransportBytes } from '../../../testing/sim/world/small-limits.ts';
+import { hashText, Trace } from '../../../testing/sim/world/trace.ts';
+import { newTraceRecorder, traceWriter } from '../../../testing/sim/world/trace-recorder.ts';
 import { NeedlessWorkCounter } from './needless-work.ts';
-import { Neighbours } from './neighbours.ts';
-import { SimNetwork } from './network.ts';
-import { drawProfile, drawSegmentBytes, drawSwarm } from './profile.ts';
-import { restoresNeedOperator } from './restore-scripts.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
-import type { World } from './sim-node.ts';
-import { SNAPSHOT_TIMEOUT_FACTOR } from './sim-transport.ts';
-import { drawTransportBytes } from './small-limits.ts';
-import { hashText, Trace } from './trace.ts';
-import { newTraceRecorder, traceWriter } from './trace-recorder.ts';
-import { Scheduler } from './virtual-clock.ts';
-import { Workload } from './workload.ts';
+import { narrowed } from './scripts/narrow-runs.ts';
+import { restoresNeedOperator } from './scripts/restore-scripts.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
 const DEFAULT_TRACE_LINES = 200;

@@ -1,7 +1,7 @@
-import type { Raft } from '../../raft/raft.ts';
-import type { OpenSnapshot } from '../../raft/snapshot.ts';
-import { RaftState } from '../../raft/state.ts';
-import type { SimProcess } from '../sim/virtual-clock.ts';
+import type { OpenSnapshot } from '../../../raft/ports/snapshot.ts';
+import type { Raft } from '../../../raft/raft.ts';
+import { RaftState } from '../../../raft/state.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { ReplicaClients, RunningReplica } from './clients.ts';
 
 /** A snapshot outside of its cluster. */

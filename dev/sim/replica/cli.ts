@@ -1,6 +1,6 @@
 import process from 'node:process';
 import { parseArgs } from 'node:util';
-import { BranchWatch, MARKED_IN_REPLICAS } from '../sim/branches.ts';
+import { BranchWatch, MARKED_IN_REPLICAS } from '../branches.ts';
 import { replaceMachines } from './replacements.ts';
 import { runReplicas } from './run.ts';
 

@@ -1,7 +1,7 @@
-import type { ServerID } from '../../raft/configuration.ts';
-import type { ReplicaNode } from '../../replica/replica-node.ts';
-import type { StateMachine } from '../../replica/replicated-fsm.ts';
-import type { SimProcess } from '../sim/virtual-clock.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { ReplicaNode } from '../../../replica/runner.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 
 /** A replica with a process. */
 export interface RunningReplica {

@@ -1,9 +1,9 @@
-import type { ServerID } from '../../raft/configuration.ts';
-import { asError, codeOf } from '../../raft/errors.ts';
-import type { Raft } from '../../raft/raft.ts';
-import { RaftState } from '../../raft/state.ts';
-import type { ReplicaNode } from '../../replica/replica-node.ts';
-import type { StateMachine } from '../../replica/replicated-fsm.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import { asError, codeOf } from '../../../raft/errors.ts';
+import type { Raft } from '../../../raft/raft.ts';
+import { RaftState } from '../../../raft/state.ts';
+import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { ReplicaNode } from '../../../replica/runner.ts';
 import { restoreBackup, takeBackup } from './backups.ts';
 import { Register } from './register.ts';
 import { SimulatedReplicas } from './simulated-replicas.ts';

@@ -1,8 +1,8 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { LOCKS, LockTable } from '../../replica/lock-table.ts';
-import { Locks } from '../../replica/locks.ts';
-import type { ReplicaNode } from '../../replica/replica-node.ts';
-import type { SimProcess } from '../sim/virtual-clock.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { LOCKS, LockTable } from '../../../replica/locks/lock-table.ts';
+import { Locks } from '../../../replica/locks/locks.ts';
+import type { ReplicaNode } from '../../../replica/runner.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { ReplicaClients, RunningReplica } from './clients.ts';
 
 /** Somebody works under a lock. */

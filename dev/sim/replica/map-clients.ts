@@ -1,11 +1,11 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ServerID } from '../../raft/configuration.ts';
-import { codeOf } from '../../raft/errors.ts';
-import type { MapChange } from '../../replica/map-history.ts';
-import { type MapCommand, ReplicatedMap } from '../../replica/replicated-map.ts';
-import type { KeyValueInput } from '../check/index.ts';
-import { ClientHistory, type OpenOperation } from '../sim/history.ts';
-import type { SimProcess } from '../sim/virtual-clock.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import { codeOf } from '../../../raft/errors.ts';
+import type { MapChange } from '../../../replica/map/map-history.ts';
+import { type MapCommand, ReplicatedMap } from '../../../replica/map/replicated-map.ts';
+import type { KeyValueInput } from '../../../testing/check/index.ts';
+import { ClientHistory, type OpenOperation } from '../../../testing/sim/clients/history.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { ReplicaClients, RunningReplica } from './clients.ts';
 
 /** The name of the map among the state machines. */

@@ -1,5 +1,5 @@
-import { editsOf, type Planting } from '../sim/mutants/mutant.ts';
-import { plantIn } from '../sim/mutants/plant.ts';
+import { editsOf, type Planting } from '../../planted-bugs/mutant.ts';
+import { plantIn } from '../../planted-bugs/plant.ts';
 import * as unplanted from './planted.ts';
 import type { Trouble } from './trouble.ts';
 
@@ -39,7 +39,7 @@ export const replicaMutants: readonly ReplicaMutant[] = [
   {
     name: 'founding-without-the-slow-one',
     title: 'a replica that does not answer is taken for an empty one, and a cluster founded',
-    file: 'replica/founding.ts',
+    file: 'replica/membership/founding.ts',
     find: '      const answer = answers.get(id);\n',
     replace:
       '      const answer = answers.get(id);\n      if (answer instanceof Error) continue;\n',
@@ -50,7 +50,7 @@ export const replicaMutants: readonly ReplicaMutant[] = [
   {
     name: 'sessions-not-in-snapshots',
     title: 'a snapshot forgets which commands were applied',
-    file: 'replica/replicated-fsm.ts',
+    file: 'replica/commands/replicated-fsm.ts',
     find: '{ sessions: this.#sessions.entries(), machines: names }',
     replace: '{ sessions: [], machines: names }',
     run: under('kill', 'isolate'),
@@ -62,12 +62,12 @@ export const replicaMutants: readonly ReplicaMutant[] = [
     title: 'a process goes on with the session of the one before it, and gets its answers',
     edits: [
       {
-        file: 'replica/client-session.ts',
+        file: 'replica/commands/client-session.ts',
         find: "return half().padStart(8, '0') + half().padStart(8, '0');",
         replace: "return half().padStart(0) && 'session';",
       },
       {
-        file: 'replica/client-session.ts',
+        file: 'replica/commands/client-session.ts',
         find: 'if (!isOurs || !isSame(entry, pending.command)) {',
         replace: 'if (!isOurs) {',
       },
@@ -81,14 +81,14 @@ export const replicaMutants: readonly ReplicaMutant[] = [
     title: 'a command is sent again as a new one when its leader has failed',
     edits: [
       {
-        file: 'replica/client-session.ts',
+        file: 'replica/commands/client-session.ts',
         find: 'if (this.#isBackingOff) this.#sendAgain();',
         replace: `if (!this.#isBackingOff) return;
         this.#isBackingOff = false;
         this.#abandonSession();`,
       },
       {
-        file: 'replica/client-session.ts',
+        file: 'replica/commands/client-session.ts',
         find: `this.#settle(pending, UNKNOWN);
     }
     this.#id = this.#newName();`,
@@ -107,17 +107,17 @@ export const replicaMutants: readonly ReplicaMutant[] = [
     edits: [
       {
         // So that the leader refuses a command, and the next one overtakes it.
-        file: 'replica/commands.ts',
+        file: 'replica/commands/session-runner.ts',
         find: 'if (tooLarge !== null) throw notApplied(tooLarge);',
         replace: '',
       },
       {
-        file: 'replica/session-table.ts',
+        file: 'replica/commands/session-table.ts',
         find: 'session.next !== number) return false;\n    session.next += 1;',
         replace: 'session.next > number) return false;\n    session.next = number + 1;',
       },
       {
-        file: 'replica/client-session.ts',
+        file: 'replica/commands/client-session.ts',
         find: '    const pending = this.#inFlight.at(0);\n    const isOurs',
         replace: `    while (this.#oldest() < Math.min(entry.number, this.#next)) {
       const overtaken = this.#inFlight.at(0);
@@ -137,12 +137,12 @@ export const replicaMutants: readonly ReplicaMutant[] = [
     title: 'locks and values end by the time of day of the leader',
     edits: [
       {
-        file: 'replica/cluster-clock.ts',
+        file: 'replica/time/cluster-clock.ts',
         find: 'Math.min(elapsedMs, this.#maxTickMs)',
         replace: 'Math.max(elapsedMs, 0)',
       },
       {
-        file: 'replica/ticker.ts',
+        file: 'replica/time/ticker.ts',
         find: `    this.#tickedMs = options.clock.monotonicMs();
     options.machine.time.onTick = () => {
       this.#tickedMs = options.clock.monotonicMs();
@@ -153,7 +153,7 @@ export const replicaMutants: readonly ReplicaMutant[] = [
 `,
       },
       {
-        file: 'replica/ticker.ts',
+        file: 'replica/time/ticker.ts',
         find: 'Math.min(clock.monotonicMs() - this.#tickedMs, MAX_TICK_MS)',
         replace: 'clock.wallTime().getTime() - this.#tickedMs',
       },
@@ -165,7 +165,7 @@ export const replicaMutants: readonly ReplicaMutant[] = [
   {
     name: 'read-index-of-an-old-leader',
     title: 'a leader answers reads without asking whether it still leads',
-    file: 'replica/leader-duties.ts',
+    file: 'replica/membership/leader-duties.ts',
     find: 'return this.#raft.readIndex(READ_TIMEOUT_MS);',
     replace: 'return this.#raft.commitIndex();',
     run: under('pause'),
@@ -185,7 +185,7 @@ export const replicaMutants: readonly ReplicaMutant[] = [
   {
     name: 'watch-skips-a-snapshot',
     title: 'a watch goes on after a snapshot as if nothing had happened',
-    file: 'replica/map-history.ts',
+    file: 'replica/map/map-history.ts',
     find: 'this.#forget();\n    this.#first += 1;\n',
     replace: 'this.#forget();\n',
     run: under('isolate'),
@@ -205,7 +205,7 @@ export const replicaMutants: readonly ReplicaMutant[] = [
   {
     name: 'dead-replica-stays',
     title: 'autopilot waits for gossip to forget a dead replica, and never replaces it',
-    file: 'replica/dead-replicas.ts',
+    file: 'replica/membership/dead-replicas.ts',
     find: "'alive' : 'left'",
     replace: "'alive' : 'failed'",
     run: whileReplacing,
@@ -227,7 +227,7 @@ function isReplicas(module: unknown): module is Replicas {
  */
 export async function huntReplicas(mutant: ReplicaMutant): Promise<number | null> {
   const { run, caughtBy, seed: first } = mutant;
-  const planted = await plantIn('testing/replica/planted.ts', editsOf(mutant), isReplicas);
+  const planted = await plantIn('dev/sim/replica/planted.ts', editsOf(mutant), isReplicas);
   for (let seed = first; seed < first + SEEDS; seed += 1) {
     const problems = await run(planted, seed);
     if (!problems.some((problem) => caughtBy.test(problem))) continue;

@@ -1,8 +1,8 @@
-import { randomInteger } from '../../internal/random.ts';
-import { type ServerAddress, type ServerID, votersOf } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
-import { RaftState } from '../../raft/state.ts';
-import { oneOf } from '../sim/one-of.ts';
+import { randomInteger } from '../../../internal/random.ts';
+import { type ServerAddress, type ServerID, votersOf } from '../../../raft/configuration.ts';
+import { asError } from '../../../raft/errors.ts';
+import { RaftState } from '../../../raft/state.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { Register } from './register.ts';
 import { SimulatedDiscovery } from './simulated-discovery.ts';
 import { type SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';

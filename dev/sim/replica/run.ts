@@ -1,6 +1,6 @@
-import { asError } from '../../raft/errors.ts';
-import { LOCKS, LockTable } from '../../replica/lock-table.ts';
-import { replicatedMap } from '../../replica/replicated-map.ts';
+import { asError } from '../../../raft/errors.ts';
+import { LOCKS, LockTable } from '../../../replica/locks/lock-table.ts';
+import { replicatedMap } from '../../../replica/map/replicated-map.ts';
 import { Backups } from './backups.ts';
 import type { ReplicaClients } from './clients.ts';
 import { LockClients } from './lock-clients.ts';

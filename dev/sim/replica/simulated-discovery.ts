@@ -1,12 +1,12 @@
-import { peerOf } from '../../gossip/peer.ts';
-import { encodeTags } from '../../gossip/tags.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import type { Discovery } from '../../replica/discovered-founding.ts';
-import { GossipDiscovery, tagsOf } from '../../replica/discovery.ts';
-import type { StateMachine } from '../../replica/replicated-fsm.ts';
+import { peerOf } from '../../../gossip/peer.ts';
+import { encodeTags } from '../../../gossip/tags.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { Discovery } from '../../../replica/membership/discovered-founding.ts';
+import { GossipDiscovery, tagsOf } from '../../../replica/membership/discovery.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import { SimulatedGossip } from '../gossip/simulated-gossip.ts';
 import type { SimulatedMember } from '../gossip/simulated-member.ts';
-import type { SimProcess } from '../sim/virtual-clock.ts';
 import type { SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';
 
 /** How often gossip learns what has happened to processes and wires, in milliseconds. */

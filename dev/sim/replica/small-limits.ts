@@ -1,7 +1,7 @@
-import { seededRandom } from '../../internal/random.ts';
-import { REPLICA_LIMITS, type ReplicaLimits } from '../../replica/limits.ts';
-import { drawSmall, type Ranges } from '../sim/small-limits.ts';
-import { hashText } from '../sim/trace.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { REPLICA_LIMITS, type ReplicaLimits } from '../../../replica/limits.ts';
+import { drawSmall, type Ranges } from '../../../testing/sim/world/small-limits.ts';
+import { hashText } from '../../../testing/sim/world/trace.ts';
 
 /** What limits are drawn from, lowest and highest: a run of a few seconds comes to them. */
 const ranges: Ranges<keyof ReplicaLimits> = {

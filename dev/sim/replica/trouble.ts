@@ -1,6 +1,6 @@
-import { randomInteger } from '../../internal/random.ts';
-import type { StateMachine } from '../../replica/replicated-fsm.ts';
-import { oneOf } from '../sim/one-of.ts';
+import { randomInteger } from '../../../internal/random.ts';
+import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';
 
 /** What may happen to a replica. */

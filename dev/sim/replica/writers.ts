@@ -1,6 +1,6 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { codeOf } from '../../raft/errors.ts';
-import type { SimProcess } from '../sim/virtual-clock.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { codeOf } from '../../../raft/errors.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { ReplicaClients, RunningReplica } from './clients.ts';
 import { Register } from './register.ts';
 

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import { invariants } from '../../testing/sim/invariants/index.ts';
+import { invariants } from '../../../testing/sim/invariants/index.ts';
 import type { Run } from '../world/run.ts';
 
 /** The five promises of Raft, and the names under which the simulator checks them. */

@@ -1,8 +1,8 @@
-import { utf8 } from '../../internal/bytes.ts';
-import type { Random } from '../../internal/random.ts';
-import { Calls } from '../../testing/sim/calls.ts';
-import type { SimCluster } from '../../testing/sim/cluster.ts';
-import type { SimNode } from '../../testing/sim/sim-node.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import type { Random } from '../../../internal/random.ts';
+import { Calls } from '../../../testing/sim/clients/calls.ts';
+import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { letterOf, writingOf } from './message.ts';
 import type { Recorder } from './recorder.ts';
 

@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { type Log, LogType } from '../../raft/log.ts';
-import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
 import type { Entry, MessageKind } from './picture.ts';
 
 /** The command that writes a letter; the number makes it unlike all others. */

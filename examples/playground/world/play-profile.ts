@@ -1,7 +1,7 @@
-import { LIMITS } from '../../raft/runtime/limits.ts';
-import type { NetworkWeather } from '../../testing/sim/network.ts';
-import type { Profile } from '../../testing/sim/profile.ts';
-import { TRANSPORT_LIMITS } from '../../transport/transport-limits.ts';
+import { LIMITS } from '../../../raft/runtime/limits.ts';
+import type { NetworkWeather } from '../../../testing/sim/network/network.ts';
+import type { Profile } from '../../../testing/sim/world/profile.ts';
+import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
 
 /** Servers that a run begins with. */
 export const FIRST_SERVERS = 5;

@@ -1,6 +1,6 @@
-import type { EntryFact } from '../../testing/sim/facts.ts';
-import type { NodeView, Watcher } from '../../testing/sim/invariant-checker.ts';
-import type { SimNode } from '../../testing/sim/sim-node.ts';
+import type { EntryFact } from '../../../testing/sim/checker/facts.ts';
+import type { NodeView, Watcher } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { entryOf, sayingOf } from './message.ts';
 import type { Entry, Life, Message, Name } from './picture.ts';
 import type { Recording } from './recording.ts';

@@ -1,11 +1,14 @@
-import { seededRandom } from '../../internal/random.ts';
-import { SimCluster } from '../../testing/sim/cluster.ts';
-import { DiskImage } from '../../testing/sim/disk-image.ts';
-import { InvariantChecker, type Violation } from '../../testing/sim/invariant-checker.ts';
-import { invariants } from '../../testing/sim/invariants/index.ts';
-import type { SimNode } from '../../testing/sim/sim-node.ts';
-import { hashText } from '../../testing/sim/trace.ts';
-import { Scheduler } from '../../testing/sim/virtual-clock.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import {
+  InvariantChecker,
+  type Violation,
+} from '../../../testing/sim/checker/invariant-checker.ts';
+import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
+import { invariants } from '../../../testing/sim/invariants/index.ts';
+import { SimCluster } from '../../../testing/sim/world/cluster.ts';
+import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { hashText } from '../../../testing/sim/world/trace.ts';
 import type { Action, ServerAction, Step } from './action.ts';
 import { Clients } from './clients.ts';
 import { type Life, type Link, linkOf, type Name } from './picture.ts';

@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { type Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import type { SimNode } from '../../testing/sim/sim-node.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { type Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { entryOf } from './message.ts';
 import type { Entry, Life, Name, Role, Server } from './picture.ts';
 

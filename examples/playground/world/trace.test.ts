@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { formatHclogJSON, formatHclogLine } from '../../internal/hclog.ts';
-import { runSimulation } from '../../testing/sim/simulator.ts';
+import { runSimulation } from '../../../dev/sim/raft/simulator.ts';
+import { formatHclogJSON, formatHclogLine } from '../../../internal/log/hclog.ts';
 import { FinishedFilm } from './film.ts';
 import { leaderOf } from './picture.ts';
 import { readTrace } from './trace.ts';

@@ -1,7 +1,7 @@
-import type { Random } from '../../internal/random.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
-import { type NetworkWatcher, SimNetwork } from '../../testing/sim/network.ts';
-import type { Scheduler } from '../../testing/sim/virtual-clock.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import { type NetworkWatcher, SimNetwork } from '../../../testing/sim/network/network.ts';
+import type { Scheduler } from '../../../testing/sim/world/scheduler.ts';
 
 /** Is told how long each message is under way; `null` for one that is lost. */
 export type OnJourney = (from: ServerAddress, to: ServerAddress, journeyMs: number | null) => void;

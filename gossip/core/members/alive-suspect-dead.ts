@@ -1,13 +1,13 @@
-import { bytesEqual } from '../../internal/bytes.ts';
-import type { AliveMessage, DeadMessage, PushPullNode, SuspectMessage } from '../messages.ts';
-import { keepsState } from '../tags.ts';
-import { formatEndpoint, isSameEndpoint, isUsable } from './address.ts';
-import type { Effects, MemberChange } from './effect.ts';
-import type { Now } from './input.ts';
+import { bytesEqual } from '../../../internal/bytes.ts';
+import type { AliveMessage, DeadMessage, PushPullNode, SuspectMessage } from '../../messages.ts';
+import { keepsState } from '../../tags.ts';
+import { formatEndpoint, isSameEndpoint, isUsable } from '../address.ts';
+import type { Effects, MemberChange } from '../effect.ts';
+import type { Now } from '../input.ts';
+import type { GossipNode } from '../node.ts';
+import { confirm, newSuspicion, suspicionEndsMs } from '../probing/suspicion.ts';
+import { formatVersions, versionsFit } from '../versions.ts';
 import { aliveMessage, isGone, type Member, newMember } from './member.ts';
-import type { GossipNode } from './node.ts';
-import { confirm, newSuspicion, suspicionEndsMs } from './suspicion.ts';
-import { formatVersions, versionsFit } from './versions.ts';
 
 /** Most members of a cluster; more can only be forged. */
 const MAX_MEMBERS = 10_000;

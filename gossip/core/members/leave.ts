@@ -1,9 +1,9 @@
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import type { GossipNode } from '../node.ts';
+import { announceLeave, intentKey } from '../spreading/serf.ts';
+import { leaveMessage } from './alive-suspect-dead.ts';
 import { isGone } from './member.ts';
-import { leaveMessage } from './membership.ts';
-import type { GossipNode } from './node.ts';
-import { announceLeave, intentKey } from './serf.ts';
 
 /**
  * Leaves the cluster, so that nobody takes the end of this process for a failure. serf wants to

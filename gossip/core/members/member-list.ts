@@ -1,4 +1,4 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { Member } from './member.ts';
 
 /** How many random members are looked at for each one in the list, until enough are found. */

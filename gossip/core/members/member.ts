@@ -1,6 +1,6 @@
-import type { AddressBytes, AliveMessage, MemberStatus, PushPullNode } from '../messages.ts';
-import { keepsState } from '../tags.ts';
-import type { Suspicion } from './suspicion.ts';
+import type { AddressBytes, AliveMessage, MemberStatus, PushPullNode } from '../../messages.ts';
+import { keepsState } from '../../tags.ts';
+import type { Suspicion } from '../probing/suspicion.ts';
 
 /** A member as this node knows it. */
 export interface Member {

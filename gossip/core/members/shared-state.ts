@@ -1,15 +1,15 @@
-import { bytesEqual } from '../../internal/bytes.ts';
+import { bytesEqual } from '../../../internal/bytes.ts';
 import {
   changedKeys,
   decodeState,
   encodeState,
   isCurrent,
   type StateEntries,
-} from '../member-state.ts';
-import { encodeSerf, type StateRecord } from '../serf-messages.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import type { GossipNode, OwnedState } from './node.ts';
+} from '../../member-state.ts';
+import { encodeSerf, type StateRecord } from '../../serf-messages.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import type { GossipNode, OwnedState } from '../node.ts';
 
 /** The most that all states may count for; a push/pull holds them beside members and events. */
 const MAX_TOTAL_BYTES = 8 * 1024 * 1024;

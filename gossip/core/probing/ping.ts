@@ -1,13 +1,13 @@
-import type { IndirectPingMessage, PingMessage } from '../messages.ts';
-import type { PacketMessage } from '../wire/packet.ts';
-import type { StreamMessage } from '../wire/stream-body.ts';
-import { type Endpoint, isSameEndpoint, isUsable } from './address.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import type { GossipNode } from './node.ts';
-import { nextSeqNo } from './node.ts';
+import type { IndirectPingMessage, PingMessage } from '../../messages.ts';
+import type { PacketMessage } from '../../wire/packet.ts';
+import type { StreamMessage } from '../../wire/stream-body.ts';
+import { type Endpoint, isSameEndpoint, isUsable } from '../address.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import type { GossipNode } from '../node.ts';
+import { nextSeqNo } from '../node.ts';
+import { sendWithoutNews } from '../spreading/send.ts';
 import { pingMessage } from './probe.ts';
-import { sendWithoutNews } from './send.ts';
 
 /** Most probes that this node makes for others at a time. */
 const MAX_RELAYS = 1000;

@@ -1,12 +1,12 @@
-import type { AckMessage, NackMessage, PingMessage } from '../messages.ts';
-import type { PacketMessage } from '../wire/packet.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import { isGone, type Member } from './member.ts';
-import { onSuspect } from './membership.ts';
-import { type GossipNode, nextSeqNo, type Probe, request } from './node.ts';
-import { send, sendWithoutNews } from './send.ts';
-import { maxProtocol, NACK_VERSION } from './versions.ts';
+import type { AckMessage, NackMessage, PingMessage } from '../../messages.ts';
+import type { PacketMessage } from '../../wire/packet.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { onSuspect } from '../members/alive-suspect-dead.ts';
+import { isGone, type Member } from '../members/member.ts';
+import { type GossipNode, nextSeqNo, type Probe, request } from '../node.ts';
+import { send, sendWithoutNews } from '../spreading/send.ts';
+import { maxProtocol, NACK_VERSION } from '../versions.ts';
 
 /** From this version on, a member answers pings over TCP. */
 const STREAM_PING_VERSION = 3;

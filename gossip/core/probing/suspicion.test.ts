@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LAN_PROFILE } from './config.ts';
+import { LAN_PROFILE } from '../config.ts';
 import { confirm, newSuspicion, suspicionEndsMs } from './suspicion.ts';
 
 /** Seconds until a suspect is dead in a cluster of `members`, after `confirmations`. */

@@ -1,4 +1,4 @@
-import type { GossipProfile } from './config.ts';
+import type { GossipProfile } from '../config.ts';
 
 /** An accusation that waits for confirmation or refutation. */
 export interface Suspicion {

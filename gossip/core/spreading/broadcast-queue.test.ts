@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { PacketMessage } from '../wire/packet.ts';
+import type { PacketMessage } from '../../wire/packet.ts';
 import { BroadcastQueue, retransmitLimit } from './broadcast-queue.ts';
 
 function suspect(node: string, incarnation = 1): PacketMessage {

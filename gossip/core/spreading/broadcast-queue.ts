@@ -1,4 +1,4 @@
-import { messageBytes, type PacketMessage } from '../wire/packet.ts';
+import { messageBytes, type PacketMessage } from '../../wire/packet.ts';
 
 interface Queued {
   readonly key: string;

@@ -1,13 +1,13 @@
-import type { PushPullMessage } from '../messages.ts';
-import type { StreamMessage } from '../wire/stream-body.ts';
-import { type Endpoint, formatEndpoint, isSameEndpoint } from './address.ts';
-import type { Effects } from './effect.ts';
-import type { InputOf, Now } from './input.ts';
-import type { Member } from './member.ts';
-import { announceSelf, listMembers, mergeMembers } from './membership.ts';
-import { type GossipNode, request } from './node.ts';
+import type { PushPullMessage } from '../../messages.ts';
+import type { StreamMessage } from '../../wire/stream-body.ts';
+import { type Endpoint, formatEndpoint, isSameEndpoint } from '../address.ts';
+import type { Effects } from '../effect.ts';
+import type { InputOf, Now } from '../input.ts';
+import { announceSelf, listMembers, mergeMembers } from '../members/alive-suspect-dead.ts';
+import type { Member } from '../members/member.ts';
+import { type GossipNode, request } from '../node.ts';
+import { formatVersions, versionsFit } from '../versions.ts';
 import { announceJoin, exchangeBytes, onExchange, readExchange } from './serf.ts';
-import { formatVersions, versionsFit } from './versions.ts';
 
 /** In clusters above this size, exchanges become rarer. Go: `pushPullScaleThreshold`. */
 const LARGE_CLUSTER = 32;

@@ -1,9 +1,9 @@
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import type { Member } from './member.ts';
-import { dropForgottenStates } from './member-states.ts';
-import { type GossipNode, nextSeqNo, request } from './node.ts';
-import { pingMessage } from './probe.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import type { Member } from '../members/member.ts';
+import { dropForgottenStates } from '../members/shared-state.ts';
+import { type GossipNode, nextSeqNo, request } from '../node.ts';
+import { pingMessage } from '../probing/probe.ts';
 import { afterJoin, exchange } from './push-pull.ts';
 
 /**

@@ -1,10 +1,10 @@
-import { messageBytes, type PacketMessage } from '../wire/packet.ts';
-import type { Endpoint } from './address.ts';
+import { messageBytes, type PacketMessage } from '../../wire/packet.ts';
+import type { Endpoint } from '../address.ts';
+import type { Effects } from '../effect.ts';
+import type { Member } from '../members/member.ts';
+import type { GossipNode } from '../node.ts';
+import { CHECKSUM_VERSION, maxProtocol } from '../versions.ts';
 import { retransmitLimit } from './broadcast-queue.ts';
-import type { Effects } from './effect.ts';
-import type { Member } from './member.ts';
-import type { GossipNode } from './node.ts';
-import { CHECKSUM_VERSION, maxProtocol } from './versions.ts';
 
 /** How often each of the news is sent now. */
 export function newsLimit(node: GossipNode): number {

@@ -1,5 +1,5 @@
-import { bytesToBase64 } from '../../internal/base64.ts';
-import { utf8 } from '../../internal/bytes.ts';
+import { bytesToBase64 } from '../../../internal/base64.ts';
+import { utf8 } from '../../../internal/bytes.ts';
 import {
   decodeSerf,
   encodeSerf,
@@ -8,11 +8,11 @@ import {
   type Query,
   type SerfExchange,
   type UserEvent,
-} from '../serf-messages.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import { listStates, onState } from './member-states.ts';
-import type { GossipNode } from './node.ts';
+} from '../../serf-messages.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { listStates, onState } from '../members/shared-state.ts';
+import type { GossipNode } from '../node.ts';
 import { latestTime } from './recent-messages.ts';
 
 /** Most bytes of an event with its name. Go: serf's `UserEventSizeLimit`. */

@@ -1,9 +1,9 @@
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { retireMembers } from '../members/alive-suspect-dead.ts';
+import type { Member } from '../members/member.ts';
+import type { GossipNode } from '../node.ts';
 import type { BroadcastQueue } from './broadcast-queue.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import type { Member } from './member.ts';
-import { retireMembers } from './membership.ts';
-import type { GossipNode } from './node.ts';
 import { newsLimit, sendNews } from './send.ts';
 
 /** Sends news to some random members, and again after the gossip interval. */

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   applyMany,
   firstOf,
@@ -8,27 +7,23 @@ import {
   leadersOf,
   led,
   stranger,
-} from '../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../testing/core-fixture.ts';
-import {
-  AbleHookedStore,
-  Gate,
-  HookedStore,
-  TestCluster,
-  type TestNode,
-} from '../../testing/runtime-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
+} from '../../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import {
   ErrCantBootstrap,
   ErrLeadershipLost,
   ErrNotLeader,
   ErrRaftShutdown,
   type RaftError,
-} from '../errors.ts';
-import { RequestPreVoteRequest, RequestVoteRequest } from '../messages.ts';
-import { bootstrapCluster } from '../recover.ts';
-import type { SnapshotMeta } from '../snapshot.ts';
-import { RaftState } from '../state.ts';
+} from '../../errors.ts';
+import { RequestPreVoteRequest, RequestVoteRequest } from '../../ports/messages.ts';
+import type { SnapshotMeta } from '../../ports/snapshot.ts';
+import { RaftState } from '../../state.ts';
 
 /** Go's `propagateTimeout`: two heartbeat timeouts and a commit timeout. */
 const PROPAGATE_MS = 105;

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../testing/core-fixture.ts';
-import type { TestCluster, TestNode } from '../../testing/runtime-fixture.ts';
-import { ErrLeadershipTransferInProgress, ErrNotLeader, ErrRaftShutdown } from '../errors.ts';
-import { TimeoutNowRequest, TimeoutNowResponse } from '../messages.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../../dev/fixtures/core.ts';
+import type { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ErrLeadershipTransferInProgress, ErrNotLeader, ErrRaftShutdown } from '../../errors.ts';
+import { TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages.ts';
 
 async function cluster(count: number) {
   const started = await led(count);

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { newRaft } from '../../index.ts';
-import { utf8 } from '../../internal/bytes.ts';
-import { Channel } from '../../internal/channel.ts';
-import { firstOf, led } from '../../testing/behaviour-fixture.ts';
-import { newContext } from '../../testing/context-fixture.ts';
-import { ListFSM, TestCluster, type TestNode, turn } from '../../testing/runtime-fixture.ts';
-import { type Config, type ReloadableConfig, reloadableOf } from '../config.ts';
-import { RaftError } from '../errors.ts';
-import { newLineLogger } from '../line-logger.ts';
-import { LeadershipNotifier } from '../runtime/leadership-notifier.ts';
-import { RaftState } from '../state.ts';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
+import { newRaft } from '../../../index.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import { newLineLogger } from '../../../internal/log/line-logger.ts';
+import { type Config, type ReloadableConfig, reloadableOf } from '../../config.ts';
+import { RaftError } from '../../errors.ts';
+import { LeadershipNotifier } from '../../runtime/leadership-notifier.ts';
+import { RaftState } from '../../state.ts';
 
 const wanted: ReloadableConfig = {
   trailingLogs: 12_345,

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { configurationEntry, voters } from '../../testing/core-fixture.ts';
-import { keep, stopped } from '../../testing/recovery-fixture.ts';
-import { ListFSM, TestCluster } from '../../testing/runtime-fixture.ts';
-import { Configuration } from '../configuration.ts';
-import { getConfiguration } from '../read-configuration.ts';
-import { hasExistingState } from '../recover.ts';
+import { configurationEntry, voters } from '../../../dev/fixtures/core.ts';
+import { keep, stopped } from '../../../dev/fixtures/recovery.ts';
+import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { hasExistingState } from '../../bootstrap.ts';
+import { Configuration } from '../../configuration.ts';
+import { getConfiguration } from '../../read-configuration.ts';
 
 describe('getConfiguration of stores', () => {
   it('is the same as that of the running node (test 8)', async () => {

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { applyMany } from '../../testing/behaviour-fixture.ts';
-import { voters } from '../../testing/core-fixture.ts';
-import { diskSnapshots, keep, stopped } from '../../testing/recovery-fixture.ts';
-import { ListFSM, TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import { Configuration } from '../configuration.ts';
-import type { BatchingFSM, ConfigurationStore } from '../fsm.ts';
-import { parsePeersJSON } from '../peers-json.ts';
-import { recoverCluster } from '../recover-cluster.ts';
-import type { SnapshotSink } from '../snapshot.ts';
-import { KEY_CURRENT_TERM } from '../stable.ts';
+import { applyMany } from '../../../dev/fixtures/behaviour.ts';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { diskSnapshots, keep, stopped } from '../../../dev/fixtures/recovery.ts';
+import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { parsePeersJSON } from '../../../store/parse-peers.ts';
+import { Configuration } from '../../configuration.ts';
+import type { BatchingFSM, ConfigurationStore } from '../../ports/fsm.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
+import { KEY_CURRENT_TERM } from '../../ports/stable.ts';
+import { recoverCluster } from '../../recover-cluster.ts';
 
 function recover(node: TestNode, configuration: Configuration, fsm = node.fsm): Promise<void> {
   const { config, store, snaps, transport } = node;

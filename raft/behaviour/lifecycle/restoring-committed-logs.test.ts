@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { newInmemCommitTrackingStore } from '../../store/inmem-store.ts';
-import { firstOf, led } from '../../testing/behaviour-fixture.ts';
-import { Gate, ListFSM, TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import { ErrIncompatibleLogStore } from '../errors.ts';
-import type { Raft } from '../raft.ts';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { Gate, ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { newInmemCommitTrackingStore } from '../../../store/inmem-store.ts';
+import { ErrIncompatibleLogStore } from '../../errors.ts';
+import type { Raft } from '../../raft.ts';
 
 const config = { restoreCommittedLogs: true };
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { firstOf, leadersOf, led } from '../../testing/behaviour-fixture.ts';
-import { ListFSM, type TestNode } from '../../testing/runtime-fixture.ts';
-import { ErrNotLeader } from '../errors.ts';
-import { RaftState } from '../state.ts';
+import { firstOf, leadersOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ErrNotLeader } from '../../errors.ts';
+import { RaftState } from '../../state.ts';
 
 /** Nobody campaigns by itself so soon after it has heard a leader. */
 const ELECTION_TIMEOUT_MS = 50;

@@ -1,15 +1,16 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { Crc64 } from '../../internal/crc64.ts';
-import { FileSnapshotStore } from '../../snapshot/file-snapshot-store.ts';
-import { encodeSnapshotMeta } from '../../snapshot/snapshot-meta-codec.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
-import { configurationEntry, voters } from '../../testing/core-fixture.ts';
-import { MemoryFileSystem } from '../../testing/kit/memory-file-system.ts';
-import { HookedStore, ListFSM, TestCluster } from '../../testing/runtime-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { silentLogger } from '../logger.ts';
-import { KEY_CURRENT_TERM, readIdentity, writeIdentity } from '../stable.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { configurationEntry, voters } from '../../../dev/fixtures/core.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Crc64 } from '../../../internal/checksum/crc64.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
+import { encodeSnapshotMeta } from '../../../snapshot/file/snapshot-meta-codec.ts';
+import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { KEY_CURRENT_TERM, readIdentity, writeIdentity } from '../../ports/stable.ts';
 
 it('a node that starts checks, reads and writes in Go’s order (S11)', async () => {
   const store = new HookedStore();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { utf8 } from '../../../internal/bytes.ts';
 
 it('a voter with a mistyped address is refused, and the only server goes on', async () => {
   const { nodes, time, raft } = await led(1);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { firstOf, type Led, led } from '../../testing/behaviour-fixture.ts';
-import type { TestNode } from '../../testing/runtime-fixture.ts';
-import { writer } from '../../testing/writer-fixture.ts';
-import { ErrLeadershipLost } from '../errors.ts';
-import { RaftState } from '../state.ts';
+import { firstOf, type Led, led } from '../../../dev/fixtures/behaviour.ts';
+import type { TestNode } from '../../../dev/fixtures/runtime.ts';
+import { writer } from '../../../dev/fixtures/writer.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ErrLeadershipLost } from '../../errors.ts';
+import { RaftState } from '../../state.ts';
 
 // hashicorp's fuzz tests of these names call RemovePeer, which protocol 3 refuses, and go on: no
 // server is ever removed there.

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
-import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../testing/runtime-fixture.ts';
-import { type Configuration, ServerSuffrage } from '../configuration.ts';
-import { ErrEnqueueTimeout, ErrLeadershipLost, ErrNotLeader } from '../errors.ts';
-import { type Meter, silentMeter } from '../metrics.ts';
-import { RaftState } from '../state.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { type Configuration, ServerSuffrage } from '../../configuration.ts';
+import { ErrEnqueueTimeout, ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
+import { type Meter, silentMeter } from '../../ports/metrics.ts';
+import { RaftState } from '../../state.ts';
 
 const cluster = (count: number, config = {}) => led(count, { config });
 

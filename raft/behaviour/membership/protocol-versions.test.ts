@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { ListFSM, TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { decodePeers } from '../configuration-codec.ts';
-import { ErrUnsupportedProtocol } from '../errors.ts';
-import type { Future } from '../future.ts';
-import { LogType } from '../log.ts';
-import type { ProtocolVersion } from '../messages.ts';
-import type { Raft } from '../raft.ts';
-import { bootstrapCluster } from '../recover.ts';
+import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { decodePeers } from '../../configuration-codec.ts';
+import { ErrUnsupportedProtocol } from '../../errors.ts';
+import type { Future } from '../../future.ts';
+import { LogType } from '../../ports/log.ts';
+import type { ProtocolVersion } from '../../ports/messages.ts';
+import type { Raft } from '../../raft.ts';
 
 /** Adds a node that speaks `version`; before 3 its name is its address. */
 function add(nodes: TestCluster, protocolVersion: ProtocolVersion): TestNode {

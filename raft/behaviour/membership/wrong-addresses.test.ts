@@ -1,15 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../internal/random.ts';
-import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
-import { newInmemStore } from '../../store/inmem-store.ts';
-import { inmemConfig, MockFSM, newVirtualClock, type VirtualClock } from '../../testing/index.ts';
-import { newInmemTransport } from '../../transport/inmem-transport.ts';
-import type { Config } from '../config.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import type { LogFields } from '../logger.ts';
-import { newRaft } from '../raft.ts';
-import { bootstrapCluster } from '../recover.ts';
-import { RaftState } from '../state.ts';
+import type { LogFields } from '../../../internal/log/logger.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
+import { newInmemStore } from '../../../store/inmem-store.ts';
+import {
+  inmemConfig,
+  MockFSM,
+  newVirtualClock,
+  type VirtualClock,
+} from '../../../testing/index.ts';
+import { newInmemTransport } from '../../../transport/inmem-transport.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import type { Config } from '../../config.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { newRaft } from '../../raft.ts';
+import { RaftState } from '../../state.ts';
 
 /** Servers whose addresses lead where a test wants. */
 class Network {

@@ -1,19 +1,19 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { InmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
-import { InmemStore } from '../../store/inmem-store.ts';
 import {
   type Fault,
   failures,
   garbage,
   RejectionWatch,
   silence,
-} from '../../testing/fault-fixture.ts';
-import { TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import { Configuration } from '../configuration.ts';
-import { ErrRaftShutdown, RaftError } from '../errors.ts';
-import { bootstrapCluster } from '../recover.ts';
-import { RaftState } from '../state.ts';
+} from '../../../dev/fixtures/fault.ts';
+import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
+import { InmemStore } from '../../../store/inmem-store.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import { Configuration } from '../../configuration.ts';
+import { ErrRaftShutdown, RaftError } from '../../errors.ts';
+import { RaftState } from '../../state.ts';
 
 const DISK_TIMEOUT_MS = 300;
 

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
-import { failures, garbage, RejectionWatch, silence } from '../../testing/fault-fixture.ts';
-import { ListFSM, TestCluster } from '../../testing/runtime-fixture.ts';
-import { ErrRaftShutdown } from '../errors.ts';
-import type { FSM } from '../fsm.ts';
-import { RaftState } from '../state.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { failures, garbage, RejectionWatch, silence } from '../../../dev/fixtures/fault.ts';
+import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ErrRaftShutdown } from '../../errors.ts';
+import type { FSM } from '../../ports/fsm.ts';
+import { RaftState } from '../../state.ts';
 
 const watch = new RejectionWatch();
 beforeAll(watch.start);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { ListFSM, TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import { type Log, LogType } from '../log.ts';
-import type { LogFields, Logger } from '../logger.ts';
-import { RaftState } from '../state.ts';
+import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import type { LogFields, Logger } from '../../../internal/log/logger.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { RaftState } from '../../state.ts';
 
 /** A state machine with a bug: one command makes it throw, with half of its state changed. */
 class BuggyFSM extends ListFSM {

@@ -1,17 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { newAutopilot } from '../autopilot/index.ts';
-import { createGossip } from '../gossip/index.ts';
-import * as quorate from '../index.ts';
-import { newObserver } from '../observer/index.ts';
-import { startReplica } from '../replica/index.ts';
-import { newInmemSnapshotStore } from '../snapshot/index.ts';
-import { newInmemStore, newLogCache } from '../store/index.ts';
-import { newWALStore } from '../store/wal-store.ts';
-import { newInmemTransport, newTLSTransport } from '../transport/index.ts';
-import { checkLinearizable, FakeRaft, MockFSM, makeCluster } from './index.ts';
-import { ROOT } from './tidy/source-tree.ts';
+import { newAutopilot } from '../../../autopilot/index.ts';
+import { ROOT } from '../../../dev/root.ts';
+import { createGossip } from '../../../gossip/index.ts';
+import * as quorate from '../../../index.ts';
+import { newObserver } from '../../../observer/index.ts';
+import { startReplica } from '../../../replica/index.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
+import { newInmemStore, newLogCache } from '../../../store/index.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
+import { checkLinearizable, FakeRaft, MockFSM, makeCluster } from '../../../testing/index.ts';
+import { newInmemTransport, newTLSTransport } from '../../../transport/index.ts';
 
 /** Exports that are not called with wrong arguments, and why. */
 const exempt: Readonly<Record<string, RegExp>> = {
@@ -30,8 +30,8 @@ async function exported(): Promise<[string, (...args: unknown[]) => unknown][]> 
     readFileSync(join(ROOT, 'package.json'), 'utf8'),
   );
   const found = new Map<string, (...args: unknown[]) => unknown>();
-  for (const [entry, { default: built }] of Object.entries(exports)) {
-    if (built === undefined || entry === './testing/sim') continue;
+  for (const { default: built } of Object.values(exports)) {
+    if (built === undefined) continue;
     const source = built.replace('./dist/', '').replace(/js$/, 'ts');
     const values: Record<string, unknown> = await import(join(ROOT, source));
     for (const [name, value] of Object.entries(values)) {

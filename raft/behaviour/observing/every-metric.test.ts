@@ -2,9 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import type { BatchingFSM, ConfigurationStore } from '../raft/fsm.ts';
-import { type Log, LogType } from '../raft/log.ts';
+import { type Measured, MeasuringSdk } from '../../../dev/fixtures/metrics.ts';
+import { ListFSM, logOf, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { newLogCache } from '../../../store/log-cache.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
+import { newTCPTransport } from '../../../transport/stream/tcp-stream-layer.ts';
+import type { BatchingFSM, ConfigurationStore } from '../../ports/fsm.ts';
+import { type Log, LogType } from '../../ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -18,13 +23,8 @@ import {
   type RPCRequest,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../raft/messages.ts';
-import { METRICS, type MetricName } from '../raft/metrics.ts';
-import { newLogCache } from '../store/log-cache.ts';
-import { newWALStore } from '../store/wal-store.ts';
-import { newTCPTransport } from '../transport/tcp-stream-layer.ts';
-import { type Measured, MeasuringSdk } from './metrics-fixture.ts';
-import { ListFSM, logOf, TestCluster, type TestNode } from './runtime-fixture.ts';
+} from '../../ports/messages.ts';
+import { METRICS, type MetricName } from '../../ports/metrics.ts';
 
 class StoringFSM extends ListFSM implements ConfigurationStore {
   storeConfiguration(): void {}

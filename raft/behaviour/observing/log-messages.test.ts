@@ -1,17 +1,17 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { formatHclogLine } from '../../internal/hclog.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
-import { KeptLog } from '../../testing/log-fixture.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { KeptLog } from '../../../dev/fixtures/log.ts';
 import {
-  HookedStore,
   ListFSM,
   TestCluster,
   type TestNode,
   type TestNodeOptions,
-} from '../../testing/runtime-fixture.ts';
-import { ErrLogNotFound } from '../errors.ts';
-import { InstallSnapshotResponse } from '../messages.ts';
+} from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { formatHclogLine } from '../../../internal/log/hclog.ts';
+import { ErrLogNotFound } from '../../errors.ts';
+import { InstallSnapshotResponse } from '../../ports/messages.ts';
 
 /** Every line of every cluster below. */
 const log = new KeptLog();

@@ -3,12 +3,12 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { type Config, defaultConfig, newRaft, type Raft } from '../index.ts';
-import { newFileSnapshotStore } from '../snapshot/index.ts';
-import { newInmemStore } from '../store/index.ts';
-import { newTCPTransport } from '../transport/index.ts';
-import { MockFSM } from './kit/mock-fsm.ts';
-import { temporaryDirectory } from './machine-fixture.ts';
+import { temporaryDirectory } from '../../../dev/fixtures/machine.ts';
+import { type Config, defaultConfig, newRaft, type Raft } from '../../../index.ts';
+import { newFileSnapshotStore } from '../../../snapshot/index.ts';
+import { newInmemStore } from '../../../store/index.ts';
+import { MockFSM } from '../../../testing/kit/mock-fsm.ts';
+import { newTCPTransport } from '../../../transport/index.ts';
 
 let directory: string;
 let node: Raft | undefined;

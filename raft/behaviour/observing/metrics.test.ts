@@ -1,9 +1,10 @@
 import { afterEach, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { type Measurement, RecordingMeter } from '../../testing/metrics-fixture.ts';
-import { HookedStore, ListFSM, TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import type { Config } from '../config.ts';
-import type { Meter, WithMeter } from '../metrics.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { type Measurement, RecordingMeter } from '../../../dev/fixtures/metrics.ts';
+import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import type { Config } from '../../config.ts';
+import type { Meter, WithMeter } from '../../ports/metrics.ts';
 
 let nodes: TestCluster;
 

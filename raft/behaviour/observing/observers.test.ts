@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { Channel } from '../../internal/channel.ts';
-import { newObserver } from '../../observer/observer.ts';
-import { led } from '../../testing/behaviour-fixture.ts';
-import { ServerSuffrage } from '../configuration.ts';
-import type { Observation } from '../observation.ts';
-import { Raft } from '../raft.ts';
-import { RaftState } from '../state.ts';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import { newObserver } from '../../../observer/observer.ts';
+import { ServerSuffrage } from '../../configuration.ts';
+import type { Observation } from '../../observation.ts';
+import { Raft } from '../../raft.ts';
+import { RaftState } from '../../state.ts';
 
 describe('observers', () => {
   it('observers receive states, leaders and peers until they are removed (S155)', async () => {

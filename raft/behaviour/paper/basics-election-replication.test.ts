@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import { RaftState } from '../raft/state.ts';
-import { firstOf, led } from './behaviour-fixture.ts';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
 import {
   appendBy,
   appended,
@@ -29,7 +27,9 @@ import {
   voteFor,
   voteFrom,
   voters,
-} from './core-fixture.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { RaftState } from '../../state.ts';
 
 // One test for each sentence of "In Search of an Understandable Consensus Algorithm" (extended
 // version) that tells a server what to do; the title says where it stands. The later sections are

@@ -1,12 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../internal/bytes.ts';
-import { ConfigurationChangeCommand as Command, hasVote } from '../raft/configuration.ts';
-import { isDurable } from '../raft/core/effect.ts';
-import type { NodeState } from '../raft/core/node.ts';
-import { LogType } from '../raft/log.ts';
-import { RequestPreVoteRequest } from '../raft/messages.ts';
-import { RaftState } from '../raft/state.ts';
-import { firstOf, led } from './behaviour-fixture.ts';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
 import {
   appendBy,
   appended,
@@ -28,7 +21,14 @@ import {
   theOnly,
   voteBy,
   voters,
-} from './core-fixture.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
+import { isDurable } from '../../core/effect.ts';
+import type { NodeState } from '../../core/new-node.ts';
+import { LogType } from '../../ports/log.ts';
+import { RequestPreVoteRequest } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
 
 // The later sections of the paper, and of the thesis where the paper leaves a rule to it.
 

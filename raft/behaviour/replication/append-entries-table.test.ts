@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { stranger } from '../../testing/behaviour-fixture.ts';
+import { stranger } from '../../../dev/fixtures/behaviour.ts';
 import {
   appendBy,
   campaign,
@@ -9,12 +9,13 @@ import {
   newNode,
   receiveTimeoutNow,
   step,
-} from '../../testing/core-fixture.ts';
-import { AbleHookedStore, logOf, TestCluster } from '../../testing/runtime-fixture.ts';
-import type { Effects } from '../core/effect.ts';
-import { type NodeState, termOf } from '../core/node.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
+} from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import type { Effects } from '../../core/effect.ts';
+import { type NodeState, termOf } from '../../core/new-node.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
 
 // The cases that the source of hashicorp/raft lists as not yet tested.
 //

@@ -1,21 +1,22 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { newLogCache } from '../../store/log-cache.ts';
-import { led, slower, stranger } from '../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../testing/core-fixture.ts';
-import { Gate, HookedStore, ListFSM, logOf, TestCluster } from '../../testing/runtime-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
+import { led, slower, stranger } from '../../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../../dev/fixtures/core.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { newLogCache } from '../../../store/log-cache.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import {
   ErrEnqueueTimeout,
   ErrLeadershipLost,
   ErrLogNotFound,
   ErrNothingNewToSnapshot,
   ErrRaftShutdown,
-} from '../errors.ts';
-import { AppendEntriesRequest } from '../messages.ts';
-import { newRaft } from '../raft.ts';
-import { bootstrapCluster } from '../recover.ts';
-import { RaftState } from '../state.ts';
+} from '../../errors.ts';
+import { AppendEntriesRequest } from '../../ports/messages.ts';
+import { newRaft } from '../../raft.ts';
+import { RaftState } from '../../state.ts';
 
 describe('an accepted command', () => {
   it('has no timeout any more, and fails when the leadership ends (S55)', async () => {

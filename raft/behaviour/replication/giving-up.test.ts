@@ -1,10 +1,10 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { firstOf, led } from '../../testing/behaviour-fixture.ts';
-import { ErrEnqueueTimeout, ErrNotLeader } from '../errors.ts';
-import type { Raft } from '../raft.ts';
-import type { Timeout } from '../timeout.ts';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
+import type { Raft } from '../../raft.ts';
+import type { Timeout } from '../../timeout.ts';
 
 const x = utf8('x');
 const aborted = expect.objectContaining({ code: 'ERR_ABORTED' });

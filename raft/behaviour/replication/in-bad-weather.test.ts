@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { randomInteger, seededRandom } from '../../internal/random.ts';
-import { leadersOf } from '../../testing/behaviour-fixture.ts';
-import { TestCluster, type TestNode } from '../../testing/runtime-fixture.ts';
-import { type Writer, writer } from '../../testing/writer-fixture.ts';
+import { leadersOf } from '../../../dev/fixtures/behaviour.ts';
+import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { type Writer, writer } from '../../../dev/fixtures/writer.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { randomInteger, seededRandom } from '../../../internal/random.ts';
 
 // What hashicorp's fuzz tests do, a tenth as slow: they have timeouts of a second, and these nodes
 // of 50 ms. All nodes are voters.

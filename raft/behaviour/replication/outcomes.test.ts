@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { firstOf, type Led, led } from '../../testing/behaviour-fixture.ts';
-import { AbleHookedStore, Gate, ListFSM } from '../../testing/runtime-fixture.ts';
+import { firstOf, type Led, led } from '../../../dev/fixtures/behaviour.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
 import {
   ErrAbortedByRestore,
   ErrEnqueueTimeout,
@@ -9,8 +10,8 @@ import {
   ErrLeadershipTransferInProgress,
   ErrNotLeader,
   ErrRaftShutdown,
-} from '../errors.ts';
-import type { ApplyFuture, ApplyOutcome } from '../future.ts';
+} from '../../errors.ts';
+import type { ApplyFuture, ApplyOutcome } from '../../future.ts';
 
 /** A command that will have an outcome. */
 interface Case {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { seededRandom } from '../../internal/random.ts';
-import { inmemConfig, makeClusterCustom } from '../../testing/kit/make-cluster.ts';
-import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { inmemConfig, makeClusterCustom } from '../../../testing/kit/make-cluster.ts';
+import { newVirtualClock } from '../../../testing/kit/virtual-clock.ts';
 
 it('a follower waits until it has applied what the leader has confirmed', async () => {
   const own = { clock: newVirtualClock(), random: seededRandom(1), eagerCommit: true };

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { applyMany, firstOf, led, slower, stranger } from '../../testing/behaviour-fixture.ts';
+import { applyMany, firstOf, led, slower, stranger } from '../../../dev/fixtures/behaviour.ts';
 import {
   appendReplied,
   command,
@@ -16,19 +15,20 @@ import {
   stepOfPeer,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Gate, TestCluster } from '../../testing/runtime-fixture.ts';
-import { encodeConfiguration } from '../configuration-codec.ts';
-import type { Effects } from '../core/effect.ts';
-import type { MainInput } from '../core/input.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Gate, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { encodeConfiguration } from '../../configuration-codec.ts';
+import type { Effects } from '../../core/effect.ts';
+import type { MainInput } from '../../core/input.ts';
 import {
   AppendEntriesRequest,
   InstallSnapshotRequest,
   RequestPreVoteRequest,
   RequestVoteRequest,
   TimeoutNowRequest,
-} from '../messages.ts';
-import { RaftState } from '../state.ts';
+} from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
 
 describe('a follower that was cut off', () => {
   it('catches up with a hundred commands, and the leader stays (test 32)', async () => {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { firstOf, type Led, led, slower } from '../../testing/behaviour-fixture.ts';
-import type { TestNode } from '../../testing/runtime-fixture.ts';
-import type { ObservationData } from '../observation.ts';
+import { firstOf, type Led, led, slower } from '../../../dev/fixtures/behaviour.ts';
+import type { TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import type { ObservationData } from '../../observation.ts';
 
 /** What a node's observers are told of one kind, from now on. */
 function observed(node: TestNode, kind: ObservationData['kind']): ObservationData[] {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, led, stranger } from '../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../testing/core-fixture.ts';
-import { ErrLeadershipLost, ErrNotLeader } from '../errors.ts';
-import { AppendEntriesRequest } from '../messages.ts';
+import { firstOf, led, stranger } from '../../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../../dev/fixtures/core.ts';
+import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
+import { AppendEntriesRequest } from '../../ports/messages.ts';
 
 describe('verifying the leadership', () => {
   it('of three servers is answered by a majority (S67, test 34)', async () => {

@@ -1,9 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { applyMany, led } from '../../testing/behaviour-fixture.ts';
-import { AbleHookedStore, Gate, HookedStore, ListFSM } from '../../testing/runtime-fixture.ts';
-import { writer } from '../../testing/writer-fixture.ts';
-import { ErrNothingNewToSnapshot } from '../errors.ts';
-import { RaftState } from '../state.ts';
+import { applyMany, led } from '../../../dev/fixtures/behaviour.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
+import { writer } from '../../../dev/fixtures/writer.ts';
+import { ErrNothingNewToSnapshot } from '../../errors.ts';
+import { RaftState } from '../../state.ts';
 
 class MonotonicStore extends HookedStore {
   isMonotonic(): boolean {

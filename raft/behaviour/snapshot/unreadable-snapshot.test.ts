@@ -2,6 +2,8 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { setUp } from '../../../dev/fixtures/startup.ts';
 import {
   bootstrapCluster,
   Configuration,
@@ -11,16 +13,14 @@ import {
   ServerSuffrage,
   typed,
   typedFSM,
-} from '../index.ts';
-import { utf8 } from '../internal/bytes.ts';
-import { encodeConfiguration } from '../raft/configuration-codec.ts';
-import { silentLogger } from '../raft/logger.ts';
-import { InstallSnapshotRequest } from '../raft/messages.ts';
-import { newFileSnapshotStore } from '../snapshot/index.ts';
-import { newInmemStore } from '../store/index.ts';
-import { newInmemTransport, newTCPTransport } from '../transport/index.ts';
-import { voters } from './core-fixture.ts';
-import { setUp } from './startup-fixture.ts';
+} from '../../../index.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { newFileSnapshotStore } from '../../../snapshot/index.ts';
+import { newInmemStore } from '../../../store/index.ts';
+import { newInmemTransport, newTCPTransport } from '../../../transport/index.ts';
+import { encodeConfiguration } from '../../configuration-codec.ts';
+import { InstallSnapshotRequest } from '../../ports/messages.ts';
 
 /** A service that adds up numbers, and a node of it that leads alone over TCP. */
 async function startService(directory: string) {

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import {
   appendBy,
   commitWith,
@@ -13,12 +12,13 @@ import {
   step,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { encodeConfiguration } from '../configuration-codec.ts';
-import { type Log, LogType } from '../log.ts';
-import { InstallSnapshotRequest } from '../messages.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import { encodeConfiguration } from '../../configuration-codec.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { InstallSnapshotRequest } from '../../ports/messages.ts';
+import type { NodeState } from '../new-node.ts';
 import { firstNoopData, recoveredClusterID } from './cluster-id.ts';
-import type { NodeState } from './node.ts';
 
 const X = '0123456789abcdef';
 const Y = 'fedcba9876543210';

@@ -1,11 +1,11 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import type { Random } from '../../internal/random.ts';
-import type { Configuration } from '../configuration.ts';
-import { type Log, LogType } from '../log.ts';
-import { CLUSTER_ID_LENGTH } from '../stable.ts';
-import type { Effects } from './effect.ts';
-import { type NodeState, setClusterID } from './node.ts';
-import type { ClusterID, ProposedClusterID } from './state.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { Configuration } from '../../configuration.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
+import type { Effects } from '../effect.ts';
+import { type NodeState, setClusterID } from '../new-node.ts';
+import type { ClusterID, ProposedClusterID } from '../state.ts';
 
 const PREFIX = 'cluster-id=';
 const NOOP_DATA = new RegExp(`^${PREFIX}([0-9a-f]{${CLUSTER_ID_LENGTH}})$`);

@@ -1,9 +1,12 @@
-import { assert } from '../../internal/assert.ts';
-import { RaftError } from '../errors.ts';
-import type { AppendEntriesRequest, InstallSnapshotRequest } from '../messages.ts';
-import { interruptedRestoreError, mayBeInterruptedRestore } from './interrupted-restore.ts';
-import { type NodeState, termOf } from './node.ts';
-import { senderOf } from './sender.ts';
+import { assert } from '../../../internal/assert.ts';
+import { RaftError } from '../../errors.ts';
+import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
+import { type NodeState, termOf } from '../new-node.ts';
+import {
+  interruptedRestoreError,
+  mayBeInterruptedRestore,
+} from '../snapshot/interrupted-restore.ts';
+import { senderOf } from './sender-identity.ts';
 
 /** Entries up to this index are committed, or belong to a user restore that may still commit. */
 function keptIndexOf(node: NodeState): number {

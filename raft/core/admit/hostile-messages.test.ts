@@ -1,7 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
 import {
   appendBy,
   configurationEntry,
@@ -15,8 +13,10 @@ import {
   stepOfPeer,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { type Log, LogType } from '../log.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -25,9 +25,9 @@ import {
   RequestVoteRequest,
   RequestVoteResponse,
   TimeoutNowRequest,
-} from '../messages.ts';
-import type { MainInput } from './input.ts';
-import { type NodeState, termOf } from './node.ts';
+} from '../../ports/messages.ts';
+import type { MainInput } from '../input.ts';
+import { type NodeState, termOf } from '../new-node.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 /** Mostly numbers near those of the node, sometimes the ends of the range. */

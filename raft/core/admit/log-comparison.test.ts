@@ -8,10 +8,10 @@ import {
   step,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { AppendEntriesRequest, InstallSnapshotRequest } from '../messages.ts';
-import type { NodeState } from './node.ts';
-import { compareEntries, entriesToCompare } from './shared-history.ts';
+} from '../../../dev/fixtures/core.ts';
+import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
+import type { NodeState } from '../new-node.ts';
+import { compareEntries, entriesToCompare } from './log-comparison.ts';
 
 /** A server with 20 entries whose configuration names only itself and b. */
 function member(options = {}): NodeState {

@@ -1,10 +1,10 @@
-import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
-import { inConfiguration } from '../configuration.ts';
-import { RaftError } from '../errors.ts';
-import type { Log } from '../log.ts';
-import type { AppendEntriesRequest } from '../messages.ts';
-import type { NodeState } from './node.ts';
-import { isOfThisCluster, senderOf } from './sender.ts';
+import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
+import { inConfiguration } from '../../configuration.ts';
+import { RaftError } from '../../errors.ts';
+import type { Log } from '../../ports/log.ts';
+import type { AppendEntriesRequest } from '../../ports/messages.ts';
+import type { NodeState } from '../new-node.ts';
+import { isOfThisCluster, senderOf } from './sender-identity.ts';
 
 /**
  * How many entries a leader sends again. One is not enough: it could be a no-op, which is the same

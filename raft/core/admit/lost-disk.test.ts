@@ -14,7 +14,7 @@ import {
   stepOfPeer,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
+} from '../../../dev/fixtures/core.ts';
 
 /** A leader of five; b has acknowledged entry 2, and the next heartbeat is on its way to it. */
 function leader() {

@@ -1,5 +1,4 @@
 import { describe, expect, it, vi } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   addressOf,
   appendBy,
@@ -16,8 +15,9 @@ import {
   step,
   stepOfPeer,
   voteBy,
-} from '../../testing/core-fixture.ts';
-import { silentLogger } from '../logger.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
 import {
   AppendEntriesResponse,
   InstallSnapshotRequest,
@@ -28,11 +28,11 @@ import {
   type RPCHeader,
   TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { MainInput } from './input.ts';
-import { LimitedLog } from './limited-log.ts';
-import { isSameServer } from './sender.ts';
+} from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { MainInput } from '../input.ts';
+import { LimitedLog } from '../limited-log.ts';
+import { isSameServer } from './sender-identity.ts';
 
 /** What an old Go server says of itself. */
 const nameless: RPCHeader = { protocolVersion: 3, id: null, addr: utf8(addressOf('b')) };

@@ -1,12 +1,17 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { MAX_NAME_BYTES } from '../arguments.ts';
-import { inConfiguration, type ServerAddress, type ServerID, serverOf } from '../configuration.ts';
-import { RaftError } from '../errors.ts';
-import type { RPCHeader, RPCRequest, WithRPCHeader } from '../messages.ts';
-import { CLUSTER_ID_LENGTH } from '../stable.ts';
-import type { PeerName } from '../transport.ts';
-import type { Outcome } from './input.ts';
-import type { NodeState, Self } from './node.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { MAX_NAME_BYTES } from '../../arguments.ts';
+import {
+  inConfiguration,
+  type ServerAddress,
+  type ServerID,
+  serverOf,
+} from '../../configuration.ts';
+import { RaftError } from '../../errors.ts';
+import type { RPCHeader, RPCRequest, WithRPCHeader } from '../../ports/messages.ts';
+import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
+import type { PeerName } from '../../ports/transport.ts';
+import type { Outcome } from '../input.ts';
+import type { NodeState, Self } from '../new-node.ts';
 import { validateTerm } from './term-limit.ts';
 
 /**

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   appendBy,
   entries,
@@ -10,9 +9,10 @@ import {
   step,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { AppendEntriesRequest, InstallSnapshotRequest } from '../messages.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
+import type { NodeState } from '../new-node.ts';
 
 /** Sends one entry of term 3; true when the node took it. */
 function takes(node: NodeState, from: string, address = `${from}:1`): boolean {

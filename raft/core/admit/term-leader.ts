@@ -1,10 +1,10 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { inConfiguration } from '../configuration.ts';
-import { RaftError } from '../errors.ts';
-import type { AppendEntriesRequest, InstallSnapshotRequest } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { NodeState } from './node.ts';
-import { senderOf } from './sender.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { inConfiguration } from '../../configuration.ts';
+import { RaftError } from '../../errors.ts';
+import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { NodeState } from '../new-node.ts';
+import { senderOf } from './sender-identity.ts';
 
 /**
  * Rejects a second leader in one term (§5.2). It appears when two clusters were mixed up by an

@@ -7,7 +7,7 @@ import {
   mainLane,
   REQUEST_ID,
   settled,
-} from '../../testing/catch-up-fixture.ts';
+} from '../../../dev/fixtures/catch-up.ts';
 import {
   commitWith,
   heldBy,
@@ -15,9 +15,9 @@ import {
   peerOf,
   stepOfPeer,
   theOnly,
-} from '../../testing/core-fixture.ts';
-import { ConfigurationChangeCommand as Command, hasVote } from '../configuration.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
+import type { NodeState } from '../new-node.ts';
 
 function failure(text: RegExp) {
   const message = expect.stringMatching(text);

@@ -1,4 +1,4 @@
-import { type Configuration, quorumSize, type ServerID } from '../configuration.ts';
+import { type Configuration, quorumSize, type ServerID } from '../../configuration.ts';
 
 /** Counts the answers of one round. Each server is asked once and counted once. */
 export class Tally {

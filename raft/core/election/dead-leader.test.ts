@@ -14,12 +14,12 @@ import {
   timersOf,
   voteBy,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { RequestPreVoteRequest, RequestPreVoteResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 /** The leader that all followers here follow. */
 const LEADER = 'b';

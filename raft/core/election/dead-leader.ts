@@ -1,15 +1,15 @@
-import { hasVote, serverOf, votersOf } from '../configuration.ts';
-import { RaftState } from '../state.ts';
+import { hasVote, serverOf, votersOf } from '../../configuration.ts';
+import { RaftState } from '../../state.ts';
+import { isSameServer } from '../admit/sender-identity.ts';
+import type { Effects } from '../effect.ts';
+import { reasonNotToCampaign, silenceMs } from '../follower.ts';
+import type { Now } from '../input.ts';
+import type { NodeState } from '../new-node.ts';
+import { setLeader } from '../role.ts';
+import type { Rule } from '../rule.ts';
+import type { DeadLeader } from '../state.ts';
 import { Candidacy } from './candidacy.ts';
-import type { Effects } from './effect.ts';
 import { answerOfVoter, campaign, sendPreVotes } from './election.ts';
-import { reasonNotToCampaign, silenceMs } from './follower.ts';
-import type { Now } from './input.ts';
-import type { NodeState } from './node.ts';
-import { setLeader } from './role.ts';
-import type { Rule } from './rule.ts';
-import { isSameServer } from './sender.ts';
-import type { DeadLeader } from './state.ts';
 
 /*
  * When a process dies, its system closes its connections at once and refuses new ones. A follower

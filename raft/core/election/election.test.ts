@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   campaign,
   candidacyOf,
@@ -17,10 +16,11 @@ import {
   voteFor,
   voteFrom,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { RequestVoteResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { RequestVoteResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
 import { Tally } from './candidacy.ts';
 
 const noPreVote = { config: { preVote: false } };

@@ -1,18 +1,22 @@
-import { formatMember, hasVote, type ServerID, serverOf, votersOf } from '../configuration.ts';
-import { codeOf } from '../errors.ts';
-import { RequestPreVoteRequest, RequestVoteRequest, type WithRPCHeader } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { PeerName } from '../transport.ts';
+import { formatMember, hasVote, type ServerID, serverOf, votersOf } from '../../configuration.ts';
+import { codeOf } from '../../errors.ts';
+import {
+  RequestPreVoteRequest,
+  RequestVoteRequest,
+  type WithRPCHeader,
+} from '../../ports/messages.ts';
+import type { PeerName } from '../../ports/transport.ts';
+import { RaftState } from '../../state.ts';
+import { outcomeFrom } from '../admit/sender-identity.ts';
+import type { Effects } from '../effect.ts';
+import type { Now, Outcome, VoteAnswer } from '../input.ts';
+import { startLeadership } from '../leader.ts';
+import { describeNode, lastEntryOf, type NodeState } from '../new-node.ts';
+import { becomeCandidate, becomeLeader } from '../role.ts';
+import type { Rule } from '../rule.ts';
+import { followNewerTerm } from '../term.ts';
+import { randomTimeoutMs } from '../timeouts.ts';
 import { type Candidacy, Tally } from './candidacy.ts';
-import type { Effects } from './effect.ts';
-import type { Now, Outcome, VoteAnswer } from './input.ts';
-import { startLeadership } from './leader.ts';
-import { describeNode, lastEntryOf, type NodeState } from './node.ts';
-import { becomeCandidate, becomeLeader } from './role.ts';
-import type { Rule } from './rule.ts';
-import { outcomeFrom } from './sender.ts';
-import { followNewerTerm } from './term.ts';
-import { randomTimeoutMs } from './timeouts.ts';
 
 /** Sets a new election timeout for a candidacy. */
 export function limitCandidacy(

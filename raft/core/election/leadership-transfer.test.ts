@@ -21,13 +21,17 @@ import {
   timersOf,
   voteBy,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../configuration.ts';
-import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../errors.ts';
-import { AppendEntriesResponse, RequestPreVoteRequest, TimeoutNowResponse } from '../messages.ts';
-import type { Effects } from './effect.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
+import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
+import {
+  AppendEntriesResponse,
+  RequestPreVoteRequest,
+  TimeoutNowResponse,
+} from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 import { pickServer } from './leadership-transfer.ts';
-import type { NodeState } from './node.ts';
 
 const REQUEST_ID = 3;
 

@@ -1,12 +1,12 @@
-import { hasVote, type ServerID, votersOf } from '../configuration.ts';
-import { ErrLeadershipTransferInProgress, ErrNotLeader, RaftError } from '../errors.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
-import { sendNow } from './replication.ts';
-import type { Rule } from './rule.ts';
-import { outcomeFrom } from './sender.ts';
-import type { Leadership, Progress, Transfer } from './state.ts';
+import { hasVote, type ServerID, votersOf } from '../../configuration.ts';
+import { ErrLeadershipTransferInProgress, ErrNotLeader, RaftError } from '../../errors.ts';
+import { outcomeFrom } from '../admit/sender-identity.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { sendNow } from '../replication/replication.ts';
+import type { Rule } from '../rule.ts';
+import type { Leadership, Progress, Transfer } from '../state.ts';
 
 function noTarget(): RaftError {
   return new RaftError('ERR_NO_TRANSFER_TARGET', 'cannot find peer');

@@ -11,10 +11,10 @@ import {
   step,
   timersOf,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { RaftState } from '../state.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { RaftState } from '../../state.ts';
+import type { NodeState } from '../new-node.ts';
 
 function fire(node: NodeState, ms: number, lateMs = 0) {
   return step(node, { kind: 'timer', timer: 'lease', lateMs }, ms);

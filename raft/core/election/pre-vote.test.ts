@@ -16,12 +16,12 @@ import {
   timersOf,
   voteFor,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { RequestPreVoteRequest, RequestPreVoteResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 function ask(node: NodeState, from: string, fields: object): Effects {
   const request = new RequestPreVoteRequest({ rpcHeader: headerOf(from), ...fields });

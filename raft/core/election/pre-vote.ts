@@ -1,12 +1,12 @@
-import { hasVote, inConfiguration } from '../configuration.ts';
-import type { LogFields } from '../logger.ts';
-import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../messages.ts';
-import type { Now } from './input.ts';
+import type { LogFields } from '../../../internal/log/logger.ts';
+import { hasVote, inConfiguration } from '../../configuration.ts';
+import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
+import { senderOf } from '../admit/sender-identity.ts';
+import type { Now } from '../input.ts';
+import { lastEntryOf, type NodeState } from '../new-node.ts';
+import type { Rule } from '../rule.ts';
 import { isTransferringTo } from './leadership-transfer.ts';
-import { lastEntryOf, type NodeState } from './node.ts';
 import { hasAnotherLeader, isUnknownCandidate, isUpToDate } from './request-vote.ts';
-import type { Rule } from './rule.ts';
-import { senderOf } from './sender.ts';
 
 const REJECTING = 'rejecting pre-vote request since';
 

@@ -1,6 +1,5 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   campaign,
   elect,
@@ -15,12 +14,13 @@ import {
   voteBy,
   voteFor,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { RequestVoteRequest, RequestVoteResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { RequestVoteRequest, RequestVoteResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 const REQUEST_ID = 7;
 

@@ -1,15 +1,15 @@
-import { bytesEqual } from '../../internal/bytes.ts';
-import { hasVote, inConfiguration, type ServerAddress } from '../configuration.ts';
-import { encodePeers } from '../configuration-codec.ts';
-import { type RequestVoteRequest, RequestVoteResponse } from '../messages.ts';
-import type { PeerName } from '../transport.ts';
-import type { Effects } from './effect.ts';
-import type { Now } from './input.ts';
-import { lastEntryOf, type NodeState } from './node.ts';
-import type { Rule } from './rule.ts';
-import { isSameServer, senderOf } from './sender.ts';
-import type { Vote } from './state.ts';
-import { followNewerTerm } from './term.ts';
+import { bytesEqual } from '../../../internal/bytes.ts';
+import { hasVote, inConfiguration, type ServerAddress } from '../../configuration.ts';
+import { encodePeers } from '../../configuration-codec.ts';
+import { type RequestVoteRequest, RequestVoteResponse } from '../../ports/messages.ts';
+import type { PeerName } from '../../ports/transport.ts';
+import { isSameServer, senderOf } from '../admit/sender-identity.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { lastEntryOf, type NodeState } from '../new-node.ts';
+import type { Rule } from '../rule.ts';
+import type { Vote } from '../state.ts';
+import { followNewerTerm } from '../term.ts';
 
 /** The last entry of a candidate. */
 type LogEnd = Pick<RequestVoteRequest, 'lastLogIndex' | 'lastLogTerm'>;

@@ -12,11 +12,11 @@ import {
   theOnly,
   timersOf,
   voteFor,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
-import { RequestPreVoteResponse, type RPCHeader, TimeoutNowRequest } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
+import { RequestPreVoteResponse, type RPCHeader, TimeoutNowRequest } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { NodeState } from '../new-node.ts';
 
 describe('a server that receives TimeoutNow', () => {
   it('campaigns at once without pre-votes, and marks its vote requests (S95)', () => {

@@ -1,12 +1,12 @@
-import { codeOf, RaftError } from '../errors.ts';
-import { type TimeoutNowRequest, TimeoutNowResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
+import { codeOf, RaftError } from '../../errors.ts';
+import { type TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import { isSameServer, outcomeFrom, senderOf } from '../admit/sender-identity.ts';
+import { reasonNotToCampaign } from '../follower.ts';
+import type { Now } from '../input.ts';
+import type { NodeState } from '../new-node.ts';
+import type { Rule } from '../rule.ts';
 import { campaign, preVoteRequest } from './election.ts';
-import { reasonNotToCampaign } from './follower.ts';
-import type { Now } from './input.ts';
-import type { NodeState } from './node.ts';
-import type { Rule } from './rule.ts';
-import { isSameServer, outcomeFrom, senderOf } from './sender.ts';
 
 /**
  * Why a TimeoutNow is rejected; null when it is accepted. A server that was suspended or

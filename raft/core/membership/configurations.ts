@@ -1,16 +1,16 @@
-import { type Configuration, hasVote, inConfiguration } from '../configuration.ts';
+import { type Configuration, hasVote, inConfiguration } from '../../configuration.ts';
 import {
   decodeConfiguration,
   decodePeers,
   encodeConfiguration,
   encodePeers,
   type PeerEncoder,
-} from '../configuration-codec.ts';
-import { type Log, LogType } from '../log.ts';
-import { noteClusterID, truncateClusterID } from './cluster-id.ts';
-import type { Effects } from './effect.ts';
-import type { Proposal } from './input.ts';
-import type { NodeState } from './node.ts';
+} from '../../configuration-codec.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { noteClusterID, truncateClusterID } from '../admit/cluster-id.ts';
+import type { Effects } from '../effect.ts';
+import type { Proposal } from '../input.ts';
+import type { NodeState } from '../new-node.ts';
 
 /** The configuration that an entry carries; null for an entry that carries none. */
 export function configurationOf(

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   appended,
   appendReplied,
@@ -24,13 +23,16 @@ import {
   stepOfPeer,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { ConfigurationChangeCommand as Command, ServerSuffrage } from '../configuration.ts';
-import { encodePeers } from '../configuration-codec.ts';
-import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../errors.ts';
-import { LogType } from '../log.ts';
-import { AppendEntriesResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { ConfigurationChangeCommand as Command, ServerSuffrage } from '../../configuration.ts';
+import { encodePeers } from '../../configuration-codec.ts';
+import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
+import { LogType } from '../../ports/log.ts';
+import { AppendEntriesResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 import {
   configurationOf,
   howVoteEnded,
@@ -38,9 +40,7 @@ import {
   settleConfiguration,
   truncateLog,
 } from './configurations.ts';
-import type { Effects } from './effect.ts';
 import { acceptsConfigurationChange } from './membership.ts';
-import type { NodeState } from './node.ts';
 
 const REQUEST_ID = 5;
 

@@ -1,4 +1,4 @@
-import { assert } from '../../internal/assert.ts';
+import { assert } from '../../../internal/assert.ts';
 import {
   type Configuration,
   type ConfigurationChange,
@@ -8,8 +8,19 @@ import {
   inConfiguration,
   nextConfiguration,
   type Server,
-} from '../configuration.ts';
-import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../errors.ts';
+} from '../../configuration.ts';
+import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { answerConfirmed } from '../read/verify-leader.ts';
+import { sendHeartbeat } from '../replication/heartbeat.ts';
+import { dispatch } from '../replication/proposal.ts';
+import { replicate, returnToProbe, stopReplication } from '../replication/replication.ts';
+import type { RequestID } from '../request-id.ts';
+import type { Rule } from '../rule.ts';
+import { type CatchUp, type Leadership, Progress } from '../state.ts';
+import { configurationProposal } from './configurations.ts';
 import {
   catchUpOf,
   endCatchUp,
@@ -18,18 +29,7 @@ import {
   mustCatchUp,
   notReady,
   startCatchUp,
-} from './catch-up.ts';
-import { configurationProposal } from './configurations.ts';
-import type { Effects } from './effect.ts';
-import { sendHeartbeat } from './heartbeat.ts';
-import type { Now } from './input.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
-import { dispatch } from './proposal.ts';
-import { replicate, returnToProbe, stopReplication } from './replication.ts';
-import type { RequestID } from './request-id.ts';
-import type { Rule } from './rule.ts';
-import { type CatchUp, type Leadership, Progress } from './state.ts';
-import { answerConfirmed } from './verify-leader.ts';
+} from './new-server.ts';
 
 /**
  * True when the next configuration change may start: the previous one is committed, an entry of

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   add,
   answered,
@@ -9,7 +8,7 @@ import {
   mainLane,
   REQUEST_ID,
   settled,
-} from '../../testing/catch-up-fixture.ts';
+} from '../../../dev/fixtures/catch-up.ts';
 import {
   appendReplied,
   command,
@@ -26,16 +25,17 @@ import {
   step,
   stepOfPeer,
   theOnly,
-} from '../../testing/core-fixture.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
 import {
   ConfigurationChangeCommand as Command,
   Configuration,
   hasVote,
   ServerSuffrage,
-} from '../configuration.ts';
-import { ErrNotLeader, RaftError } from '../errors.ts';
-import { AppendEntriesResponse } from '../messages.ts';
-import { RaftState } from '../state.ts';
+} from '../../configuration.ts';
+import { ErrNotLeader, RaftError } from '../../errors.ts';
+import { AppendEntriesResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
 
 function failure(text: RegExp) {
   const message = expect.stringMatching(text);

@@ -1,21 +1,21 @@
-import { formatDuration } from '../../internal/duration.ts';
+import { formatDuration } from '../../../internal/time/duration.ts';
 import {
   type ConfigurationChange,
   ConfigurationChangeCommand,
   hasVote,
   ServerSuffrage,
   serverOf,
-} from '../configuration.ts';
-import { codeOf, RaftError } from '../errors.ts';
-import type { AppendEntriesResponse, InstallSnapshotResponse } from '../messages.ts';
-import type { Effects } from './effect.ts';
-import { sendHeartbeat } from './heartbeat.ts';
-import type { Now, Outcome, PeerInput } from './input.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
-import { replicate } from './replication.ts';
-import type { RequestID } from './request-id.ts';
-import { isOfThisCluster, outcomeFrom } from './sender.ts';
-import { type CatchUp, type Leadership, Progress } from './state.ts';
+} from '../../configuration.ts';
+import { codeOf, RaftError } from '../../errors.ts';
+import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
+import { isOfThisCluster, outcomeFrom } from '../admit/sender-identity.ts';
+import type { Effects } from '../effect.ts';
+import type { Now, Outcome, PeerInput } from '../input.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { sendHeartbeat } from '../replication/heartbeat.ts';
+import { replicate } from '../replication/replication.ts';
+import type { RequestID } from '../request-id.ts';
+import { type CatchUp, type Leadership, Progress } from '../state.ts';
 
 /** Rounds in which a new server must catch up. */
 const MAX_ROUNDS = 10;

@@ -1,4 +1,4 @@
-import type { RequestID } from './request-id.ts';
+import type { RequestID } from '../request-id.ts';
 
 /** A request to confirm the leadership; replies to requests after `round` count. */
 export interface PendingRead {

@@ -17,11 +17,11 @@ import {
   server,
   step,
   voters,
-} from '../../testing/core-fixture.ts';
-import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../configuration.ts';
-import { ErrLeadershipLost, ErrNotLeader } from '../errors.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
+import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 import { PendingReads } from './pending-reads.ts';
 
 /** A leader all of whose first heartbeats are answered; its commit index is 2. */

@@ -1,11 +1,11 @@
-import { quorumSize, votersOf } from '../configuration.ts';
-import { ErrNotLeader } from '../errors.ts';
-import type { Effects } from './effect.ts';
-import { sendHeartbeat } from './heartbeat.ts';
-import type { NodeState } from './node.ts';
+import { quorumSize, votersOf } from '../../configuration.ts';
+import { ErrNotLeader } from '../../errors.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
+import { sendHeartbeat } from '../replication/heartbeat.ts';
+import type { Rule } from '../rule.ts';
+import type { Leadership, Progress } from '../state.ts';
 import type { PendingRead } from './pending-reads.ts';
-import type { Rule } from './rule.ts';
-import type { Leadership, Progress } from './state.ts';
 
 /**
  * Checks that this node still leads (§8, thesis §6.4): a majority of the voters must answer a

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   appendBy,
   entries,
@@ -8,11 +7,12 @@ import {
   newNode,
   step,
   theOnly,
-} from '../../testing/core-fixture.ts';
-import { type Log, LogType } from '../log.ts';
-import type { AppendEntriesRequest } from '../messages.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import type { AppendEntriesRequest } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 const REQUEST_ID = 7;
 const all = [1, 1, 2, 2, 2];

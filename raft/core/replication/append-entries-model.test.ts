@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { appendBy, entries, newNode, step, theOnly } from '../../testing/core-fixture.ts';
-import { AppendEntriesResponse } from '../messages.ts';
-import { termOf } from './node.ts';
+import { appendBy, entries, newNode, step, theOnly } from '../../../dev/fixtures/core.ts';
+import { AppendEntriesResponse } from '../../ports/messages.ts';
+import { termOf } from '../new-node.ts';
 
 /** How a leader's log comes about from the log of the leader before it. */
 interface Reign {

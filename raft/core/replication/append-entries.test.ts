@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   appendBy,
   campaign,
@@ -14,11 +13,12 @@ import {
   step,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { AppendEntriesRequest } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { AppendEntriesRequest } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 const REQUEST_ID = 7;
 

@@ -1,17 +1,17 @@
-import { checkConfiguration } from '../configuration.ts';
-import { asError, RaftError } from '../errors.ts';
-import { isLogType } from '../log.ts';
-import { type AppendEntriesRequest, AppendEntriesResponse } from '../messages.ts';
-import { applyCommitted } from './apply.ts';
-import { configurationOf, noteEntries, truncateLog } from './configurations.ts';
-import type { Effects } from './effect.ts';
-import { noteCatchUp, noteLeaderContact, settleCatchUp } from './follower.ts';
-import { assertMayCut, validateHistory } from './history.ts';
-import { lastEntryOf, lastIndexOf, type NodeState, termOf } from './node.ts';
-import type { Rule } from './rule.ts';
-import { comparisonStart } from './shared-history.ts';
-import { followLeader } from './term.ts';
-import { validateLeader } from './term-leader.ts';
+import { checkConfiguration } from '../../configuration.ts';
+import { asError, RaftError } from '../../errors.ts';
+import { isLogType } from '../../ports/log.ts';
+import { type AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
+import { assertMayCut, validateHistory } from '../admit/committed-entries.ts';
+import { comparisonStart } from '../admit/log-comparison.ts';
+import { validateLeader } from '../admit/term-leader.ts';
+import { applyCommitted } from '../apply.ts';
+import type { Effects } from '../effect.ts';
+import { noteCatchUp, noteLeaderContact, settleCatchUp } from '../follower.ts';
+import { configurationOf, noteEntries, truncateLog } from '../membership/configurations.ts';
+import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../new-node.ts';
+import type { Rule } from '../rule.ts';
+import { followLeader } from '../term.ts';
 
 /**
  * AppendEntries receiver (§5.3), in the order of figure 2: 1 reject an older term, 2 check the

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { server, voters } from '../../testing/core-fixture.ts';
-import { Configuration, ServerSuffrage } from '../configuration.ts';
+import { server, voters } from '../../../dev/fixtures/core.ts';
+import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { Commitment } from './commitment.ts';
 
 /** Tells each server's match index; true for each time the commit index moved. */

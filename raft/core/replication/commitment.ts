@@ -1,4 +1,4 @@
-import { type Configuration, type ServerID, votersOf } from '../configuration.ts';
+import { type Configuration, type ServerID, votersOf } from '../../configuration.ts';
 
 /**
  * The commit rule (§5.3, §5.4.2): an entry is committed once a majority of voters have it on disk,

@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
 import {
   type EffectOf,
   elect,
@@ -13,12 +12,13 @@ import {
   recordingLogger,
   stepOfPeer,
   theOnly,
-} from '../../testing/core-fixture.ts';
-import { isHeartbeat } from '../messages.ts';
-import { RaftState } from '../state.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
-import type { Progress } from './state.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { isHeartbeat } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
+import type { Progress } from '../state.ts';
 
 interface Beating {
   readonly node: NodeState;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Addresses } from './addresses.ts';
+import { Addresses } from './peer-addresses.ts';
 
 const b = { id: 'b', address: 'host-b' };
 

@@ -1,5 +1,5 @@
-import type { ServerAddress, ServerID } from '../configuration.ts';
-import type { PeerName } from '../transport.ts';
+import type { ServerAddress, ServerID } from '../../configuration.ts';
+import type { PeerName } from '../../ports/transport.ts';
 
 /**
  * What the leader knows about a member that does not answer, or is reached at another member's

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { newLeader, only, peerOf, stepOfPeer } from '../../testing/core-fixture.ts';
-import { AppendEntriesResponse } from '../messages.ts';
+import { newLeader, only, peerOf, stepOfPeer } from '../../../dev/fixtures/core.ts';
+import { AppendEntriesResponse } from '../../ports/messages.ts';
 
 describe('the pause after a snapshot request that timed out', () => {
   function leader() {

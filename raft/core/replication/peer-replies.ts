@@ -1,14 +1,24 @@
-import { cappedBackoffMs } from '../../internal/backoff.ts';
-import { formatDuration } from '../../internal/duration.ts';
-import { formatPeer } from '../configuration.ts';
-import type { AppendEntriesResponse, WithRPCHeader } from '../messages.ts';
-import type { Effects } from './effect.ts';
+import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
+import { formatDuration } from '../../../internal/time/duration.ts';
+import { formatPeer } from '../../configuration.ts';
+import type { AppendEntriesResponse, WithRPCHeader } from '../../ports/messages.ts';
+import { detectLostDisk } from '../admit/lost-disk.ts';
+import { outcomeFrom } from '../admit/sender-identity.ts';
+import type { Effects } from '../effect.ts';
+import { onPeerAnswered } from '../election/leadership-transfer.ts';
+import type { Outcome } from '../input.ts';
+import type { NodeState } from '../new-node.ts';
+import { confirmRound } from '../read/verify-leader.ts';
+import type { InputOf, PeerRule } from '../rule.ts';
+import { replaceRestore } from '../snapshot/interrupted-restore.ts';
+import type { Progress } from '../state.ts';
+import {
+  FAILURE_WAIT_MS,
+  heartbeatIntervalMs,
+  MAX_FAILURE_SCALE,
+  randomTimeoutMs,
+} from '../timeouts.ts';
 import { sendHeartbeat } from './heartbeat.ts';
-import type { Outcome } from './input.ts';
-import { replaceRestore } from './interrupted-restore.ts';
-import { onPeerAnswered } from './leadership-transfer.ts';
-import { detectLostDisk } from './lost-disk.ts';
-import type { NodeState } from './node.ts';
 import {
   backOff,
   endPause,
@@ -17,16 +27,6 @@ import {
   returnToProbe,
   sendNow,
 } from './replication.ts';
-import type { InputOf, PeerRule } from './rule.ts';
-import { outcomeFrom } from './sender.ts';
-import type { Progress } from './state.ts';
-import {
-  FAILURE_WAIT_MS,
-  heartbeatIntervalMs,
-  MAX_FAILURE_SCALE,
-  randomTimeoutMs,
-} from './timeouts.ts';
-import { confirmRound } from './verify-leader.ts';
 
 /** The reply to a leader, after its sender was checked. */
 function answerTo<Reply extends WithRPCHeader>(

@@ -1,6 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { Timestamp } from '../../internal/timestamp.ts';
 import {
   appended,
   command,
@@ -13,11 +11,13 @@ import {
   step,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { ErrNotLeader } from '../errors.ts';
-import { LogType } from '../log.ts';
-import { Effects } from './effect.ts';
-import { stepMain } from './step.ts';
+} from '../../../dev/fixtures/core.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Timestamp } from '../../../internal/time/timestamp.ts';
+import { ErrNotLeader } from '../../errors.ts';
+import { LogType } from '../../ports/log.ts';
+import { Effects } from '../effect.ts';
+import { stepMain } from '../step.ts';
 
 describe('a proposal', () => {
   it('gets the next index, the term of the leadership, the time of its batch (S57, S58)', () => {

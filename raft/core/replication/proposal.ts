@@ -1,12 +1,12 @@
-import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../errors.ts';
-import type { Log } from '../log.ts';
-import { noteEntries } from './configurations.ts';
-import type { Effects } from './effect.ts';
-import type { Now, Proposal } from './input.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
+import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
+import type { Log } from '../../ports/log.ts';
+import type { Effects } from '../effect.ts';
+import type { Now, Proposal } from '../input.ts';
+import { noteEntries } from '../membership/configurations.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import type { Rule } from '../rule.ts';
+import type { Leadership } from '../state.ts';
 import { replicate } from './replication.ts';
-import type { Rule } from './rule.ts';
-import type { Leadership } from './state.ts';
 
 /** Appends proposals to the log, or rejects all of them. Go: the `applyCh` case of `leaderLoop`. */
 export const onPropose: Rule<'propose'> = (node, { proposals }, now, out) => {

@@ -12,15 +12,15 @@ import {
   step,
   stepOfPeer,
   theOnly,
-} from '../../testing/core-fixture.ts';
-import { ConfigurationChangeCommand } from '../configuration.ts';
-import { AppendEntriesResponse, InstallSnapshotResponse } from '../messages.ts';
-import type { Effects } from './effect.ts';
-import type { MainInput, PeerInput } from './input.ts';
-import { acceptsConfigurationChange } from './membership.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
-import type { Progress } from './state.ts';
-import type { PeerTimerName } from './timeouts.ts';
+} from '../../../dev/fixtures/core.ts';
+import { ConfigurationChangeCommand } from '../../configuration.ts';
+import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { MainInput, PeerInput } from '../input.ts';
+import { acceptsConfigurationChange } from '../membership/membership.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import type { Progress } from '../state.ts';
+import type { PeerTimerName } from '../timeouts.ts';
 
 type Send = EffectOf<'sendAppend'> | EffectOf<'sendSnapshot'> | EffectOf<'sendHeartbeat'>;
 /** What a request came to, and how the follower feels about refusing. */

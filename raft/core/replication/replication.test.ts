@@ -17,11 +17,11 @@ import {
   step,
   stepOfPeer,
   theOnly,
-} from '../../testing/core-fixture.ts';
-import { InstallSnapshotResponse } from '../messages.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
-import type { Progress } from './state.ts';
+} from '../../../dev/fixtures/core.ts';
+import { InstallSnapshotResponse } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
+import type { Progress } from '../state.ts';
 
 /** A leader of {a, b, c} whose first request to b is on its way: its no-op, behind `log`. */
 function leader(options: Parameters<typeof newNode>[0] = {}) {

@@ -1,9 +1,9 @@
-import { backoffMs } from '../../internal/backoff.ts';
-import type { Effects } from './effect.ts';
-import { lastIndexOf, type NodeState, termOf } from './node.ts';
-import type { PeerRule } from './rule.ts';
-import type { Leadership, Progress } from './state.ts';
-import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from './timeouts.ts';
+import { backoffMs } from '../../../internal/time/backoff.ts';
+import type { Effects } from '../effect.ts';
+import { lastIndexOf, type NodeState, termOf } from '../new-node.ts';
+import type { PeerRule } from '../rule.ts';
+import type { Leadership, Progress } from '../state.ts';
+import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timeouts.ts';
 
 /**
  * Ends replication to a removed server after it has received its own removal and knows that this is

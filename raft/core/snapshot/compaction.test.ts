@@ -10,9 +10,9 @@ import {
   recordingLogger,
   step,
   stepOfPeer,
-} from '../../testing/core-fixture.ts';
-import { InstallSnapshotResponse } from '../messages.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { InstallSnapshotResponse } from '../../ports/messages.ts';
+import type { NodeState } from '../new-node.ts';
 
 /** A node with entries 1 to 10, all applied, that keeps the last two behind a snapshot. */
 function node(options: Parameters<typeof newNode>[0] = {}): NodeState {

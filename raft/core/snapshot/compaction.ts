@@ -1,7 +1,7 @@
-import type { Now } from './input.ts';
+import type { Now } from '../input.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import type { Rule } from '../rule.ts';
 import { confirmSnapshot } from './interrupted-restore.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
-import type { Rule } from './rule.ts';
 
 /**
  * The first entry of this leader's log that followers still need: the last entry of a snapshot in

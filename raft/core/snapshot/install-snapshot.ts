@@ -1,20 +1,20 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { decodeConfiguration, decodePeers } from '../configuration-codec.ts';
-import { asError, RaftError } from '../errors.ts';
-import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../messages.ts';
-import { SnapshotVersionMax } from '../snapshot.ts';
-import { adoptClusterID, settleClusterID } from './cluster-id.ts';
-import { dropLog } from './configurations.ts';
-import type { Effects } from './effect.ts';
-import { validateHistory } from './history.ts';
-import type { Now } from './input.ts';
-import type { NodeState } from './node.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { decodeConfiguration, decodePeers } from '../../configuration-codec.ts';
+import { asError, RaftError } from '../../errors.ts';
+import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
+import { SnapshotVersionMax } from '../../ports/snapshot.ts';
+import { adoptClusterID, settleClusterID } from '../admit/cluster-id.ts';
+import { validateHistory } from '../admit/committed-entries.ts';
+import { validateLeader } from '../admit/term-leader.ts';
+import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
+import { dropLog } from '../membership/configurations.ts';
+import type { NodeState } from '../new-node.ts';
+import type { RequestID } from '../request-id.ts';
+import type { Rule } from '../rule.ts';
+import type { NewSnapshot } from '../state.ts';
+import { followLeader } from '../term.ts';
 import { rejectSnapshots, validateNextSnapshot } from './refused-snapshots.ts';
-import type { RequestID } from './request-id.ts';
-import type { Rule } from './rule.ts';
-import type { NewSnapshot } from './state.ts';
-import { followLeader } from './term.ts';
-import { validateLeader } from './term-leader.ts';
 
 function answer(node: NodeState, requestID: RequestID, success: boolean, out: Effects): void {
   const fields = { rpcHeader: node.self.header, term: node.currentTerm, success };

@@ -14,12 +14,12 @@ import {
   stepOfPeer,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { encodeConfiguration } from '../configuration-codec.ts';
-import { RaftError } from '../errors.ts';
-import { InstallSnapshotRequest, InstallSnapshotResponse } from '../messages.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../../dev/fixtures/core.ts';
+import { encodeConfiguration } from '../../configuration-codec.ts';
+import { RaftError } from '../../errors.ts';
+import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 /** Server c, whose snapshot ends at entry 51 of term 2. */
 function follower(options: NodeOptions = {}): NodeState {

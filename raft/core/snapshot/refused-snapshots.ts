@@ -1,9 +1,9 @@
-import { cappedBackoffMs } from '../../internal/backoff.ts';
-import { formatDuration } from '../../internal/duration.ts';
-import { codeOf, RaftError } from '../errors.ts';
-import type { Now } from './input.ts';
-import type { NodeState } from './node.ts';
-import { MAX_FAILURE_SCALE } from './timeouts.ts';
+import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
+import { formatDuration } from '../../../internal/time/duration.ts';
+import { codeOf, RaftError } from '../../errors.ts';
+import type { Now } from '../input.ts';
+import type { NodeState } from '../new-node.ts';
+import { MAX_FAILURE_SCALE } from '../timeouts.ts';
 
 /** Longest pause before another snapshot of the same leader is accepted. */
 const MAX_PAUSE_MS = 60_000;

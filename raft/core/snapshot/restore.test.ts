@@ -18,18 +18,18 @@ import {
   stepOfPeer,
   theOnly,
   voters,
-} from '../../testing/core-fixture.ts';
-import { ConfigurationChangeCommand } from '../configuration.ts';
+} from '../../../dev/fixtures/core.ts';
+import { ConfigurationChangeCommand } from '../../configuration.ts';
 import {
   ErrAbortedByRestore,
   ErrLeadershipLost,
   ErrLeadershipTransferInProgress,
   ErrNotLeader,
-} from '../errors.ts';
-import { LogType } from '../log.ts';
-import type { AppendEntriesRequest } from '../messages.ts';
-import type { Effects } from './effect.ts';
-import type { NodeState } from './node.ts';
+} from '../../errors.ts';
+import { LogType } from '../../ports/log.ts';
+import type { AppendEntriesRequest } from '../../ports/messages.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../new-node.ts';
 
 const REQUEST_ID = 7;
 const META = { version: 1, index: 50, size: 100 };

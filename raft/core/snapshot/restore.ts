@@ -1,20 +1,20 @@
-import { assert } from '../../internal/assert.ts';
+import { assert } from '../../../internal/assert.ts';
 import {
   ErrAbortedByRestore,
   ErrLeadershipTransferInProgress,
   ErrNotLeader,
   RaftError,
-} from '../errors.ts';
-import { LogType } from '../log.ts';
-import { SnapshotVersionMax, SnapshotVersionMin } from '../snapshot.ts';
-import { dropLog } from './configurations.ts';
-import type { Effects } from './effect.ts';
-import type { RestoredMeta } from './input.ts';
-import { lastIndexOf, type NodeState } from './node.ts';
-import { dispatch } from './proposal.ts';
-import type { Rule } from './rule.ts';
-import type { Leadership } from './state.ts';
-import { askQuorum } from './verify-leader.ts';
+} from '../../errors.ts';
+import { LogType } from '../../ports/log.ts';
+import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';
+import type { Effects } from '../effect.ts';
+import type { RestoredMeta } from '../input.ts';
+import { dropLog } from '../membership/configurations.ts';
+import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { askQuorum } from '../read/verify-leader.ts';
+import { dispatch } from '../replication/proposal.ts';
+import type { Rule } from '../rule.ts';
+import type { Leadership } from '../state.ts';
 
 function validateRestore(node: NodeState, { version }: RestoredMeta): Error | null {
   const { leadership, configurations } = node;

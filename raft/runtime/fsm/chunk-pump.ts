@@ -1,12 +1,12 @@
-import type { Clock } from '../../../internal/clock.ts';
-import { DeadlineTimer } from '../../../internal/deadline-timer.ts';
+import { checkBytes } from '../../../internal/checks.ts';
 import type { HeldReader } from '../../../internal/held-reader.ts';
-import { checkBytes } from '../../arguments.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { NewSnapshot } from '../../core/state.ts';
 import { asError, ErrRaftShutdown, RaftError } from '../../errors.ts';
-import type { MaybePromise } from '../../log.ts';
-import type { Logger } from '../../logger.ts';
-import type { SnapshotSink } from '../../snapshot.ts';
+import type { MaybePromise } from '../../ports/log.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { silenceLimitMs } from '../self.ts';
 

@@ -1,20 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { configurationEntry, newNode, voters } from '../../../testing/core-fixture.ts';
-import {
-  AbleHookedStore,
-  Gate,
-  type HookedStore,
-  ListFSM,
-  logOf,
-  turn,
-  VirtualTime,
-} from '../../../testing/runtime-fixture.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { configurationEntry, newNode, voters } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore, type HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, logOf, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import type { Configuration } from '../../configuration.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
-import type { FSM } from '../../fsm.ts';
 import { EntryFuture, SettableFuture } from '../../future.ts';
-import { type Log, LogType } from '../../log.ts';
+import type { FSM } from '../../ports/fsm.ts';
+import { type Log, LogType } from '../../ports/log.ts';
 import { InFlightEntries } from '../main-lane/pending-replies.ts';
 import { FsmLoop } from './fsm-loop.ts';
 

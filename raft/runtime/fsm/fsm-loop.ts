@@ -1,8 +1,9 @@
 import { assert } from '../../../internal/assert.ts';
+import { describe } from '../../../internal/checks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { applyFailure, SkippedEntries } from '../../apply-failure.ts';
-import { describe } from '../../arguments.ts';
 import { decodeConfiguration } from '../../configuration-codec.ts';
 import {
   asError,
@@ -18,9 +19,8 @@ import {
   type FSMSnapshot,
   isBatchingFSM,
   isConfigurationStore,
-} from '../../fsm.ts';
-import { isLogType, type Log, LogType } from '../../log.ts';
-import type { Logger } from '../../logger.ts';
+} from '../../ports/fsm.ts';
+import { isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';

@@ -1,12 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { configurationEntry, newNode, voters } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, logOf, turn } from '../../../dev/fixtures/runtime.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { configurationEntry, newNode, voters } from '../../../testing/core-fixture.ts';
-import { AbleHookedStore, Gate, ListFSM, logOf, turn } from '../../../testing/runtime-fixture.ts';
 import { Configuration } from '../../configuration.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown, RaftError } from '../../errors.ts';
-import { type Log, LogType } from '../../log.ts';
-import type { OpenSnapshot } from '../../snapshot.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import type { OpenSnapshot } from '../../ports/snapshot.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import type { Replacement } from './replace-state.ts';
 

@@ -1,6 +1,6 @@
 import { RaftError, throwIfError } from '../../errors.ts';
-import type { FSMSnapshot } from '../../fsm.ts';
-import type { SnapshotSink } from '../../snapshot.ts';
+import type { FSMSnapshot } from '../../ports/fsm.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 
 /**
  * Lets an FSM write its snapshot. Also rejects if the FSM cancels the sink or returns an error, as

@@ -1,18 +1,12 @@
 import { describe, expect, it } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newNode, recordingLogger, voters } from '../../../dev/fixtures/core.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, logOf, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newNode, recordingLogger, voters } from '../../../testing/core-fixture.ts';
-import {
-  Gate,
-  HookedStore,
-  ListFSM,
-  logOf,
-  turn,
-  VirtualTime,
-} from '../../../testing/runtime-fixture.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { RaftError } from '../../errors.ts';
-import type { SnapshotSink } from '../../snapshot.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { Watchdog } from '../log/watchdog.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import { replacementIn } from './replace-state.ts';

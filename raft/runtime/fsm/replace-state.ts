@@ -1,12 +1,12 @@
 import { asError, codeOf, performStep, RaftError, wrapError } from '../../errors.ts';
-import { checkSnapshot } from '../../fsm.ts';
+import { checkSnapshot } from '../../ports/fsm.ts';
 import {
   isReadableSnapshotSink,
   newestSnapshot,
   type OpenSnapshot,
   type SnapshotSink,
   type SnapshotStore,
-} from '../../snapshot.ts';
+} from '../../ports/snapshot.ts';
 import type { Watchdog } from '../log/watchdog.ts';
 import { persistInto } from './persist.ts';
 import { type ReadableSnapshots, type RestoreSources, restoreFsm } from './restore-fsm.ts';

@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { ListFSM } from '../../../testing/runtime-fixture.ts';
+import { ListFSM } from '../../../dev/fixtures/runtime.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
 import { Configuration } from '../../configuration.ts';
-import type { FSM } from '../../fsm.ts';
-import { silentLogger } from '../../logger.ts';
-import type { CountingReader, ReadCloserWrapper } from '../../snapshot.ts';
+import type { FSM } from '../../ports/fsm.ts';
+import type { CountingReader, ReadCloserWrapper } from '../../ports/snapshot.ts';
 import { restoreFsm } from './restore-fsm.ts';
 
 async function* chunks(): AsyncGenerator<Uint8Array> {

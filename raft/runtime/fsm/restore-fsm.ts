@@ -1,15 +1,15 @@
-import { type Clock, systemClock } from '../../../internal/clock.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
+import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { asError, throwIfError, wrapError } from '../../errors.ts';
-import type { FSM } from '../../fsm.ts';
-import type { Logger } from '../../logger.ts';
+import type { FSM } from '../../ports/fsm.ts';
 import type {
   CountingReader,
   OpenSnapshot,
   ReadCloserWrapper,
   SnapshotMeta,
   SnapshotStore,
-} from '../../snapshot.ts';
+} from '../../ports/snapshot.ts';
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newNode, recordingLogger, voters } from '../../../dev/fixtures/core.ts';
+import { Gate, ListFSM, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import {
   InmemSnapshotSink,
   newInmemSnapshotStore,
 } from '../../../snapshot/inmem-snapshot-store.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newNode, recordingLogger, voters } from '../../../testing/core-fixture.ts';
-import { Gate, ListFSM, turn, VirtualTime } from '../../../testing/runtime-fixture.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
-import type { SnapshotSink } from '../../snapshot.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { type CapturedState, FsmLoop } from './fsm-loop.ts';
 import { SnapshotLoop } from './snapshot-loop.ts';

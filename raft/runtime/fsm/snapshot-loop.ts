@@ -1,6 +1,6 @@
-import type { TimerHandle } from '../../../internal/clock.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
-import { lastIndexOf } from '../../core/node.ts';
+import { lastIndexOf } from '../../core/new-node.ts';
 import type { NewSnapshot } from '../../core/state.ts';
 import { randomTimeoutMs } from '../../core/timeouts.ts';
 import {
@@ -11,7 +11,7 @@ import {
   RaftError,
 } from '../../errors.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
-import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../snapshot.ts';
+import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';

@@ -1,5 +1,5 @@
-import type { Clock, TimerHandle } from '../../../internal/clock.ts';
-import type { LogFields, Logger } from '../../logger.ts';
+import type { LogFields, Logger } from '../../../internal/log/logger.ts';
+import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 
 /** How often a long copy logs its progress. */
 const INTERVAL_MS = 10_000;

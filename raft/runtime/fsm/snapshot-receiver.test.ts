@@ -1,13 +1,13 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newNode, recordingLogger, voters } from '../../../dev/fixtures/core.ts';
+import { logOf, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newNode, recordingLogger, voters } from '../../../testing/core-fixture.ts';
-import { logOf, turn, VirtualTime } from '../../../testing/runtime-fixture.ts';
 import { codeOf, ErrRaftShutdown } from '../../errors.ts';
-import type { MaybePromise } from '../../log.ts';
-import type { OpenSnapshot, ReadableSnapshotSink, SnapshotSink } from '../../snapshot.ts';
+import type { MaybePromise } from '../../ports/log.ts';
+import type { OpenSnapshot, ReadableSnapshotSink, SnapshotSink } from '../../ports/snapshot.ts';
 import { Watchdog } from '../log/watchdog.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';

@@ -2,7 +2,7 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
 import { asError, codeOf, RaftError, wrapError } from '../../errors.ts';
-import type { SnapshotSink } from '../../snapshot.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
 import type { FsmLoop } from './fsm-loop.ts';

@@ -1,10 +1,10 @@
-import type { TimerHandle } from '../../../internal/clock.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
 import { asError, codeOf, ErrEnqueueTimeout, ErrLeadershipLost, wrapError } from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
-import type { SnapshotSink } from '../../snapshot.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { EntryWaiter } from '../main-lane/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';

@@ -1,5 +1,5 @@
-import type { Clock } from '../../../internal/clock.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 import { invalidAnswer, isIndex } from '../../arguments.ts';
 import {
   type CommitTrackingLogStore,
@@ -15,7 +15,7 @@ import {
   type MonotonicLogStore,
   type RangeReadingLogStore,
   type TailReplacingLogStore,
-} from '../../log.ts';
+} from '../../ports/log.ts';
 import { timedOut, Watchdog } from './watchdog.ts';
 
 function isEntry(answer: unknown, index: number): boolean {

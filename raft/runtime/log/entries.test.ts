@@ -1,13 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import {
-  AbleHookedStore,
-  Gate,
-  HookedStore,
-  logOf,
-  turn,
-} from '../../../testing/runtime-fixture.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, logOf, turn } from '../../../dev/fixtures/runtime.ts';
 import { ErrLogNotFound } from '../../errors.ts';
-import type { Log } from '../../log.ts';
+import type { Log } from '../../ports/log.ts';
 import { Entries, sizeOf } from './entries.ts';
 
 function logsOf(first: number, last: number, size = 4) {

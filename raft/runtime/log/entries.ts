@@ -1,6 +1,6 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
-import { isRangeReading, type Log, type LogStore } from '../../log.ts';
+import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
 import { LIMITS, type Limits } from '../limits.ts';
 import { LogSize } from './log-size.ts';
 import type { Watchdog } from './watchdog.ts';

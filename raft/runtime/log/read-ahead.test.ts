@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { AbleHookedStore, HookedStore, logOf } from '../../../testing/runtime-fixture.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { logOf } from '../../../dev/fixtures/runtime.ts';
 import { Entries } from './entries.ts';
 import { ReadAhead } from './read-ahead.ts';
 

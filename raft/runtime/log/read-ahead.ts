@@ -1,5 +1,5 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import type { Log } from '../../log.ts';
+import type { Log } from '../../ports/log.ts';
 import type { Limits } from '../limits.ts';
 import { type Entries, firstOf } from './entries.ts';
 

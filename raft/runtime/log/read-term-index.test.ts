@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { AbleHookedStore, logOf } from '../../../testing/runtime-fixture.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { logOf } from '../../../dev/fixtures/runtime.ts';
 import { TermIndex } from '../../core/term-index.ts';
 import { readTermIndex } from './read-term-index.ts';
 

@@ -1,6 +1,6 @@
 import { TermIndex, type TermRun } from '../../core/term-index.ts';
 import { ErrLogNotFound, RaftError } from '../../errors.ts';
-import type { LogStore } from '../../log.ts';
+import type { LogStore } from '../../ports/log.ts';
 
 /** The term of a stored entry, undefined when there is none. */
 type ReadTerm = (index: number) => Promise<number | undefined>;

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { AbleHookedStore, HookedStore, turn } from '../../../testing/runtime-fixture.ts';
-import { LIMIT_MS, logsOf, newStoreWriter } from '../../../testing/store-writer-fixture.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { turn } from '../../../dev/fixtures/runtime.ts';
+import { LIMIT_MS, logsOf, newStoreWriter } from '../../../dev/fixtures/store-writer.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 
 describe('a log that is deleted as a whole, or from far back', () => {

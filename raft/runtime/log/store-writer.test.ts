@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { voteFor } from '../../../testing/core-fixture.ts';
-import { AbleHookedStore, Gate, HookedStore, turn } from '../../../testing/runtime-fixture.ts';
-import { LIMIT_MS, logsOf, newStoreWriter } from '../../../testing/store-writer-fixture.ts';
+import { voteFor } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, turn } from '../../../dev/fixtures/runtime.ts';
+import { LIMIT_MS, logsOf, newStoreWriter } from '../../../dev/fixtures/store-writer.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 
 /** A writer whose store is held up from the first write on. */

@@ -4,7 +4,7 @@ import type { ServerID } from '../../configuration.ts';
 import { combineAppends } from '../../core/effect.ts';
 import type { ClusterID, Vote } from '../../core/state.ts';
 import { RaftError, wrapError } from '../../errors.ts';
-import { isTailReplacing, type Log, type MaybePromise } from '../../log.ts';
+import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
   isAtomicStable,
   KEY_CATCH_UP_INDEX,
@@ -13,7 +13,7 @@ import {
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   writeIdentity,
-} from '../../stable.ts';
+} from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import { diskLimitMs } from '../self.ts';
 import { sizeOf } from './entries.ts';

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { led } from '../../../dev/fixtures/behaviour.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, ListFSM, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { led } from '../../../testing/behaviour-fixture.ts';
-import { Gate, HookedStore, ListFSM, VirtualTime } from '../../../testing/runtime-fixture.ts';
 import { RaftState } from '../../state.ts';
 import { Watchdog } from './watchdog.ts';
 

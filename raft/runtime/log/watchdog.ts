@@ -1,7 +1,7 @@
-import type { Clock } from '../../../internal/clock.ts';
-import { DeadlineTimer } from '../../../internal/deadline-timer.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { RaftError } from '../../errors.ts';
-import type { MaybePromise } from '../../log.ts';
+import type { MaybePromise } from '../../ports/log.ts';
 
 /** A timer this late means the process was suspended. */
 const STALL_MS = 100;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { turn } from '../../../testing/runtime-fixture.ts';
+import { turn } from '../../../dev/fixtures/runtime.ts';
 import type { MainInput } from '../../core/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
 import { SettableFuture } from '../../future.ts';
-import type { MaybePromise } from '../../log.ts';
+import type { MaybePromise } from '../../ports/log.ts';
 import { CoalescedRequest } from './coalesced-request.ts';
 import { PendingReplies } from './pending-replies.ts';
 

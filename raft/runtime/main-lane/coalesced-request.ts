@@ -4,7 +4,7 @@ import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/request-id.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
 import type { SettableFuture } from '../../future.ts';
-import type { MaybePromise } from '../../log.ts';
+import type { MaybePromise } from '../../ports/log.ts';
 import type { NodeContext } from '../context.ts';
 import type { Waiter } from './pending-replies.ts';
 

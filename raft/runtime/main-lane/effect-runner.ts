@@ -1,5 +1,5 @@
 import { AssertionError, assert } from '../../../internal/assert.ts';
-import type { Clock } from '../../../internal/clock.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 import {
   type DurableEffect,
   type Effect,
@@ -9,12 +9,12 @@ import {
   type Observed,
   type StartedEffect,
 } from '../../core/effect.ts';
-import { asksForPreVotes } from '../../core/election.ts';
+import { asksForPreVotes } from '../../core/election/election.ts';
 import type { MainInput, Now } from '../../core/input.ts';
 import { stepMain } from '../../core/step.ts';
 import { asError, codeOf } from '../../errors.ts';
-import { type CommitTrackingLogStore, isCommitTracking, type Log } from '../../log.ts';
 import type { ObservationData } from '../../observation.ts';
+import { type CommitTrackingLogStore, isCommitTracking, type Log } from '../../ports/log.ts';
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import type { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';

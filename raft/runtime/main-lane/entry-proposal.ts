@@ -1,6 +1,6 @@
 import type { Proposal } from '../../core/input.ts';
 import type { EntryFuture } from '../../future.ts';
-import type { LogType } from '../../log.ts';
+import type { LogType } from '../../ports/log.ts';
 import type { QueuedRequest } from './request-queue.ts';
 
 /** A turn of the event loop. */

@@ -1,20 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../../internal/bytes.ts';
-import { Channel } from '../../../internal/channel.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { addressOf, headerOf, newNode, voters } from '../../../testing/core-fixture.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { addressOf, headerOf, newNode, voters } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import {
-  AbleHookedStore,
   Gate,
   logOf,
   TestCluster,
   type TestNode,
   turn,
   VirtualTime,
-} from '../../../testing/runtime-fixture.ts';
+} from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
 import { ErrUnsupportedProtocol, RaftError } from '../../errors.ts';
-import { silentLogger } from '../../logger.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -22,9 +22,9 @@ import {
   RequestVoteRequest,
   RequestVoteResponse,
   type RPCRequest,
-} from '../../messages.ts';
+} from '../../ports/messages.ts';
+import { RPC, type RPCResponse } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
-import { RPC, type RPCResponse } from '../../transport.ts';
 import { FsmLoop } from '../fsm/fsm-loop.ts';
 import { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
 import { Inbound } from './inbound.ts';

@@ -1,11 +1,11 @@
 import type { Channel } from '../../../internal/channel.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { compareEntries, entriesToCompare } from '../../core/admit/log-comparison.ts';
+import { isSameServer, senderOf, validateRequest } from '../../core/admit/sender-identity.ts';
 import { noteLeaderContact } from '../../core/follower.ts';
 import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/request-id.ts';
-import { isSameServer, senderOf, validateRequest } from '../../core/sender.ts';
-import { compareEntries, entriesToCompare } from '../../core/shared-history.ts';
 import {
   asError,
   ErrLogNotFound,
@@ -13,7 +13,7 @@ import {
   isDamage,
   RaftError,
 } from '../../errors.ts';
-import type { Log } from '../../log.ts';
+import type { Log } from '../../ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -26,9 +26,9 @@ import {
   type RPCReply,
   type RPCRequest,
   TimeoutNowRequest,
-} from '../../messages.ts';
+} from '../../ports/messages.ts';
+import type { RPC } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
-import type { RPC } from '../../transport.ts';
 import type { NodeContext } from '../context.ts';
 import type { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
 import type { StoreWriter } from '../log/store-writer.ts';

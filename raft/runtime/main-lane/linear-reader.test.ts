@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { utf8 } from '../../../internal/bytes.ts';
-import { newDeferred } from '../../../internal/deferred.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
 import {
   Gate,
   ListFSM,
   TestCluster,
   type TestNodeOptions,
   turn,
-} from '../../../testing/runtime-fixture.ts';
+} from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { newDeferred } from '../../../internal/deferred.ts';
 import type { MainInput } from '../../core/input.ts';
 import { ErrLeadershipLost, ErrRaftShutdown } from '../../errors.ts';
 import { LinearReader } from './linear-reader.ts';

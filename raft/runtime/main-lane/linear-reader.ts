@@ -1,7 +1,7 @@
 import { checkIndex } from '../../arguments.ts';
 import { ErrRaftShutdown, RaftError } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
-import type { MaybePromise } from '../../log.ts';
+import type { MaybePromise } from '../../ports/log.ts';
 import { giveUpOn, limitsOf, type Timeout } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { stranger } from '../../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { TestCluster, turn } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { stranger } from '../../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../../testing/core-fixture.ts';
-import { AbleHookedStore, TestCluster, turn } from '../../../testing/runtime-fixture.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
-import { RequestVoteRequest } from '../../messages.ts';
+import { RequestVoteRequest } from '../../ports/messages.ts';
 
 async function single() {
   const store = new AbleHookedStore();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newLeader, peerOf } from '../../../testing/core-fixture.ts';
-import { VirtualTime } from '../../../testing/runtime-fixture.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
+import { VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import type { MainInput, PeerInput } from '../../core/input.ts';
 import { NodeTimers } from './node-timers.ts';
 

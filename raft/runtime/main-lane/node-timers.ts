@@ -1,4 +1,4 @@
-import { DeadlineTimer } from '../../../internal/deadline-timer.ts';
+import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { TimerRequest } from '../../core/effect.ts';
 import type { TimerName } from '../../core/timeouts.ts';
 import type { NodeContext } from '../context.ts';

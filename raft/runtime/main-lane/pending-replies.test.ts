@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { firstOf, led, slower, stranger } from '../../../testing/behaviour-fixture.ts';
-import { headerOf } from '../../../testing/core-fixture.ts';
+import { firstOf, led, slower, stranger } from '../../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../../dev/fixtures/core.ts';
 import {
   ErrEnqueueTimeout,
   ErrLeadershipLost,
@@ -8,7 +8,7 @@ import {
   ErrRaftShutdown,
 } from '../../errors.ts';
 import { EntryFuture } from '../../future.ts';
-import { RequestPreVoteRequest } from '../../messages.ts';
+import { RequestPreVoteRequest } from '../../ports/messages.ts';
 import { InFlightEntries, PendingReplies, type Waiter } from './pending-replies.ts';
 
 function recorder(): Waiter & { readonly heard: unknown[] } {

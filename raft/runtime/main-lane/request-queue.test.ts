@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { VirtualTime } from '../../../testing/runtime-fixture.ts';
+import { VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
 import { type QueuedRequest, RequestQueue } from './request-queue.ts';
 

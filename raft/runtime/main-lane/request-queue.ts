@@ -1,6 +1,6 @@
-import type { Clock } from '../../../internal/clock.ts';
-import { DeadlineTimer } from '../../../internal/deadline-timer.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
+import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { ErrEnqueueTimeout } from '../../errors.ts';
 import { LIMITS, type Limits } from '../limits.ts';
 

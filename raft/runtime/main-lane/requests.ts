@@ -1,6 +1,7 @@
+import { checkString } from '../../../internal/checks.ts';
 import { sliceOf } from '../../../internal/slab.ts';
-import { isWithin } from '../../../internal/wait.ts';
-import { checkIndex, checkName, checkString, isUnchecked } from '../../arguments.ts';
+import { isWithin } from '../../../internal/time/wait.ts';
+import { checkIndex, checkName, isUnchecked } from '../../arguments.ts';
 import { type ReloadableConfig, reloadableOf, validateConfig } from '../../config.ts';
 import {
   type Configuration,
@@ -25,11 +26,11 @@ import {
   rejectedFuture,
   SettableFuture,
 } from '../../future.ts';
-import { LogType } from '../../log.ts';
 import type { AddVoterOptions } from '../../node.ts';
+import { LogType } from '../../ports/log.ts';
+import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
 import { abortedBy, giveUpOn, limitsOf, type Timeout } from '../../timeout.ts';
-import type { PeerName } from '../../transport.ts';
 import { validateCommand } from '../../validate-command.ts';
 import type { NodeContext } from '../context.ts';
 import type { UserRestores } from '../fsm/user-restore.ts';

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
-import { ZERO_TIME } from '../../../internal/timestamp.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { RecordingMeter } from '../../../dev/fixtures/metrics.ts';
+import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { RecordingMeter } from '../../../testing/metrics-fixture.ts';
-import { HookedStore, logOf, VirtualTime } from '../../../testing/runtime-fixture.ts';
 import { ErrLogNotFound } from '../../errors.ts';
 import { emitLogStoreMetrics, oldestLog } from './log-store-metrics.ts';
 import { Telemetry } from './telemetry.ts';

@@ -1,6 +1,6 @@
-import type { Clock, TimerHandle } from '../../../internal/clock.ts';
+import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
 import { ErrLogNotFound } from '../../errors.ts';
-import type { Log, LogStore } from '../../log.ts';
+import type { Log, LogStore } from '../../ports/log.ts';
 import type { NodeContext } from '../context.ts';
 
 /** How often a leader measures the age of its log. */

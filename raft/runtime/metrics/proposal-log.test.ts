@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { recordingLogger } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { firstOf, led } from '../../../testing/behaviour-fixture.ts';
-import { recordingLogger } from '../../../testing/core-fixture.ts';
-import { AbleHookedStore, ListFSM, type TestNode } from '../../../testing/runtime-fixture.ts';
-import type { Logger } from '../../logger.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
 import { ProposalLog } from './proposal-log.ts';
 
 const SLOW = 'proposal took too long';

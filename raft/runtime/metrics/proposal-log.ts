@@ -1,5 +1,5 @@
-import { formatDuration } from '../../../internal/duration.ts';
-import type { LogFields, Logger } from '../../logger.ts';
+import type { LogFields, Logger } from '../../../internal/log/logger.ts';
+import { formatDuration } from '../../../internal/time/duration.ts';
 
 const DEFAULT_THRESHOLD_MS = 100;
 /** Fast proposals are logged once in this time: a line for each would slow them down. */

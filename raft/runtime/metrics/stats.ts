@@ -1,7 +1,7 @@
-import { formatDuration } from '../../../internal/duration.ts';
+import { formatDuration } from '../../../internal/time/duration.ts';
 import { formatServers, hasVote, votersOf } from '../../configuration.ts';
-import { ProtocolVersionMax, ProtocolVersionMin } from '../../messages.ts';
-import { SnapshotVersionMax, SnapshotVersionMin } from '../../snapshot.ts';
+import { ProtocolVersionMax, ProtocolVersionMin } from '../../ports/messages.ts';
+import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../../state.ts';
 import type { NodeContext } from '../context.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { RecordingMeter } from '../../../testing/metrics-fixture.ts';
-import type { Meter } from '../../metrics.ts';
+import { RecordingMeter } from '../../../dev/fixtures/metrics.ts';
+import type { Meter } from '../../ports/metrics.ts';
 import { Telemetry } from './telemetry.ts';
 
 it('measures the commit of what a leader has dispatched, and forgets what it lost', () => {

@@ -17,7 +17,7 @@ import {
   silentMeter,
   supportsMeter,
   type WithMeter,
-} from '../../metrics.ts';
+} from '../../ports/metrics.ts';
 import type { Parts } from '../self.ts';
 import { harmlessMeter } from './harmless-meter.ts';
 import { ProposalLog, type ProposalTimes } from './proposal-log.ts';

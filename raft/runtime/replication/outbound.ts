@@ -6,13 +6,13 @@ import {
   type RequestPreVoteResponse,
   RequestVoteRequest,
   TimeoutNowRequest,
-} from '../../messages.ts';
+} from '../../ports/messages.ts';
 import {
   type PeerName,
   supportsDisconnectHandler,
   supportsPreVote,
   type Transport,
-} from '../../transport.ts';
+} from '../../ports/transport.ts';
 import type { NodeContext } from '../context.ts';
 import { outcomeOf } from './outcome.ts';
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newLeader, peerOf } from '../../../testing/core-fixture.ts';
-import { logOf, VirtualTime } from '../../../testing/runtime-fixture.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
+import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { LIMITS } from '../limits.ts';
 import { Pace } from './pace.ts';
 

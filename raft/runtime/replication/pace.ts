@@ -1,6 +1,6 @@
-import type { TimerHandle } from '../../../internal/clock.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { Progress } from '../../core/state.ts';
-import type { Log } from '../../log.ts';
+import type { Log } from '../../ports/log.ts';
 import type { NodeContext } from '../context.ts';
 import { sizeOf } from '../log/entries.ts';
 

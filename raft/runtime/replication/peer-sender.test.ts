@@ -1,16 +1,10 @@
 import { describe, expect, it } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
+import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import { Gate, logOf, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newLeader, peerOf } from '../../../testing/core-fixture.ts';
-import {
-  AbleHookedStore,
-  Gate,
-  HookedStore,
-  logOf,
-  turn,
-  VirtualTime,
-} from '../../../testing/runtime-fixture.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import type { PeerInput } from '../../core/input.ts';
 import {
@@ -18,8 +12,8 @@ import {
   ErrPipelineShutdown,
   RaftError,
 } from '../../errors.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../../messages.ts';
-import type { AppendFuture, AppendPipeline, Transport } from '../../transport.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
+import type { AppendFuture, AppendPipeline, Transport } from '../../ports/transport.ts';
 import { PeerSenders } from './peer-sender.ts';
 
 const YES = new AppendEntriesResponse({ term: 1, success: true });

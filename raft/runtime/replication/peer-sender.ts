@@ -12,9 +12,9 @@ import {
   isDamage,
   RaftError,
 } from '../../errors.ts';
-import type { Log } from '../../log.ts';
-import { AppendEntriesRequest, type AppendEntriesResponse } from '../../messages.ts';
-import type { AppendPipeline } from '../../transport.ts';
+import type { Log } from '../../ports/log.ts';
+import { AppendEntriesRequest, type AppendEntriesResponse } from '../../ports/messages.ts';
+import type { AppendPipeline } from '../../ports/transport.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import { outcomeOf } from './outcome.ts';

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { newContext } from '../../../testing/context-fixture.ts';
-import { newLeader, peerOf, voters } from '../../../testing/core-fixture.ts';
-import { turn, VirtualTime } from '../../../testing/runtime-fixture.ts';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { newLeader, peerOf, voters } from '../../../dev/fixtures/core.ts';
+import { turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { PeerInput } from '../../core/input.ts';
 import { RaftError } from '../../errors.ts';
-import { InstallSnapshotResponse } from '../../messages.ts';
-import type { SnapshotMeta, SnapshotStore } from '../../snapshot.ts';
-import type { Transport } from '../../transport.ts';
+import { InstallSnapshotResponse } from '../../ports/messages.ts';
+import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
+import type { Transport } from '../../ports/transport.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
 
 function snapshotStore(reader: AsyncIterable<Uint8Array> | null): SnapshotStore {

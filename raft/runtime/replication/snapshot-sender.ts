@@ -4,8 +4,8 @@ import type { EffectOf } from '../../core/effect.ts';
 import type { Outcome } from '../../core/input.ts';
 import type { Progress } from '../../core/state.ts';
 import { asError, DAMAGE_ADVICE, isDamage, RaftError } from '../../errors.ts';
-import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../messages.ts';
-import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../snapshot.ts';
+import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
+import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { isCurrent } from './peer-sender.ts';
 

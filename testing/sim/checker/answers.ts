@@ -1,5 +1,5 @@
-import type { ServerID } from '../../raft/configuration.ts';
-import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
 
 /** The replies of a server to the leader of one term. */
 export interface Answered {

@@ -1,11 +1,11 @@
-import type { Configuration, ServerID } from '../../raft/configuration.ts';
-import { decodeConfiguration } from '../../raft/configuration-codec.ts';
-import { type Log, LogType } from '../../raft/log.ts';
+import type { Configuration, ServerID } from '../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { hashBytes } from '../world/trace.ts';
 import { Answers } from './answers.ts';
 import type { NodeView } from './invariant-checker.ts';
 import { type ConfigurationCheck, PendingChecks } from './pending-checks.ts';
 import { hasMajority } from './plain-rules.ts';
-import { hashBytes } from './trace.ts';
 
 /** What is known of the entry with a given index and term. */
 export interface EntryFact {

@@ -1,16 +1,16 @@
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import type { ApplyOutcome } from '../../raft/future.ts';
-import type { Log } from '../../raft/log.ts';
-import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
-import type { RaftNode } from '../../raft/node.ts';
-import { RaftState } from '../../raft/state.ts';
-import type { ChangeMade } from './client-requests.ts';
-import type { DiskWatcher, SimDisk } from './disk.ts';
-import type { DiskWrite } from './disk-image.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import type { ApplyOutcome } from '../../../raft/future.ts';
+import type { RaftNode } from '../../../raft/node.ts';
+import type { Log } from '../../../raft/ports/log.ts';
+import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
+import type { ChangeMade } from '../clients/client-requests.ts';
+import type { DiskWatcher, SimDisk } from '../disk/disk.ts';
+import type { DiskWrite } from '../disk/disk-image.ts';
+import type { NetworkWatcher } from '../network/network.ts';
+import type { FSMState } from '../world/fsm.ts';
+import type { SnapshotSettings, Tuning } from '../world/profile.ts';
 import { type EntryFact, Facts } from './facts.ts';
-import type { FSMState } from './fsm.ts';
-import type { NetworkWatcher } from './network.ts';
-import type { SnapshotSettings, Tuning } from './profile.ts';
 
 /** The getters of a node that an invariant may ask. */
 export type RaftView = Pick<

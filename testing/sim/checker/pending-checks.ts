@@ -1,4 +1,4 @@
-import type { Configuration } from '../../raft/configuration.ts';
+import type { Configuration } from '../../../raft/configuration.ts';
 import type { ConfigurationFact } from './facts.ts';
 import type { NodeView } from './invariant-checker.ts';
 

@@ -1,5 +1,5 @@
-import type { Configuration, ServerID } from '../../raft/configuration.ts';
-import type { DiskImage } from './disk-image.ts';
+import type { Configuration, ServerID } from '../../../raft/configuration.ts';
+import type { DiskImage } from '../disk/disk-image.ts';
 
 /**
  * What the invariants need of Raft, implemented again: a checker that took the quorum size from the

@@ -1,7 +1,7 @@
-import { type Logger, silentLogger } from '../../raft/logger.ts';
-import type { SimDisk } from './disk.ts';
+import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
+import type { SimDisk } from '../disk/disk.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import type { InvariantChecker } from './invariant-checker.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** A snapshot may be removed between its listing and its opening. */
 const OF_OPENING = /to open (snapshot|state file)$/;

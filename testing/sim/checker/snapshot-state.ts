@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import type { FSMState } from './fsm.ts';
-import { hashText } from './trace.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import type { FSMState } from '../world/fsm.ts';
+import { hashText } from '../world/trace.ts';
 
 /** The state of `SimFSM` that a snapshot describes. */
 export function stateIn(snapshot: Uint8Array): FSMState {

@@ -1,9 +1,9 @@
-import type { Random } from '../../internal/random.ts';
-import { RaftError } from '../../raft/errors.ts';
-import type { Future } from '../../raft/future.ts';
-import type { InvariantChecker, Question } from './invariant-checker.ts';
-import type { SimNode } from './sim-node.ts';
-import type { SimProcess } from './virtual-clock.ts';
+import type { Random } from '../../../internal/random.ts';
+import { RaftError } from '../../../raft/errors.ts';
+import type { Future } from '../../../raft/future.ts';
+import type { InvariantChecker, Question } from '../checker/invariant-checker.ts';
+import type { SimProcess } from '../world/scheduler.ts';
+import type { SimNode } from '../world/sim-node.ts';
 
 /** How long the caller of one call waits. */
 export interface CallLimit {

@@ -1,7 +1,7 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ServerID } from '../../raft/configuration.ts';
-import { oneOf } from './one-of.ts';
-import type { Profile } from './profile.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import { oneOf } from '../world/one-of.ts';
+import type { Profile } from '../world/profile.ts';
 
 const memberChanges = ['add-voter', 'add-nonvoter', 'demote', 'remove'] as const;
 /** A change of the membership that clients ask for. */

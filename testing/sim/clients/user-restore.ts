@@ -1,10 +1,10 @@
-import { utf8 } from '../../internal/bytes.ts';
-import type { Future } from '../../raft/future.ts';
-import type { RaftNode } from '../../raft/node.ts';
-import type { SnapshotMeta } from '../../raft/snapshot.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import type { Future } from '../../../raft/future.ts';
+import type { RaftNode } from '../../../raft/node.ts';
+import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
+import type { InvariantChecker } from '../checker/invariant-checker.ts';
+import { SimFSM } from '../world/fsm.ts';
 import type { CallLimit } from './calls.ts';
-import { SimFSM } from './fsm.ts';
-import type { InvariantChecker } from './invariant-checker.ts';
 
 /** A restore is given an index so far ahead that the log does not get there while it is copied. */
 const RESTORE_AHEAD = 200;

@@ -1,10 +1,15 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ServerID } from '../../raft/configuration.ts';
-import type { ApplyFuture, IndexFuture } from '../../raft/future.ts';
-import type { RaftNode } from '../../raft/node.ts';
-import { RaftState } from '../../raft/state.ts';
-import type { KeyValueInput } from '../check/index.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
+import type { RaftNode } from '../../../raft/node.ts';
+import { RaftState } from '../../../raft/state.ts';
+import type { KeyValueInput } from '../../check/index.ts';
+import { eventMoments, Moments } from '../faults/moments.ts';
+import type { SimCluster } from '../world/cluster.ts';
+import { commandOf, isResponse } from '../world/fsm.ts';
+import { oneOf } from '../world/one-of.ts';
+import type { SimNode } from '../world/sim-node.ts';
 import { type CallLimit, Calls } from './calls.ts';
 import {
   type ClientRequest,
@@ -13,12 +18,7 @@ import {
   drawTurn,
   type MemberChange,
 } from './client-requests.ts';
-import type { SimCluster } from './cluster.ts';
-import { commandOf, isResponse } from './fsm.ts';
 import { ClientHistory } from './history.ts';
-import { eventMoments, Moments } from './moments.ts';
-import { oneOf } from './one-of.ts';
-import type { SimNode } from './sim-node.ts';
 import { newUserState } from './user-restore.ts';
 
 const KEYS = 12;

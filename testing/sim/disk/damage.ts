@@ -1,11 +1,11 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { randomInteger, seededRandom } from '../../internal/random.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import { oneOf } from '../world/one-of.ts';
+import { hashText } from '../world/trace.ts';
 import type { SimDisk } from './disk.ts';
 import { logDirectory } from './log-in-files.ts';
-import { oneOf } from './one-of.ts';
 import { SimDirectory, type SimEntry, SimFile } from './sim-files.ts';
 import { snapshotDirectory } from './snapshot-files.ts';
-import { hashText } from './trace.ts';
 
 const CHECKSUM_KEY = '"MetaCRC"';
 
@@ -58,7 +58,7 @@ function damageRecord(disk: SimDisk): boolean {
 
 /**
  * A store cannot tell damage to its last write from a torn write: see
- * docs/how-it-is-tested.md.
+ * docs/maintainers/how-it-is-tested.md.
  */
 function damageSegment(disk: SimDisk, directory: SimDirectory): boolean {
   const files = [...directory.visible.values()]

@@ -1,6 +1,6 @@
-import type { Log } from '../../raft/log.ts';
-import type { SnapshotMeta } from '../../raft/snapshot.ts';
-import { decodeRecord, encodeLog } from '../../store/entry-codec.ts';
+import type { Log } from '../../../raft/ports/log.ts';
+import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
+import { decodeRecord, encodeLog } from '../../../store/entry-codec.ts';
 
 /** A complete snapshot on a simulated disk. */
 export interface StoredSnapshot {

@@ -1,15 +1,15 @@
-import { copyBytes, utf8ToString } from '../../internal/bytes.ts';
-import { ErrLogNotFound } from '../../raft/errors.ts';
+import { copyBytes, utf8ToString } from '../../../internal/bytes.ts';
+import { ErrLogNotFound } from '../../../raft/errors.ts';
 import type {
   Log,
   LogStore,
   MaybePromise,
   RangeReadingLogStore,
   TailReplacingLogStore,
-} from '../../raft/log.ts';
-import type { AtomicStableStore, StableStore, StableWrite } from '../../raft/stable.ts';
+} from '../../../raft/ports/log.ts';
+import type { AtomicStableStore, StableStore, StableWrite } from '../../../raft/ports/stable.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import type { SimDisk } from './disk.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** A copy that no caller can change. */
 export function freezeLog({ index, term, type, data, extensions, appendedAt }: Log): Log {

@@ -1,19 +1,19 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { Configuration } from '../../raft/configuration.ts';
-import { ErrLogNotFound } from '../../raft/errors.ts';
-import { isTailReplacing, type Log, LogType } from '../../raft/log.ts';
-import { silentLogger } from '../../raft/logger.ts';
-import { isAtomicStable } from '../../raft/stable.ts';
-import { FileSnapshotStore } from '../../snapshot/file-snapshot-store.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { Configuration } from '../../../raft/configuration.ts';
+import { ErrLogNotFound } from '../../../raft/errors.ts';
+import { isTailReplacing, type Log, LogType } from '../../../raft/ports/log.ts';
+import { isAtomicStable } from '../../../raft/ports/stable.ts';
+import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
+import { SimNetwork } from '../network/network.ts';
+import { SimTransport } from '../network/sim-transport.ts';
+import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { damageEntry, damageSnapshot } from './damage.ts';
 import { SimDisk } from './disk.ts';
 import { AtomicDiskStore, DiskStore } from './disk-log-store.ts';
-import { SimNetwork } from './network.ts';
 import { SimFileSystem } from './sim-file-system.ts';
-import { SimTransport } from './sim-transport.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
 
 const SYNC_MS = 10;
 

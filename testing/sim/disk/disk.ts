@@ -1,12 +1,12 @@
-import { newDeferred } from '../../internal/deferred.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { SLOW_WRITE_MS } from './delays.ts';
+import { newDeferred } from '../../../internal/deferred.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { SLOW_WRITE_MS } from '../world/delays.ts';
+import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { DiskImage, type DiskWrite, type StoredSnapshot } from './disk-image.ts';
 import { FileFaults } from './file-faults.ts';
 import { LogInFiles } from './log-in-files.ts';
 import { SimFiles } from './sim-files.ts';
 import { snapshotDirectory, snapshotNamed, snapshotNameOf } from './snapshot-files.ts';
-import type { Scheduler, SimProcess } from './virtual-clock.ts';
 
 /** How a process crashes. */
 export type CrashKind =

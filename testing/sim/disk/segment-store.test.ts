@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { type Log, LogType } from '../../raft/log.ts';
+import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { damageEntry } from './damage.ts';
 import { SimDisk } from './disk.ts';
 import { SegmentStore } from './segment-store.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
 
 function entries(
   random: Random,

@@ -1,22 +1,22 @@
-import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
-import { asError, codeOf } from '../../raft/errors.ts';
-import { isTracked, type Log } from '../../raft/log.ts';
+import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
+import { asError, codeOf } from '../../../raft/errors.ts';
+import { isTracked, type Log } from '../../../raft/ports/log.ts';
 import {
   decodeUint64,
   decodeValue,
   encodeUint64,
   encodeValue,
   type Pair,
-} from '../../store/entry-codec.ts';
-import type { SegmentLog } from '../../store/segment-log.ts';
-import type { KeyDatabase } from '../../store/stable-keys.ts';
-import { openSegments, WALStore } from '../../store/wal.ts';
+} from '../../../store/entry-codec.ts';
+import type { KeyDatabase } from '../../../store/stable-keys.ts';
+import type { SegmentLog } from '../../../store/wal/segment-log.ts';
+import { openSegments, WALStore } from '../../../store/wal/wal-store.ts';
+import type { Profile } from '../world/profile.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import type { SimDisk } from './disk.ts';
 import { freezeLog } from './disk-log-store.ts';
 import { STORE_DIRECTORY } from './log-in-files.ts';
-import type { Profile } from './profile.ts';
 import { SimFileSystem } from './sim-file-system.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** In place of LMDB: each transaction is one write of a simulated disk. */
 class SimDatabase implements KeyDatabase {

@@ -7,13 +7,13 @@ import type {
   EditableFileSystem,
   ReadableFile,
   WritableFile,
-} from '../../internal/file-system.ts';
-import { nodeFileSystem } from '../../internal/node-file-system.ts';
-import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
+} from '../../../internal/files/file-system.ts';
+import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
+import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
+import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { SimDisk } from './disk.ts';
 import { SimFileSystem } from './sim-file-system.ts';
 import { SimFile } from './sim-files.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
 
 const PATHS = ['a', 'b', 'a/c', 'a/d', 'b/c', 'b/d', 'a/c/e', 'a/d/e', 'b/c/e', 'b/d/e'];
 

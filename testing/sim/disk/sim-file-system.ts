@@ -4,8 +4,9 @@ import type {
   EditableFileSystem,
   ReadableFile,
   WritableFile,
-} from '../../internal/file-system.ts';
-import { SLOW_WRITE_MS } from './delays.ts';
+} from '../../../internal/files/file-system.ts';
+import { SLOW_WRITE_MS } from '../world/delays.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import type { SimDisk } from './disk.ts';
 import {
   FileError,
@@ -15,7 +16,6 @@ import {
   SimFile,
   type SimFiles,
 } from './sim-files.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** Reading costs a little. */
 const READ_MS = 0.2;

@@ -1,4 +1,4 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 
 /** A disk writes a sector completely or not at all. */
 export const SECTOR_BYTES = 512;

@@ -1,5 +1,5 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { decodeSnapshotMeta } from '../../snapshot/snapshot-meta-codec.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { decodeSnapshotMeta } from '../../../snapshot/file/snapshot-meta-codec.ts';
 import type { StoredSnapshot } from './disk-image.ts';
 import { SimDirectory, type SimEntry, SimFile, type SimFiles } from './sim-files.ts';
 

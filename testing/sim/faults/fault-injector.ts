@@ -1,14 +1,14 @@
-import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
-import type { SimCluster } from './cluster.ts';
-import { MAX_FAULT_MS } from './delays.ts';
-import { strike, type Target } from './fault.ts';
+import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
+import type { NodeView } from '../checker/invariant-checker.ts';
+import { CALM } from '../network/network.ts';
+import type { SimCluster } from '../world/cluster.ts';
+import { MAX_FAULT_MS } from '../world/delays.ts';
+import { oneOf } from '../world/one-of.ts';
+import type { SimNode } from '../world/sim-node.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import type { NodeView } from './invariant-checker.ts';
 import { eventMoments, type Moment, type MomentKind, Moments, messageMoments } from './moments.ts';
 import { askAsStrangers } from './neighbours.ts';
-import { CALM } from './network.ts';
-import { oneOf } from './one-of.ts';
-import type { SimNode } from './sim-node.ts';
+import { strike, type Target } from './strike.ts';
 
 /** The longest time between a moment and the fault that waited for it, in milliseconds. */
 const MAX_DELAY_MS = 30;

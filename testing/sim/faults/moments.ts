@@ -1,9 +1,9 @@
-import { type Configuration, hasVote } from '../../raft/configuration.ts';
-import { decodeConfiguration } from '../../raft/configuration-codec.ts';
-import { type Log, LogType } from '../../raft/log.ts';
-import { isHeartbeat } from '../../raft/messages.ts';
-import type { DiskWrite } from './disk-image.ts';
-import type { InvariantChecker, NodeView, Watcher } from './invariant-checker.ts';
+import { type Configuration, hasVote } from '../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { isHeartbeat } from '../../../raft/ports/messages.ts';
+import type { InvariantChecker, NodeView, Watcher } from '../checker/invariant-checker.ts';
+import type { DiskWrite } from '../disk/disk-image.ts';
 
 /** Messages: a fault may strike when one is sent, and each may be held back. */
 export const messageMoments = [

@@ -1,22 +1,22 @@
-import { utf8 } from '../../internal/bytes.ts';
-import type { Random } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
-import { encodeConfiguration } from '../../raft/configuration-codec.ts';
-import { LogType } from '../../raft/log.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import type { Random } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { encodeConfiguration } from '../../../raft/configuration-codec.ts';
+import { LogType } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   RequestPreVoteRequest,
   type RPCRequest,
-} from '../../raft/messages.ts';
-import { RPC } from '../../raft/transport.ts';
-import { SimCluster } from './cluster.ts';
-import type { DiskWrite } from './disk-image.ts';
-import { InvariantChecker } from './invariant-checker.ts';
-import { invariants } from './invariants/index.ts';
-import type { World } from './sim-node.ts';
-import type { SimProcess } from './virtual-clock.ts';
-import { Workload } from './workload.ts';
+} from '../../../raft/ports/messages.ts';
+import { RPC } from '../../../raft/ports/transport.ts';
+import { InvariantChecker } from '../checker/invariant-checker.ts';
+import { Workload } from '../clients/workload.ts';
+import type { DiskWrite } from '../disk/disk-image.ts';
+import { invariants } from '../invariants/index.ts';
+import { SimCluster } from '../world/cluster.ts';
+import type { SimProcess } from '../world/scheduler.ts';
+import type { World } from '../world/sim-node.ts';
 
 /** Neighbours begin in this term, which no cluster under test reaches by itself. */
 const FIRST_TERM = 100_000;

@@ -1,14 +1,14 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { SimCluster } from './cluster.ts';
-import { damageEntry, damageSnapshot } from './damage.ts';
-import type { DiskFault, SimDisk } from './disk.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { damageEntry, damageSnapshot } from '../disk/damage.ts';
+import type { DiskFault, SimDisk } from '../disk/disk.ts';
+import type { FileFault } from '../disk/file-faults.ts';
+import { CALM, type NetworkWeather, type SimNetwork } from '../network/network.ts';
+import type { SimCluster } from '../world/cluster.ts';
+import { oneOf } from '../world/one-of.ts';
+import type { SimNode } from '../world/sim-node.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import type { FileFault } from './file-faults.ts';
 import { askAsStrangers } from './neighbours.ts';
-import { CALM, type NetworkWeather, type SimNetwork } from './network.ts';
-import { oneOf } from './one-of.ts';
-import type { SimNode } from './sim-node.ts';
 
 const SLOW_DISK = { minSyncMs: 20, maxSyncMs: 80 };
 const DAY_MS = 86_400_000;
@@ -182,7 +182,7 @@ function nextWrite(fault: DiskFault): Fault {
 
 /**
  * Damages what is on a disk. The node stops for good when it finds out, so at most a minority may
- * be damaged in a run, and nobody may leave the cluster meanwhile: see `docs/how-it-is-tested.md`.
+ * be damaged in a run, and nobody may leave the cluster meanwhile: see `docs/maintainers/how-it-is-tested.md`.
  */
 function rot(damage: (strike: Strike) => boolean): Fault {
   return (strike) => {

@@ -1,5 +1,5 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 
 /** Longest text that is shown of a value. */
 const MAX_TEXT = 60;

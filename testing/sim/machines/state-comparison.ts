@@ -1,8 +1,8 @@
-import { bytesEqual, utf8 } from '../../internal/bytes.ts';
-import type { ServerID } from '../../raft/configuration.ts';
-import { type Log, LogType } from '../../raft/log.ts';
+import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { hashBytes } from '../world/trace.ts';
 import { firstDifference, readable, readableResult } from './first-difference.ts';
-import { hashBytes } from './trace.ts';
 
 /** What a replica was at one moment. */
 export interface ReplicaState {

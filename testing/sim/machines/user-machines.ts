@@ -1,11 +1,11 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ServerID } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
-import type { FSM } from '../../raft/fsm.ts';
-import { checkStateMachine } from './check-options.ts';
-import { enterPlatform, type Platform } from './platform.ts';
-import { type ReplicaState, Replicas } from './replicas.ts';
-import type { SimProcess } from './virtual-clock.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import { asError } from '../../../raft/errors.ts';
+import type { FSM } from '../../../raft/ports/fsm.ts';
+import { checkStateMachine } from '../check-options.ts';
+import { enterPlatform, type Platform } from '../world/platform.ts';
+import type { SimProcess } from '../world/scheduler.ts';
+import { type ReplicaState, Replicas } from './state-comparison.ts';
 import { WatchedFSM } from './watched-fsm.ts';
 
 /** How wrong the time of day is on a server, at most. */

@@ -1,8 +1,8 @@
-import { bytesEqual, copyBytes } from '../../internal/bytes.ts';
-import { isPromiseLike } from '../../internal/deferred.ts';
-import { randomInteger } from '../../internal/random.ts';
-import type { Configuration, ServerID } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
+import { bytesEqual, copyBytes } from '../../../internal/bytes.ts';
+import { isPromiseLike } from '../../../internal/deferred.ts';
+import { randomInteger } from '../../../internal/random.ts';
+import type { Configuration, ServerID } from '../../../raft/configuration.ts';
+import { asError } from '../../../raft/errors.ts';
 import {
   type BatchingFSM,
   type CheckingFSM,
@@ -13,13 +13,13 @@ import {
   isBatchingFSM,
   isCheckingFSM,
   isConfigurationStore,
-} from '../../raft/fsm.ts';
-import type { Log, MaybePromise } from '../../raft/log.ts';
-import { persisted } from '../fake/fake-snapshot.ts';
-import { allBytes } from '../kit/all-bytes.ts';
+} from '../../../raft/ports/fsm.ts';
+import type { Log, MaybePromise } from '../../../raft/ports/log.ts';
+import { persisted } from '../../fake/fake-snapshot.ts';
+import { allBytes } from '../../kit/all-bytes.ts';
+import { enterPlatform, type Platform } from '../world/platform.ts';
 import { firstDifference, readable } from './first-difference.ts';
-import { enterPlatform, type Platform } from './platform.ts';
-import { nameOf, type ReplicaState, type Replicas } from './replicas.ts';
+import { nameOf, type ReplicaState, type Replicas } from './state-comparison.ts';
 
 /** A snapshot is written at most this much later, so that entries are applied in between. */
 const MAX_WRITE_DELAY_MS = 30;

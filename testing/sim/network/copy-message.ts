@@ -1,13 +1,13 @@
-import { copyBytes, utf8 } from '../../internal/bytes.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
+import { copyBytes, utf8 } from '../../../internal/bytes.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
 import {
   AppendEntriesRequest,
   RequestVoteRequest,
   type RPCHeader,
   type RPCReply,
   type RPCRequest,
-} from '../../raft/messages.ts';
-import { freezeLog } from './disk-log-store.ts';
+} from '../../../raft/ports/messages.ts';
+import { freezeLog } from '../disk/disk-log-store.ts';
 
 /** Replaces fields that could be changed by copies: bytes and entries. All else is a value. */
 function unshare<T extends object>(copy: T): T {

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { utf8 } from '../../internal/bytes.ts';
-import { RaftError } from '../../raft/errors.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/messages.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../raft/errors.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
 import { DeliveryCheck, RequestSequence } from './delivery-check.ts';
 
 const rpcHeader = { protocolVersion: 3, id: utf8('a'), addr: utf8('sim:a') };

@@ -1,11 +1,11 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { MsgpackError } from '../../internal/msgpack/error.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
-import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { MsgpackError } from '../../../internal/msgpack/error.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import { RaftError } from '../../../raft/errors.ts';
+import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
+import { hashOfLog } from '../checker/facts.ts';
+import { hashBytes, hashText } from '../world/trace.ts';
 import { describeMessage } from './copy-message.ts';
-import { hashOfLog } from './facts.ts';
-import { hashBytes, hashText } from './trace.ts';
 
 function mix(hash: number, value: number): number {
   return Math.imul(hash ^ value, 0x01000193) ^ (hash >>> 15);

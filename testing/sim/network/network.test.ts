@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { seededRandom } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { ErrPipelineShutdown } from '../../raft/errors.ts';
-import { type Log, LogType } from '../../raft/log.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { ErrPipelineShutdown } from '../../../raft/errors.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
@@ -10,11 +10,11 @@ import {
   InstallSnapshotResponse,
   RequestVoteRequest,
   RequestVoteResponse,
-} from '../../raft/messages.ts';
-import type { RPC } from '../../raft/transport.ts';
+} from '../../../raft/ports/messages.ts';
+import type { RPC } from '../../../raft/ports/transport.ts';
+import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { SimNetwork } from './network.ts';
 import { SimTransport } from './sim-transport.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
 
 const TIMEOUT_MS = 50;
 

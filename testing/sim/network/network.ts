@@ -1,13 +1,13 @@
-import type { Random } from '../../internal/random.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
-import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
-import { RPC } from '../../raft/transport.ts';
-import type { StreamConnection } from '../../transport/stream-layer.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
+import { RPC } from '../../../raft/ports/transport.ts';
+import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
+import { MAX_DELAY_MS, MAX_STALL_MS } from '../world/delays.ts';
+import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { copyMessage, type Intrusion, rebuilt } from './copy-message.ts';
-import { MAX_DELAY_MS, MAX_STALL_MS } from './delays.ts';
 import { DeliveryCheck } from './delivery-check.ts';
 import { MessageGate, OPEN } from './gate.ts';
-import type { Scheduler, SimProcess } from './virtual-clock.ts';
 
 /** Where requests to an address arrive. */
 export interface Endpoint {

@@ -1,12 +1,12 @@
-import { concatBytes } from '../../internal/bytes.ts';
-import { newDeferred } from '../../internal/deferred.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
-import type { StreamConnection, StreamHandler } from '../../transport/stream-layer.ts';
+import { concatBytes } from '../../../internal/bytes.ts';
+import { newDeferred } from '../../../internal/deferred.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import type { StreamConnection, StreamHandler } from '../../../transport/stream/stream-layer.ts';
+import { oneOf } from '../world/one-of.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import { OPEN } from './gate.ts';
 import type { SimNetwork } from './network.ts';
-import { oneOf } from './one-of.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** What is lost is sent again after this time, in milliseconds, then after twice as long. */
 export const FIRST_RETRY_MS = 20;

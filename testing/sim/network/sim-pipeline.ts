@@ -1,23 +1,23 @@
-import { Channel } from '../../internal/channel.ts';
-import type { TimerHandle } from '../../internal/clock.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
-import { ErrPipelineShutdown } from '../../raft/errors.ts';
+import { Channel } from '../../../internal/channel.ts';
+import type { TimerHandle } from '../../../internal/time/clock.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import { ErrPipelineShutdown } from '../../../raft/errors.ts';
 import {
   type AppendEntriesRequest,
   AppendEntriesResponse,
   type RPCRequest,
-} from '../../raft/messages.ts';
+} from '../../../raft/ports/messages.ts';
 import {
   type AppendFuture,
   type AppendPipeline,
   RPC,
   type RPCResponse,
-} from '../../raft/transport.ts';
-import { PendingAppend } from '../../transport/pipeline.ts';
+} from '../../../raft/ports/transport.ts';
+import { PendingAppend } from '../../../transport/network/pipeline.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import { copyMessage } from './copy-message.ts';
 import { type MessageGate, OPEN } from './gate.ts';
 import type { Endpoint, SimNetwork } from './network.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 const MAX_IN_FLIGHT = 16;
 

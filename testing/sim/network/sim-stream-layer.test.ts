@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { concatBytes, utf8 } from '../../internal/bytes.ts';
-import { seededRandom } from '../../internal/random.ts';
-import { silentLogger } from '../../raft/logger.ts';
-import { RequestVoteRequest, RequestVoteResponse } from '../../raft/messages.ts';
-import { supportsClose } from '../../raft/transport.ts';
-import type { StreamConnection, StreamHandler } from '../../transport/stream-layer.ts';
-import { TRANSPORT_LIMITS } from '../../transport/transport-limits.ts';
-import { type TransportPair, transportConformance } from '../conformance/transport.ts';
+import { concatBytes, utf8 } from '../../../internal/bytes.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { RequestVoteRequest, RequestVoteResponse } from '../../../raft/ports/messages.ts';
+import { supportsClose } from '../../../raft/ports/transport.ts';
+import type { StreamConnection, StreamHandler } from '../../../transport/stream/stream-layer.ts';
+import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
+import { type TransportPair, transportConformance } from '../../conformance/transport.ts';
+import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { SimNetwork } from './network.ts';
 import { SimStreamLayer } from './sim-stream-layer.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
 import { WatchedTransport } from './watched-transport.ts';
 
 function setUp(seed = 1) {

@@ -1,12 +1,12 @@
-import { newDeferred } from '../../internal/deferred.ts';
-import type { Random } from '../../internal/random.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
-import { AcceptQueue } from '../../transport/accept-queue.ts';
-import type { StreamConnection, StreamLayer } from '../../transport/stream-layer.ts';
+import { newDeferred } from '../../../internal/deferred.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import { RaftError } from '../../../raft/errors.ts';
+import { AcceptQueue } from '../../../transport/stream/accept-queue.ts';
+import type { StreamConnection, StreamLayer } from '../../../transport/stream/stream-layer.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import type { SimNetwork } from './network.ts';
 import { FIRST_RETRY_MS, SimConnection } from './sim-connection.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** How often a process cannot accept a connection at first: it has too many files open. */
 const FAILS_TO_ACCEPT = 0.01;

@@ -1,8 +1,8 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { Channel } from '../../internal/channel.ts';
-import { newDeferred } from '../../internal/deferred.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { asError, ErrTransportShutdown } from '../../raft/errors.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import { newDeferred } from '../../../internal/deferred.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import { asError, ErrTransportShutdown } from '../../../raft/errors.ts';
 import {
   type AppendEntriesRequest,
   AppendEntriesResponse,
@@ -17,7 +17,7 @@ import {
   type RPCRequest,
   type TimeoutNowRequest,
   TimeoutNowResponse,
-} from '../../raft/messages.ts';
+} from '../../../raft/ports/messages.ts';
 import {
   type AppendPipeline,
   type PeerName,
@@ -27,13 +27,13 @@ import {
   type WithClose,
   type WithDisconnectHandler,
   type WithPreVote,
-} from '../../raft/transport.ts';
-import { expected } from '../../transport/inmem-transport.ts';
+} from '../../../raft/ports/transport.ts';
+import { expected } from '../../../transport/inmem-transport.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import { copyMessage } from './copy-message.ts';
 import type { Endpoint, SimNetwork } from './network.ts';
 import { SimPipeline } from './sim-pipeline.ts';
 import { SnapshotStream } from './snapshot-stream.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 const CONSUMER_CAPACITY = 64;
 

@@ -1,8 +1,8 @@
-import { copyBytes } from '../../internal/bytes.ts';
-import { Channel } from '../../internal/channel.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
+import { copyBytes } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import type { SimProcess } from '../world/scheduler.ts';
 import type { SimNetwork } from './network.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** From where to where something goes. */
 export interface Route {

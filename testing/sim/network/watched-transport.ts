@@ -1,9 +1,9 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { Channel } from '../../internal/channel.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { codeOf } from '../../raft/errors.ts';
-import type { LogFields, Logger } from '../../raft/logger.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import type { LogFields, Logger } from '../../../internal/log/logger.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import { codeOf } from '../../../raft/errors.ts';
 import {
   AppendEntriesRequest,
   type AppendEntriesResponse,
@@ -18,16 +18,16 @@ import {
   type RPCRequest,
   TimeoutNowRequest,
   type TimeoutNowResponse,
-} from '../../raft/messages.ts';
-import { type AppendPipeline, RPC } from '../../raft/transport.ts';
-import { NetworkTransport } from '../../transport/network-transport.ts';
-import type { StreamConnection } from '../../transport/stream-layer.ts';
+} from '../../../raft/ports/messages.ts';
+import { type AppendPipeline, RPC } from '../../../raft/ports/transport.ts';
+import { NetworkTransport } from '../../../transport/network/network-transport.ts';
+import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
+import type { SimProcess } from '../world/scheduler.ts';
+import { drawTransportLimits } from '../world/small-limits.ts';
 import { RequestSequence } from './delivery-check.ts';
 import type { Endpoint, SimNetwork } from './network.ts';
 import { SimStreamLayer } from './sim-stream-layer.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from './sim-transport.ts';
-import { drawTransportLimits } from './small-limits.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /**
  * A fault can have effects for this long: a late message, a connection that was cut.

@@ -1,16 +1,16 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { Configuration, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
-import { type Log, LogType } from '../../raft/log.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/messages.ts';
-import { RaftState, raftStateToString } from '../../raft/state.ts';
-import { RPC, type RPCResponse } from '../../raft/transport.ts';
-import type { CrashKind } from './disk.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { Configuration, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
+import { RPC, type RPCResponse } from '../../../raft/ports/transport.ts';
+import { RaftState, raftStateToString } from '../../../raft/state.ts';
+import type { CrashKind } from '../disk/disk.ts';
 import { oneOf } from './one-of.ts';
+import type { SimProcess } from './scheduler.ts';
 import type { World } from './sim-node.ts';
 import { SimNode } from './sim-node.ts';
-import type { SimProcess } from './virtual-clock.ts';
 
 /** How long a node that stopped by itself may still answer requests before it is restarted. */
 const RETIREMENT_MS = 400;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { concatBytes, utf8 } from '../../internal/bytes.ts';
-import { ZERO_TIME } from '../../internal/timestamp.ts';
-import { type Log, LogType } from '../../raft/log.ts';
-import type { SnapshotSink } from '../../raft/snapshot.ts';
+import { concatBytes, utf8 } from '../../../internal/bytes.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import type { SnapshotSink } from '../../../raft/ports/snapshot.ts';
 import { BatchingSimFSM, type FSMState, SimFSM } from './fsm.ts';
 
 const watcher = { applied() {}, restored() {} };

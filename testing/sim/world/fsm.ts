@@ -1,10 +1,10 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { isPromiseLike } from '../../internal/deferred.ts';
-import type { BatchingFSM, CheckingFSM, FSMSnapshot } from '../../raft/fsm.ts';
-import { type Log, LogType, type MaybePromise } from '../../raft/log.ts';
-import type { SnapshotSink } from '../../raft/snapshot.ts';
-import { type CowMapSnapshot, newCowMap } from '../../snapshot/cow-map.ts';
-import type { KeyValueInput, KeyValueOutput } from '../check/index.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import { isPromiseLike } from '../../../internal/deferred.ts';
+import type { BatchingFSM, CheckingFSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
+import { type Log, LogType, type MaybePromise } from '../../../raft/ports/log.ts';
+import type { SnapshotSink } from '../../../raft/ports/snapshot.ts';
+import { type CowMapSnapshot, newCowMap } from '../../../snapshot/cow-map.ts';
+import type { KeyValueInput, KeyValueOutput } from '../../check/index.ts';
 import { hashBytes, hashText } from './trace.ts';
 
 /** What a state machine is after an index: two of them agree when all of this is equal. */

@@ -1,11 +1,11 @@
-import type { MaybePromise } from '../../raft/log.ts';
-import type { SnapshotStore } from '../../raft/snapshot.ts';
+import type { MaybePromise } from '../../../raft/ports/log.ts';
+import type { SnapshotStore } from '../../../raft/ports/snapshot.ts';
 import {
   type AtomicStableStore,
   isAtomicStable,
   KEY_CLUSTER_ID,
   type StableStore,
-} from '../../raft/stable.ts';
+} from '../../../raft/ports/stable.ts';
 
 /** A placeholder cluster ID: with it, such a node neither adopts one nor creates one. */
 const NO_CLUSTER = new TextEncoder().encode('old');

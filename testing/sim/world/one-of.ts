@@ -1,4 +1,4 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 
 /** Draws one of some things; `undefined` when there is none. */
 export function oneOf<T>(random: Random, items: readonly [T, ...T[]]): T;

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { seededRandom } from '../../internal/random.ts';
+import { seededRandom } from '../../../internal/random.ts';
 import { enterPlatform, leavePlatform, onPlatform } from './platform.ts';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
+import { Scheduler, SimProcess } from './scheduler.ts';
 
 function setUp(seed = 1) {
   const scheduler = new Scheduler(leavePlatform);

@@ -1,5 +1,5 @@
-import type { Clock } from '../../internal/clock.ts';
-import type { Random } from '../../internal/random.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 
 /** What the globals of the platform answer while code of one simulated process runs. */
 export interface Platform {

@@ -1,9 +1,9 @@
-import type { Random } from '../../internal/random.ts';
-import { type Config, DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from '../../raft/config.ts';
-import type { Limits } from '../../raft/runtime/limits.ts';
-import { TRANSPORT_LIMITS } from '../../transport/transport-limits.ts';
-import type { DiskSpeed } from './disk.ts';
-import type { DelaySpread } from './network.ts';
+import type { Random } from '../../../internal/random.ts';
+import { type Config, DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from '../../../raft/config.ts';
+import type { Limits } from '../../../raft/runtime/limits.ts';
+import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
+import type { DiskSpeed } from '../disk/disk.ts';
+import type { DelaySpread } from '../network/network.ts';
 import { oneOf } from './one-of.ts';
 import { drawLimits, drawNewerLimits } from './small-limits.ts';
 

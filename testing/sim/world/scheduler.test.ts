@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Scheduler, SimProcess } from './virtual-clock.ts';
+import { Scheduler, SimProcess } from './scheduler.ts';
 
 function setUp() {
   const scheduler = new Scheduler();

@@ -3,8 +3,8 @@ import {
   clampDelayMs,
   newMessageTurns,
   type TimerHandle,
-} from '../../internal/clock.ts';
-import { Timestamp } from '../../internal/timestamp.ts';
+} from '../../../internal/time/clock.ts';
+import { Timestamp } from '../../../internal/time/timestamp.ts';
 import { EventQueue, type QueuedEvent } from './event-queue.ts';
 
 /** The wall clock shows this at virtual time 0. */

@@ -1,6 +1,6 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { LIMITS, type Limits } from '../../raft/runtime/limits.ts';
-import { TRANSPORT_LIMITS, type TransportLimits } from '../../transport/transport-limits.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { LIMITS, type Limits } from '../../../raft/runtime/limits.ts';
+import { TRANSPORT_LIMITS, type TransportLimits } from '../../../transport/transport-limits.ts';
 import { oneOf } from './one-of.ts';
 import type { Profile } from './profile.ts';
 

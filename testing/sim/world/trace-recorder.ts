@@ -1,9 +1,9 @@
-import { utf8ToString } from '../../internal/bytes.ts';
-import { logTypeToString } from '../../raft/log.ts';
-import type { RPCReply, RPCRequest } from '../../raft/messages.ts';
-import { describeMessage } from './copy-message.ts';
-import type { DiskWrite } from './disk-image.ts';
-import type { NodeView, Watcher } from './invariant-checker.ts';
+import { utf8ToString } from '../../../internal/bytes.ts';
+import { logTypeToString } from '../../../raft/ports/log.ts';
+import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
+import type { NodeView, Watcher } from '../checker/invariant-checker.ts';
+import type { DiskWrite } from '../disk/disk-image.ts';
+import { describeMessage } from '../network/copy-message.ts';
 import type { Trace } from './trace.ts';
 
 /** Writes down who did what. */

@@ -1,5 +1,5 @@
 // Program gossip runs one member of hashicorp/memberlist. It is driven line by line over standard
-// input and output, and is the counterpart of interop/gossip/peer.ts.
+// input and output, and is the counterpart of dev/interop/gossip/peer.ts.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Program peer runs one node of hashicorp/raft with a key-value state machine. It is driven line by
-// line over standard input and output, and is the counterpart of interop/peer.ts.
+// line over standard input and output, and is the counterpart of dev/processes/peer/main.ts.
 package main
 
 import (

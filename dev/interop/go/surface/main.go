@@ -3,7 +3,7 @@
 // each error. It fails when the list lacks a name or has one too many, so that the list is the whole
 // of the package. What else an entry says, such as our name for it, is left as it is.
 //
-//	go run . ../../../testing/surface/api-surface.json
+//	go run . ../../../parity/api-surface.json
 package main
 
 import (

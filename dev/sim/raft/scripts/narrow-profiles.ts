@@ -1,7 +1,7 @@
-import { DEFAULT_MAX_COMMAND_BYTES } from '../../raft/config.ts';
-import { LIMITS } from '../../raft/runtime/limits.ts';
-import type { FaultKind } from './fault-kinds.ts';
-import type { Profile } from './profile.ts';
+import { DEFAULT_MAX_COMMAND_BYTES } from '../../../../raft/config.ts';
+import { LIMITS } from '../../../../raft/runtime/limits.ts';
+import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
+import type { Profile } from '../../../../testing/sim/world/profile.ts';
 
 /** Nothing but servers that cannot reach each other, or are late. */
 export const DIVIDED: readonly FaultKind[] = ['isolate', 'split', 'one-way', 'pause'];

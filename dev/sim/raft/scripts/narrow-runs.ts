@@ -1,6 +1,9 @@
-import { seededRandom } from '../../internal/random.ts';
-import { LIMITS } from '../../raft/runtime/limits.ts';
-import type { FaultKind } from './fault-kinds.ts';
+import { seededRandom } from '../../../../internal/random.ts';
+import { LIMITS } from '../../../../raft/runtime/limits.ts';
+import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
+import type { Profile } from '../../../../testing/sim/world/profile.ts';
+import { hashText } from '../../../../testing/sim/world/trace.ts';
+import type { SimulationOptions } from '../run-options.ts';
 import {
   BARE_LOGS,
   CHANGES,
@@ -30,7 +33,6 @@ import {
   putBackTheLeader,
   wipeTheFounder,
 } from './old-disks.ts';
-import type { Profile } from './profile.ts';
 import {
   giveUpRestores,
   readDuringRestores,
@@ -40,7 +42,6 @@ import {
   restoreOnSlowDisk,
   restoreTwiceAlone,
 } from './restore-scripts.ts';
-import type { SimulationOptions } from './run-options.ts';
 import {
   answerLate,
   delayAnswers,
@@ -65,7 +66,6 @@ import {
   restartAll,
   restartWithDamage,
 } from './store-scripts.ts';
-import { hashText } from './trace.ts';
 import { transferBackAndForth, transferPastASlowDisk } from './transfer-scripts.ts';
 
 /** What a narrow run fixes; the rest is drawn as in any other run. */

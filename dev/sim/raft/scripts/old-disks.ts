@@ -1,8 +1,8 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { SimCluster } from './cluster.ts';
-import { DiskImage } from './disk-image.ts';
-import { flood } from './fault.ts';
-import type { SimNode } from './sim-node.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
+import { flood } from '../../../../testing/sim/faults/strike.ts';
+import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
 /** How long the load lasts in a run with {@link wipeTheFounder}. */
 export const FOUNDER_RUN_MS = 4000;

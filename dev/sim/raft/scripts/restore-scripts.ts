@@ -1,11 +1,11 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { votersOf } from '../../raft/configuration.ts';
-import { type CallLimit, UNLIMITED } from './calls.ts';
-import type { SimCluster } from './cluster.ts';
-import { flood, isolate, partition } from './fault.ts';
-import { endOf, endOfSnapshot } from './plain-rules.ts';
-import type { SimNode } from './sim-node.ts';
-import { newUserState } from './user-restore.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import { votersOf } from '../../../../raft/configuration.ts';
+import { endOf, endOfSnapshot } from '../../../../testing/sim/checker/plain-rules.ts';
+import { type CallLimit, UNLIMITED } from '../../../../testing/sim/clients/calls.ts';
+import { newUserState } from '../../../../testing/sim/clients/user-restore.ts';
+import { flood, isolate, partition } from '../../../../testing/sim/faults/strike.ts';
+import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
 /**
  * A user replaces the state of a cluster through its leader.

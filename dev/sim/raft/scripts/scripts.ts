@@ -1,11 +1,11 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { type Random, randomInteger } from '../../internal/random.ts';
-import type { RaftNode } from '../../raft/node.ts';
-import type { SimCluster } from './cluster.ts';
-import { flood, isolate, partition } from './fault.ts';
-import { Moments } from './moments.ts';
-import { isVoter } from './plain-rules.ts';
-import type { SimNode } from './sim-node.ts';
+import { utf8 } from '../../../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { RaftNode } from '../../../../raft/node.ts';
+import { isVoter } from '../../../../testing/sim/checker/plain-rules.ts';
+import { Moments } from '../../../../testing/sim/faults/moments.ts';
+import { flood, isolate, partition } from '../../../../testing/sim/faults/strike.ts';
+import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
 /**
  * Three times the leader is cut off just as it gets many commands, which nobody else will ever see;

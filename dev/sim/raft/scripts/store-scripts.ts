@@ -1,12 +1,12 @@
-import { type Random, randomInteger } from '../../internal/random.ts';
-import { UNLIMITED } from './calls.ts';
-import type { SimCluster } from './cluster.ts';
-import { damageEntry } from './damage.ts';
-import type { DiskWrite } from './disk-image.ts';
-import { oneOf } from './one-of.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import { UNLIMITED } from '../../../../testing/sim/clients/calls.ts';
+import { newUserState } from '../../../../testing/sim/clients/user-restore.ts';
+import { damageEntry } from '../../../../testing/sim/disk/damage.ts';
+import type { DiskWrite } from '../../../../testing/sim/disk/disk-image.ts';
+import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import { orphanChanges } from './scripts.ts';
-import type { SimNode } from './sim-node.ts';
-import { newUserState } from './user-restore.ts';
 
 /** Scripts of this file do nothing later than this, so that their runs end in time. */
 const END_MS = 1900;

@@ -1,6 +1,6 @@
-import { hasVote } from '../../raft/configuration.ts';
-import type { SimCluster } from './cluster.ts';
-import { flood } from './fault.ts';
+import { hasVote } from '../../../../raft/configuration.ts';
+import { flood } from '../../../../testing/sim/faults/strike.ts';
+import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 
 /** So slow that requests of several leaders arrive during one write. */
 const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };

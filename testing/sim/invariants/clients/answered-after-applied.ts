@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A server acknowledges a command only after its own state machine has applied it. */
 export const answeredAfterApplied: Invariant = {

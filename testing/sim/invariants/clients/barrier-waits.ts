@@ -1,5 +1,5 @@
-import { LogType } from '../../../raft/log.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * A barrier is answered when it is committed, as the entry that it is, and when its node has

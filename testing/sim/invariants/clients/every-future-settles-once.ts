@@ -1,4 +1,4 @@
-import type { Invariant, Question } from '../invariant-checker.ts';
+import type { Invariant, Question } from '../../checker/invariant-checker.ts';
 
 /**
  * Whatever is asked of a node that lives on is answered, once. Questions to a process that was

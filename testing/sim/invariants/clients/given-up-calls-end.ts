@@ -1,4 +1,4 @@
-import type { Invariant, Question } from '../invariant-checker.ts';
+import type { Invariant, Question } from '../../checker/invariant-checker.ts';
 
 /** A call whose signal is aborted ends at once, however often the signal was used before. */
 export const givenUpCallsEnd: Invariant = {

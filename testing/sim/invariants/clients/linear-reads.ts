@@ -1,6 +1,6 @@
-import type { ServerID } from '../../../raft/configuration.ts';
-import type { Facts } from '../facts.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { ServerID } from '../../../../raft/configuration.ts';
+import type { Facts } from '../../checker/facts.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /** True when the server has all up to this index on its disk, in a log or in a snapshot. */
 function holds(facts: Facts, id: ServerID, index: number): boolean {

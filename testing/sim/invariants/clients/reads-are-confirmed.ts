@@ -1,5 +1,5 @@
-import type { Facts } from '../facts.ts';
-import type { Invariant, NodeView, Question } from '../invariant-checker.ts';
+import type { Facts } from '../../checker/facts.ts';
+import type { Invariant, NodeView, Question } from '../../checker/invariant-checker.ts';
 
 /** The calls that a leader answers only after a quorum has confirmed its leadership. */
 const CONFIRMED: ReadonlySet<string> = new Set(['read', 'verify']);

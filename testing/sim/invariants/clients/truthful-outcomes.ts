@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../../internal/bytes.ts';
-import { LogType } from '../../../raft/log.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { utf8ToString } from '../../../../internal/bytes.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * What a client is told of a command is true: "applied" is committed at that index, "not-applied"

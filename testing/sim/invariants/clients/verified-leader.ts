@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A server that is confirmed as leader was not deposed by a newer leader before the call. */
 export const verifiedLeader: Invariant = {

@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../../internal/bytes.ts';
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import { utf8ToString } from '../../../../internal/bytes.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /** The newest request that a server has answered as a follower. */
 interface Heard {

@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A leader has the votes of a majority: given in its term, to it, each by a server that counts. */
 export const electedByMajority: Invariant = {

@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** At most one leader in a term. */
 export const electionSafety: Invariant = {

@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * Every elected leader has all entries that were committed in earlier terms. A late leader is

@@ -1,7 +1,7 @@
-import { RaftState } from '../../../raft/state.ts';
-import type { Facts } from '../facts.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { reachedByMajority } from '../plain-rules.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Facts } from '../../checker/facts.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { reachedByMajority } from '../../checker/plain-rules.ts';
 
 /** A leader checks its lease when it may expire, and again this much later. */
 const LOOK_AGAIN_MS = 10;

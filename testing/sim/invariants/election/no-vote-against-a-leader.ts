@@ -1,5 +1,5 @@
-import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { bytesEqual, utf8ToString } from '../../../../internal/bytes.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 interface Heard {
   readonly term: number;

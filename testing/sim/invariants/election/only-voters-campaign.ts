@@ -1,5 +1,5 @@
-import type { Invariant } from '../invariant-checker.ts';
-import { isVoter } from '../plain-rules.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import { isVoter } from '../../checker/plain-rules.ts';
 
 /**
  * Only a server with a vote starts an election: a vote in the latest configuration of its log, or

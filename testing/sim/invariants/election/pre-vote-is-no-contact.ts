@@ -1,5 +1,5 @@
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** The times that a node reports are exact to one millisecond. */
 const ROUNDING_MS = 1;

@@ -1,4 +1,4 @@
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /**
  * A server that has named a term, to candidates or in an answer, names no older one afterwards, and

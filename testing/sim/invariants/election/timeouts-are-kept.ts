@@ -1,4 +1,4 @@
-import type { Invariant, Question } from '../invariant-checker.ts';
+import type { Invariant, Question } from '../../checker/invariant-checker.ts';
 
 /** A timer may fire this late. */
 const SLACK_MS = 20;

@@ -1,5 +1,5 @@
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { endOf, isUpToDate } from '../plain-rules.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { endOf, isUpToDate } from '../../checker/plain-rules.ts';
 
 interface Claim {
   readonly lastLogIndex: number;

@@ -1,6 +1,6 @@
-import type { RPCRequest } from '../../../raft/messages.ts';
-import type { DiskWrite } from '../disk-image.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { RPCRequest } from '../../../../raft/ports/messages.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { DiskWrite } from '../../disk/disk-image.ts';
 
 /** The first entry that a write takes from a log, and that no snapshot covers. */
 function firstTaken({ disk }: NodeView, write: DiskWrite): number {

@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * The entry at a server's commit index is the committed one. A follower that adopted its leader's

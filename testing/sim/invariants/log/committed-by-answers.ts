@@ -1,5 +1,5 @@
-import { LogType } from '../../../raft/log.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /**
  * A leader commits what a majority has acknowledged to it, in its own term. What a server had

@@ -1,6 +1,6 @@
-import type { DiskWrite } from '../disk-image.ts';
-import type { Facts } from '../facts.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { Facts } from '../../checker/facts.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { DiskWrite } from '../../disk/disk-image.ts';
 
 /** The highest index that `write` would take from the disk, 0 for none. */
 function highestTaken(node: NodeView, write: DiskWrite): number {

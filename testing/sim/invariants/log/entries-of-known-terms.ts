@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * A server that stores an entry is in its term, or in a newer one. Otherwise it could vote in the

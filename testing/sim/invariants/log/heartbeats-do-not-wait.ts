@@ -1,5 +1,5 @@
-import type { AppendEntriesRequest, RPCRequest } from '../../../raft/messages.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import type { AppendEntriesRequest, RPCRequest } from '../../../../raft/ports/messages.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** An answer may take this long where nothing holds it up. */
 const SLACK_MS = 1;

@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * A leader never overwrites or deletes an entry of its own log, except for a head that a snapshot

@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** No index is missing between the snapshot and the log of a disk, or within the log. */
 export const logWithoutHoles: Invariant = {

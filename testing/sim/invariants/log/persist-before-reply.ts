@@ -1,11 +1,11 @@
-import { bytesEqual } from '../../../internal/bytes.ts';
+import { bytesEqual } from '../../../../internal/bytes.ts';
 import type {
   AppendEntriesRequest,
   InstallSnapshotRequest,
   RequestVoteRequest,
-} from '../../../raft/messages.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { isVoter, type LogEnd } from '../plain-rules.ts';
+} from '../../../../raft/ports/messages.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { isVoter, type LogEnd } from '../../checker/plain-rules.ts';
 
 /** Why a vote may not be given yet, `null` when it may. */
 function unkeptVote(node: NodeView, request: RequestVoteRequest): string | null {

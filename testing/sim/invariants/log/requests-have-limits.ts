@@ -1,9 +1,9 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A request has no more entries and bytes than are allowed, but always room for one entry. */
 export const requestsHaveLimits: Invariant = {
   name: 'requests-have-limits',
-  source: 'hashicorp/raft v1.7.3, Config.MaxAppendEntries; docs/rules.md, rule 14',
+  source: 'hashicorp/raft v1.7.3, Config.MaxAppendEntries; docs/maintainers/rules.md, rule 14',
   watch(_facts, violated) {
     return {
       requestSent({ id, profile }, request) {

@@ -1,5 +1,5 @@
-import { LogType } from '../../../raft/log.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /**
  * The first entry of a leader's term is a no-op. It commits what earlier leaders have left; until

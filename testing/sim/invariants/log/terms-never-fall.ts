@@ -1,4 +1,4 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** No entry of a log has an older term than the entry, or the snapshot, before it. */
 export const termsNeverFall: Invariant = {

@@ -1,7 +1,7 @@
-import { RaftState } from '../../../raft/state.ts';
-import { isMemberChange } from '../client-requests.ts';
-import type { Facts } from '../facts.ts';
-import type { Invariant, NodeView, Question } from '../invariant-checker.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Facts } from '../../checker/facts.ts';
+import type { Invariant, NodeView, Question } from '../../checker/invariant-checker.ts';
+import { isMemberChange } from '../../clients/client-requests.ts';
 
 /** True when nothing is there that a change of the membership has to wait for. */
 function isFree(facts: Facts, node: NodeView): boolean {

@@ -1,9 +1,9 @@
-import type { ServerID } from '../../../raft/configuration.ts';
-import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
-import { type Log, LogType } from '../../../raft/log.ts';
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { isVoter, voterIDs } from '../plain-rules.ts';
+import type { ServerID } from '../../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
+import { type Log, LogType } from '../../../../raft/ports/log.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { isVoter, voterIDs } from '../../checker/plain-rules.ts';
 
 /** The entries that a leader has appended in its term. */
 interface Appended {

@@ -1,7 +1,7 @@
-import type { Configuration, Server } from '../../../raft/configuration.ts';
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { describeServers } from '../plain-rules.ts';
+import type { Configuration, Server } from '../../../../raft/configuration.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { describeServers } from '../../checker/plain-rules.ts';
 
 function isLeader({ raft }: NodeView): boolean {
   return raft?.state() === RaftState.Leader;

@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../../internal/bytes.ts';
-import type { RPCHeader } from '../../../raft/messages.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import { utf8ToString } from '../../../../internal/bytes.ts';
+import type { RPCHeader } from '../../../../raft/ports/messages.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /**
  * Servers that name a cluster in their messages all name the same one: members with different IDs

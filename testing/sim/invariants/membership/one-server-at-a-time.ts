@@ -1,8 +1,8 @@
-import type { Configuration } from '../../../raft/configuration.ts';
-import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
-import { type Log, LogType } from '../../../raft/log.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { isVoter, voterIDs } from '../plain-rules.ts';
+import type { Configuration } from '../../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
+import { type Log, LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { isVoter, voterIDs } from '../../checker/plain-rules.ts';
 
 /** How many servers have a vote in one of the two configurations only. */
 function votersThatDiffer(one: Configuration, other: Configuration): number {

@@ -1,5 +1,5 @@
-import { LogType } from '../../../raft/log.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /** No log gets a membership change while the change before it is not committed. */
 export const oneUncommittedConfiguration: Invariant = {

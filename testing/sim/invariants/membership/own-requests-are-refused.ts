@@ -1,5 +1,5 @@
-import { utf8ToString } from '../../../internal/bytes.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { utf8ToString } from '../../../../internal/bytes.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A server that hears its own request, because an address leads back to it, does not obey it. */
 export const ownRequestsAreRefused: Invariant = {

@@ -1,6 +1,6 @@
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant } from '../invariant-checker.ts';
-import { isVoter } from '../plain-rules.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import { isVoter } from '../../checker/plain-rules.ts';
 
 /** How often leaders are looked at. */
 const LOOK_EVERY_MS = 50;

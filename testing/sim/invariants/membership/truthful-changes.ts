@@ -1,10 +1,10 @@
-import type { Configuration, ServerID } from '../../../raft/configuration.ts';
-import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
-import { LogType } from '../../../raft/log.ts';
-import type { ChangeMade, MemberChange } from '../client-requests.ts';
-import { IN_SNAPSHOT } from '../facts.ts';
-import type { Invariant } from '../invariant-checker.ts';
-import { isMember, isVoter } from '../plain-rules.ts';
+import type { Configuration, ServerID } from '../../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import { IN_SNAPSHOT } from '../../checker/facts.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import { isMember, isVoter } from '../../checker/plain-rules.ts';
+import type { ChangeMade, MemberChange } from '../../clients/client-requests.ts';
 
 /** What must be true of a server after each change. */
 const results: Readonly<Record<MemberChange, (of: Configuration, id: ServerID) => boolean>> = {

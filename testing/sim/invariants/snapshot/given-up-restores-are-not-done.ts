@@ -1,5 +1,5 @@
-import type { FSMState } from '../fsm.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { FSMState } from '../../world/fsm.ts';
 
 /** A restore that fails with one of these errors has changed nothing. */
 const NOT_DONE = /^(ERR_ENQUEUE_TIMEOUT|ERR_SNAPSHOT)\b/;

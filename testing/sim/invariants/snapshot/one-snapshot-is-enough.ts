@@ -1,8 +1,8 @@
-import type { Configuration } from '../../../raft/configuration.ts';
-import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
-import { LogType } from '../../../raft/log.ts';
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { Configuration } from '../../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /** A fault may make a follower need a second snapshot. */
 const MAX_IN_A_ROW = 3;

@@ -1,6 +1,6 @@
-import type { FSMState } from '../fsm.ts';
-import type { Invariant } from '../invariant-checker.ts';
-import { stateIn } from '../snapshot-state.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import { stateIn } from '../../checker/snapshot-state.ts';
+import type { FSMState } from '../../world/fsm.ts';
 
 /**
  * The state that a snapshot brings is the state that replaying the log up to its index gives, or

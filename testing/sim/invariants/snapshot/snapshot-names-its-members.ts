@@ -1,6 +1,6 @@
-import type { SnapshotMeta } from '../../../raft/snapshot.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { describeServers } from '../plain-rules.ts';
+import type { SnapshotMeta } from '../../../../raft/ports/snapshot.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { describeServers } from '../../checker/plain-rules.ts';
 
 interface Written {
   readonly node: NodeView;

@@ -1,6 +1,6 @@
-import { RaftState } from '../../../raft/state.ts';
-import { SLOW_WRITE_MS } from '../delays.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { SLOW_WRITE_MS } from '../../world/delays.ts';
 
 /** The time between two snapshots is drawn from one interval to two; the third is for taking it. */
 const MAX_INTERVALS = 3;

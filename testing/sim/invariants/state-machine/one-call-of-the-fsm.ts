@@ -1,9 +1,10 @@
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A state machine is called again only when its last call has returned. */
 export const oneCallOfTheFSM: Invariant = {
   name: 'one-call-of-the-fsm',
-  source: 'hashicorp/raft v1.7.3, runFSM (one goroutine makes all calls); docs/behaviour.md, S140',
+  source:
+    'hashicorp/raft v1.7.3, runFSM (one goroutine makes all calls); docs/maintainers/behaviour.md, S140',
   watch(_facts, violated) {
     return {
       overlapped({ id }, call, running) {

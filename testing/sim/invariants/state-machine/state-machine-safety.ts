@@ -1,6 +1,6 @@
-import type { FSMState } from '../fsm.ts';
-import type { Invariant } from '../invariant-checker.ts';
-import { hashBytes } from '../trace.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { FSMState } from '../../world/fsm.ts';
+import { hashBytes } from '../../world/trace.ts';
 
 interface Applied {
   readonly term: number;

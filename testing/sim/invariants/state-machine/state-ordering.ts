@@ -1,5 +1,5 @@
-import { LogType } from '../../../raft/log.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { LogType } from '../../../../raft/ports/log.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A state machine is given every committed command once, in log order, without a gap. */
 export const stateOrdering: Invariant = {

@@ -1,5 +1,5 @@
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** A node that reads damaged data stops in the same tick; this is the time for its shutdown. */
 const GRACE_MS = 50;

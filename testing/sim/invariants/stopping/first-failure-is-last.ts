@@ -1,4 +1,4 @@
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /**
  * A node whose disk has failed it once writes, sends and answers nothing more: the failed write may

@@ -1,5 +1,5 @@
-import { RaftState } from '../../../raft/state.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
 
 /** `Config.diskTimeout` of the simulated nodes is 10 s; the rest is for those who stop the node. */
 const LIMIT_MS = 11_000;

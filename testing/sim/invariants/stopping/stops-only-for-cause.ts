@@ -1,5 +1,5 @@
-import type { Invariant } from '../invariant-checker.ts';
-import { isMember } from '../plain-rules.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import { isMember } from '../../checker/plain-rules.ts';
 
 /**
  * A node stops by itself when it was removed, or when its disk has failed it or shows damage; never

@@ -1,5 +1,5 @@
-import { MAX_FAULT_MS, MAX_JOURNEY_MS } from '../delays.ts';
-import type { Invariant } from '../invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import { MAX_FAULT_MS, MAX_JOURNEY_MS } from '../../world/delays.ts';
 
 /**
  * After a transfer has succeeded or failed, it no longer causes an election. The request to take

@@ -1,4 +1,4 @@
-import type { Invariant, NodeView } from '../invariant-checker.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
 
 /** A transfer that a leader has started. */
 interface Told {

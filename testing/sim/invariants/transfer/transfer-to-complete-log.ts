@@ -1,6 +1,6 @@
-import { utf8ToString } from '../../../internal/bytes.ts';
-import type { Invariant, NodeView } from '../invariant-checker.ts';
-import { endOf } from '../plain-rules.ts';
+import { utf8ToString } from '../../../../internal/bytes.ts';
+import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import { endOf } from '../../checker/plain-rules.ts';
 
 /**
  * A leader tells a server to take over only when that server's disk has the leader's whole log. It

@@ -1,0 +1,37 @@
+/**
+ * How much code there is: `npm run size -- [FOLDER...]`. It counts files, and lines with code on
+ * them, without tests, comments, blank lines and imports.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import process from 'node:process';
+import ts from 'typescript';
+
+const FOLDERS =
+  'raft transport store snapshot observer internal replica gossip autopilot cli testing dev';
+
+function codeLines(text: string): number {
+  const file = ts.createSourceFile('', text, ts.ScriptTarget.Latest, true);
+  const lines = new Set<number>();
+  const visit = (node: ts.Node): void => {
+    if (ts.isImportDeclaration(node) || ts.isJSDoc(node)) return;
+    const parts = node.getChildren(file);
+    for (const part of parts) visit(part);
+    if (parts.length > 0 || node.getWidth(file) === 0) return;
+    const first = file.getLineAndCharacterOfPosition(node.getStart(file)).line;
+    const last = file.getLineAndCharacterOfPosition(node.getEnd()).line;
+    for (let line = first; line <= last; line += 1) lines.add(line);
+  };
+  visit(file);
+  return lines.size;
+}
+
+const named = process.argv.slice(2);
+console.log(`${'files'.padStart(24)}${'code lines'.padStart(12)}`);
+for (const folder of named.length > 0 ? named : FOLDERS.split(' ')) {
+  const counts = readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts') && !name.endsWith('.test.ts'))
+    .map((name) => codeLines(readFileSync(join(folder, name), 'utf8')));
+  const lines = counts.reduce((sum, count) => sum + count, 0).toLocaleString('en');
+  console.log(`${folder.padEnd(18)}${String(counts.length).padStart(6)}${lines.padStart(12)}`);
+}

@@ -1,0 +1,51 @@
+import { hasMethod } from './has-method.ts';
+import { RaftError } from './raft-error.ts';
+
+/** Describes a value for an error message: its type, and the value if that is short. */
+export function describe(value: unknown): string {
+  if (value === null) return 'null';
+  if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object';
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, 40));
+  if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
+  return String(value);
+}
+
+/** Throws `ERR_INVALID_ARGUMENT`, with what was expected and what came. */
+export function throwInvalid(name: string, expected: string, value: unknown): never {
+  throw new RaftError(
+    'ERR_INVALID_ARGUMENT',
+    `${name} must be ${expected}, got ${describe(value)}`,
+  );
+}
+
+/** Throws unless `value` is bytes. */
+export function checkBytes(name: string, value: unknown): void {
+  if (!(value instanceof Uint8Array)) throwInvalid(name, 'a Uint8Array', value);
+}
+
+/** Throws unless `value` is an object. */
+export function checkObject(name: string, expected: string, value: unknown): void {
+  if (typeof value !== 'object' || value === null) throwInvalid(name, expected, value);
+}
+
+/** Throws unless `value` is an array. */
+export function checkArray(name: string, value: unknown): void {
+  if (!Array.isArray(value)) throwInvalid(name, 'an array', value);
+}
+
+/** Throws unless `value` has these methods. */
+export function checkMethods(name: string, value: unknown, methods: readonly string[]): void {
+  const missing = methods.find((method) => !hasMethod(value, method));
+  if (missing !== undefined) throwInvalid(name, `an object with ${missing}()`, value);
+}
+
+/** Throws unless `value` is a string. */
+export function checkString(name: string, value: unknown): void {
+  if (typeof value !== 'string') throwInvalid(name, 'a string', value);
+}
+
+/** Throws unless `value` looks like a stream of bytes. */
+export function checkStream(name: string, value: unknown): void {
+  if (typeof value === 'object' && value !== null && Symbol.asyncIterator in value) return;
+  throwInvalid(name, 'an AsyncIterable of Uint8Array', value);
+}

@@ -1,0 +1,19 @@
+/**
+ * Leaves out what is not needed: the last half of `items`, the first half, quarters, and at last
+ * single ones, as long as `isEnough` says so (Zeller and Hildebrandt, "Simplifying and Isolating
+ * Failure-Inducing Input", 2002).
+ */
+export async function fewest<T>(
+  items: readonly T[],
+  isEnough: (fewer: readonly T[]) => Promise<boolean>,
+): Promise<readonly T[]> {
+  let needed = items;
+  for (let size = Math.max(items.length >> 1, 1); needed.length > 0; size = size >> 1) {
+    for (let at = needed.length - size; at >= 0; at -= size) {
+      const fewer = [...needed.slice(0, at), ...needed.slice(at + size)];
+      if (await isEnough(fewer)) needed = fewer;
+    }
+    if (size <= 1) break;
+  }
+  return needed;
+}
