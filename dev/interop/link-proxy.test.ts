@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { LinkProxy } from './link-proxy.ts';
-import { closeClusters, startCluster } from './test-cluster.ts';
-import { waitFor } from './wait.ts';
+import { LinkProxy } from '../processes/cluster/link-proxy.ts';
+import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
 
