@@ -1,7 +1,5 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { testedBugs } from '../processes/e2e/planted-bugs.ts';
-import { plantedBugs } from '../processes/torture/planted-bugs.ts';
 import { replicaMutants } from '../sim/replica/mutants.ts';
 import { mutants } from './index.ts';
 import { editsOf } from './mutant.ts';
@@ -42,7 +40,7 @@ describe('a bug planted on purpose', () => {
   });
 
   it('finds its text in the code as it is', async () => {
-    for (const bug of [...mutants, ...replicaMutants, ...plantedBugs, ...testedBugs]) {
+    for (const bug of [...mutants, ...replicaMutants]) {
       for (const { file, find } of editsOf(bug)) {
         const text = await readFile(new URL(`../../${file}`, import.meta.url), 'utf8');
         expect(text.split(find).length - 1, `${bug.name}: ${find}`).toBe(1);

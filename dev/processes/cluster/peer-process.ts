@@ -9,12 +9,11 @@ export type Kind = 'go' | 'ts' | 'old-go';
 const GO_PEER = 'dev/interop/go/bin/peer';
 const REQUEST_LIMIT_MS = 120_000;
 
-/** The command line of a peer. `INTEROP_PEER` names another build of ours. */
+/** The command line of a peer. */
 function commandOf(kind: Kind): [string, ...string[]] {
   if (kind === 'go') return [GO_PEER];
   if (kind === 'old-go') return [`${GO_PEER}-before17`];
-  const { INTEROP_PEER = 'dist/dev/processes/peer/main.js' } = process.env;
-  return [process.execPath, INTEROP_PEER];
+  return [process.execPath, 'dist/dev/processes/peer/main.js'];
 }
 
 /** A reply, or an event. */

@@ -16,8 +16,6 @@ export interface TortureOptions {
   readonly seed: number;
   /** Names of faults. */
   readonly names: readonly string[];
-  /** Whether our nodes have a bug: then all nodes are ours, and their data do not stay. */
-  readonly isPlanted: boolean;
 }
 
 /** What was done. */
@@ -59,11 +57,9 @@ async function play(setup: Setup, options: TortureOptions): Promise<TortureRepor
 
 /** Tortures five nodes, one of them Go where its peer is built. @throws as `underLoad` */
 export function torture(options: TortureOptions): Promise<TortureReport> {
-  const { minutes, seed, isPlanted } = options;
-  const withGo = !isPlanted && existsSync('dev/interop/go/bin/peer');
+  const { minutes, seed } = options;
+  const withGo = existsSync('dev/interop/go/bin/peer');
   const nodes = withGo ? 'one node of five Go' : 'no Go';
   console.log(`torture: seed ${seed}, ${minutes} min, ${nodes}`);
-  return underLoad({ specs: specsOf(withGo), seed, keepsData: !isPlanted }, (setup) =>
-    play(setup, options),
-  );
+  return underLoad({ specs: specsOf(withGo), seed }, (setup) => play(setup, options));
 }

@@ -54,8 +54,6 @@ export interface LoadOptions {
   readonly seed: number;
   /** How many clients write and read; 6 unless told otherwise. */
   readonly clients?: number;
-  /** Whether the data stay when something is wrong; true unless told otherwise. */
-  readonly keepsData?: boolean;
 }
 
 /**
@@ -65,7 +63,7 @@ export interface LoadOptions {
  * @throws Violation when a rule of Raft is broken, Error when something else goes wrong
  */
 export async function underLoad<T>(
-  { specs, seed, clients: count, keepsData = true }: LoadOptions,
+  { specs, seed, clients: count }: LoadOptions,
   play: (setup: Setup) => Promise<T>,
 ): Promise<T> {
   const ready = specs.map((spec) =>
@@ -84,9 +82,8 @@ export async function underLoad<T>(
     return result;
   } finally {
     await clients.stop();
-    const keeps = keepsData && !isGood;
-    if (keeps) console.log(`the data stay in ${cluster.directory}; again: --seed ${seed}`);
-    await cluster.close(keeps);
+    if (!isGood) console.log(`the data stay in ${cluster.directory}; again: --seed ${seed}`);
+    await cluster.close(!isGood);
     await killChildren();
   }
 }
