@@ -65,7 +65,7 @@ describe('meta.json', () => {
     }
   });
 
-  it('is refused when an address and both of our keys are damaged (seed 733122740)', () => {
+  it('is refused when an address and both of our keys are damaged', () => {
     const { meta, crc } = decodeSnapshotMeta(GOLDEN);
     const damaged = encodeSnapshotMeta({ meta: { ...meta, clusterID: '0123456789abcdef' }, crc })
       .replace(':7002', ':7003')

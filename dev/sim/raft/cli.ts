@@ -4,7 +4,7 @@ import { BranchWatch } from '../branches.ts';
 import { gapsOf } from './coverage.ts';
 import { judgeNeedlessWork } from './needless-work.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
-import { shrink, testLine } from './shrink.ts';
+import { shrink } from './shrink.ts';
 import { describeFailure, runSimulation } from './simulator.ts';
 
 const USAGE =
@@ -95,8 +95,7 @@ async function report(options: SimulationOptions, flags: string): Promise<void> 
   if (shrunk === null) throw new Error(`seed ${options.seed} breaks no rule when it runs again`);
   const { result, runs } = shrunk;
   console.error(describeFailure(result, flags));
-  console.error(`${result.strikes.length} faults are needed, found in ${runs} runs; as a test:`);
-  console.error(testLine(shrunk.options, result.violation?.invariant ?? ''));
+  console.error(`${result.strikes.length} faults are needed, found in ${runs} runs`);
 }
 
 /** Runs seeds one after the other; stops at the first that breaks a rule. Gives the exit code. */

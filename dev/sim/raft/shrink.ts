@@ -31,15 +31,3 @@ export async function shrink(options: SimulationOptions): Promise<Shrunk | null>
   });
   return { options: { ...options, strikes }, result, runs };
 }
-
-/** A test that holds a failure, to be pasted where it belongs. */
-export function testLine(options: SimulationOptions, broken: string): string {
-  const { seed, nodes, durationMs, steps, strikes, profile = {} } = options;
-  const drawn = Object.keys(profile).length === 0;
-  const fixed = drawn ? {} : { profile };
-  const fields = JSON.stringify({ seed, nodes, durationMs, steps, strikes, ...fixed })
-    .replaceAll('"', '')
-    .replaceAll(':', ': ')
-    .replaceAll(',', ', ');
-  return `it('keeps ${broken} with seed ${seed}', () => runCleanly(${fields}));`;
-}

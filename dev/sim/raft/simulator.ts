@@ -5,11 +5,9 @@ import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker
 import { Workload } from '../../../testing/sim/clients/workload.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import {
-  addressFaults,
-  clientFaults,
   damageFaults,
   type FaultKind,
-  serviceFaults,
+  rareFaults,
   swarmFaults,
   waitingFaults,
 } from '../../../testing/sim/faults/fault-kinds.ts';
@@ -32,6 +30,8 @@ import { restoresNeedOperator } from './scripts/restore-scripts.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
 const DEFAULT_TRACE_LINES = 200;
+/** Share of the runs that have a given one of the rare faults. */
+const RARE_SHARE = 0.2;
 /**
  * Without faults a cluster makes progress within this many election timeouts, and the time limit of
  * a snapshot. Hunts have shown waits of 15 of them.
@@ -84,15 +84,16 @@ class Simulation {
     this.#checker.watch(this.#needless.watcher);
     const network = new SimNetwork(this.#scheduler, randomFor('network'), this.#checker);
     const { nodes } = options;
+    const random = randomFor('setup');
     const fixed = {
-      realTransport: randomFor('transport').next() < 0.5,
-      segmentBytes: drawSegmentBytes(randomFor('store')),
-      transportBytes: drawTransportBytes(randomFor('bytes in total')),
-      sharedName: options.faults === undefined && randomFor('name').next() < 0.2,
+      realTransport: random.next() < 0.5,
+      segmentBytes: drawSegmentBytes(random),
+      transportBytes: drawTransportBytes(random),
+      sharedName: options.faults === undefined && random.next() < 0.2,
       ...options.profile,
       ...(nodes === undefined ? {} : { nodes }),
     };
-    const profile = drawProfile(randomFor('profile'), fixed);
+    const profile = drawProfile(random, fixed);
     const worldWith = (neighbours: SimCluster | null): World => ({
       scheduler: this.#scheduler,
       network,
@@ -105,22 +106,14 @@ class Simulation {
     const world = worldWith(this.#neighbours?.cluster ?? null);
     this.#cluster = new SimCluster(world, randomFor('cluster'), (id) => randomFor(`node ${id}`));
     if (profile.sharedName) network.shareName(this.#cluster.nodes.map(({ address }) => address));
-    this.#workload = new Workload(this.#cluster, randomFor('workload'), randomFor('habits'));
-    // Newer kinds have random numbers of their own: so the other faults of a seed stay what they
-    // were.
-    const swarm = drawSwarm<FaultKind>(randomFor('swarm'), swarmFaults);
-    const drawApart = (name: string, kinds: readonly FaultKind[], share: number) => {
-      const random = randomFor(name);
-      return kinds.filter(() => random.next() < share);
-    };
+    this.#workload = new Workload(this.#cluster, randomFor('workload'));
+    const swarm = drawSwarm<FaultKind>(random, swarmFaults);
     const kinds = options.faults ?? [
       ...swarm.kinds,
-      ...drawApart('addresses', addressFaults, 0.2),
-      ...drawApart('services', serviceFaults, 0.2),
+      ...rareFaults.filter(() => random.next() < RARE_SHARE),
+      ...waitingFaults.filter(() => random.next() < profile.aimedFaults),
       // Few runs allow damage, so it comes often in these.
       ...(profile.memberChanges || profile.userRestores ? [] : damageFaults),
-      ...drawApart('clients', clientFaults, 0.2),
-      ...drawApart('waiting', waitingFaults, profile.aimedFaults),
     ];
     const everyMs = options.faultEveryMs ?? swarm.everyMs;
     const wanted = options.strikes ?? null;
@@ -370,10 +363,4 @@ export function describeFailure(result: SimulationResult, flags = ''): string {
     `see it again with: npm run sim -- --seed ${seed}${flags}`,
     ...trace,
   ].join('\n');
-}
-
-/** Runs one simulation and throws what {@link describeFailure} says when it breaks a rule. */
-export async function runCleanly(options: SimulationOptions): Promise<void> {
-  const result = await runSimulation(options);
-  if (result.violation !== null) throw new Error(describeFailure(result));
 }

@@ -48,8 +48,6 @@ const LARGE_BYTES = 9_000;
 export class Workload {
   readonly #cluster: SimCluster;
   readonly #random: Random;
-  /** Draws what is asked beside the plain sequence of requests. */
-  readonly #habits: Random;
   readonly #calls: Calls;
   readonly #moments: Moments;
   #proposed = 0;
@@ -57,12 +55,10 @@ export class Workload {
   #stopped = false;
   readonly #history = new ClientHistory();
 
-  /** @param habits draws what is asked in one turn with something else, or at an event */
-  constructor(cluster: SimCluster, random: Random, habits: Random) {
+  constructor(cluster: SimCluster, random: Random) {
     this.#cluster = cluster;
     this.#random = random;
-    this.#habits = habits;
-    this.#calls = new Calls(cluster.world.checker, habits);
+    this.#calls = new Calls(cluster.world.checker, random);
     this.#moments = new Moments(cluster.world.checker);
   }
 
@@ -137,8 +133,8 @@ export class Workload {
     scheduler.schedule(randomInteger(this.#random, 1, profile.workEveryMs), () => {
       if (this.#stopped) return;
       this.#request();
-      if (this.#habits.next() < ASKS_AT_EVENT) this.#requestAtEvent();
-      if (this.#habits.next() < HANGS_UP) this.#calls.hangUp(this.#cluster.newestLeader());
+      if (this.#random.next() < ASKS_AT_EVENT) this.#requestAtEvent();
+      if (this.#random.next() < HANGS_UP) this.#calls.hangUp(this.#cluster.newestLeader());
       this.#scheduleRequest();
     });
   }
@@ -168,7 +164,7 @@ export class Workload {
     const node = this.#random.next() < 0.9 ? (leader ?? anyone) : anyone;
     if (node === undefined) return;
     const { profile } = this.#cluster.world;
-    const requests = drawTurn(this.#habits, drawRequest(this.#random, profile), profile);
+    const requests = drawTurn(this.#random, drawRequest(this.#random, profile), profile);
     this.#inside(node, (raft) => {
       for (const request of requests) this.#ask(node, raft, request);
     });
@@ -177,8 +173,8 @@ export class Workload {
   /** Asks a server for something when something has just happened to it. */
   #requestAtEvent(): void {
     const { nodes, world } = this.#cluster;
-    const request = drawRequestAtEvent(this.#habits, world.profile);
-    this.#moments.wait(oneOf(this.#habits, eventMoments), 1, ({ node: { id } }) => {
+    const request = drawRequestAtEvent(this.#random, world.profile);
+    this.#moments.wait(oneOf(this.#random, eventMoments), 1, ({ node: { id } }) => {
       const node = nodes.find((one) => one.id === id);
       if (node === undefined || this.#stopped) return;
       this.#inside(node, (raft) => this.#ask(node, raft, request));

@@ -1,7 +1,6 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
-import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 import { oneOf } from '../world/one-of.ts';
-import { hashText } from '../world/trace.ts';
 import type { SimDisk } from './disk.ts';
 import { logDirectory } from './log-in-files.ts';
 import { SimDirectory, type SimEntry, SimFile } from './sim-files.ts';
@@ -19,11 +18,9 @@ function checkedFiles([name, snapshot]: readonly [string, SimEntry]): SimFile[] 
 }
 
 /** Half of the damage to metadata also hits its checksum, which must not turn the check off. */
-function damageChecksum(file: SimFile): void {
+function damageChecksum(file: SimFile, random: Random): void {
   const text = utf8ToString(file.durable);
   const start = text.indexOf(CHECKSUM_KEY);
-  // A separate random source, not the disk's: seeds named in tests must give the same runs.
-  const random = seededRandom(hashText(text));
   if (start >= 0 && random.next() < 0.5) file.rot(random, file.durable.length, start);
 }
 
@@ -33,7 +30,7 @@ export function damageSnapshot(disk: SimDisk): boolean {
   const file = oneOf(disk.random, [...snapshots].flatMap(checkedFiles));
   if (file === undefined) return false;
   file.rot(disk.random);
-  damageChecksum(file);
+  damageChecksum(file, disk.random);
   disk.isDamaged = true;
   return true;
 }

@@ -26,9 +26,6 @@ const networkFaults = [
   'stranger',
 ] as const;
 
-/** What may happen to the names of servers. */
-export const addressFaults = ['recycled-address', 'swapped-addresses', 'wrong-name'] as const;
-
 /** Faults that always wait for an event: one message is delayed until then. */
 export const waitingFaults = ['late-message'] as const;
 
@@ -49,21 +46,19 @@ const diskFaults = [
 /** What a disk may lose of what it had. */
 export const damageFaults = ['rot-entry', 'rot-snapshot', 'rot-snapshot'] as const;
 
-/** What may happen to the service that is built on a node. */
-export const serviceFaults = ['unreadable-snapshots'] as const;
-
 /** Faults that can be combined with any others. */
 export const swarmFaults = [...processFaults, ...networkFaults, ...diskFaults] as const;
-/** What clients may do to a cluster that has other faults. */
-export const clientFaults = ['orphaned-burst'] as const;
+
+/** Faults of the names of servers, of the service on a node and of clients. Few runs have them. */
+export const rareFaults = [
+  'recycled-address',
+  'swapped-addresses',
+  'wrong-name',
+  'unreadable-snapshots',
+  'orphaned-burst',
+] as const;
 
 /** Everything that may go wrong in a run. */
-export const faultKinds = [
-  ...swarmFaults,
-  ...addressFaults,
-  ...serviceFaults,
-  ...clientFaults,
-  ...waitingFaults,
-] as const;
+export const faultKinds = [...swarmFaults, ...rareFaults, ...waitingFaults] as const;
 /** One thing that may go wrong. */
 export type FaultKind = (typeof faultKinds)[number];

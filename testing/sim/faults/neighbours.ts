@@ -71,11 +71,7 @@ export class Neighbours {
       randomFor('neighbours'),
       (id) => randomFor(`neighbour ${id}`),
     );
-    this.#workload = new Workload(
-      this.cluster,
-      randomFor('workload of neighbours'),
-      randomFor('habits of neighbours'),
-    );
+    this.#workload = new Workload(this.cluster, randomFor('workload of neighbours'));
     network.watchers.set('far', this.#checker);
   }
 

@@ -5,7 +5,7 @@ import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
 import type { DiskSpeed } from '../disk/disk.ts';
 import type { DelaySpread } from '../network/network.ts';
 import { oneOf } from './one-of.ts';
-import { drawLimits, drawNewerLimits } from './small-limits.ts';
+import { drawLimits } from './small-limits.ts';
 
 /** How the nodes of a run are built and tuned. Times are milliseconds of virtual time. */
 export interface Profile {
@@ -127,8 +127,7 @@ export function drawSegmentBytes(random: Random): number {
 
 /** Draws a profile; fields of `fixed` are taken as they are. */
 export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
-  const drawnTimeoutMs = oneOf(random, [100, 150, 250]);
-  const heartbeatTimeoutMs = fixed.heartbeatTimeoutMs ?? drawnTimeoutMs;
+  const heartbeatTimeoutMs = fixed.heartbeatTimeoutMs ?? oneOf(random, [100, 150, 250]);
   const drawn: Profile = {
     nodes: oneOf(random, [3, 3, 3, 3, 5, 5, 4, 2, 1, 6, 7]),
     spares: oneOf(random, [0, 1, 1, 2]),
@@ -173,13 +172,12 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     maxCommandBytes: oneOf(random, [DEFAULT_MAX_COMMAND_BYTES, DEFAULT_MAX_COMMAND_BYTES, 700]),
     aimedFaults: oneOf(random, [0.5, 0.5, 0, 1]),
     noticesDeadLeaders: random.next() < 0.75,
-    buffersPerSync: 128,
+    buffersPerSync: random.next() < 0.9 ? 128 : oneOf(random, [1, 2, 3]),
     sharedName: false,
     transportBytes: TRANSPORT_LIMITS.maxBytes,
   };
-  const newer = drawNewerLimits(random, drawn);
   // Changed in place: rules read it at every step, which is fast while all profiles have one shape.
-  const profile = Object.assign(drawn, newer, fixed);
+  const profile = Object.assign(drawn, fixed);
   // Old nodes skip the ID of a cluster, which the network can only take out of whole messages.
   const realTransport = profile.realTransport && !profile.oldNodes;
   const onFiles = profile.segmentBytes > 0 && fixed.atomicStores !== false && !fixed.separateStores;

@@ -2,13 +2,12 @@ import { type Random, randomInteger } from '../../../internal/random.ts';
 import { LIMITS, type Limits } from '../../../raft/runtime/limits.ts';
 import { TRANSPORT_LIMITS, type TransportLimits } from '../../../transport/transport-limits.ts';
 import { oneOf } from './one-of.ts';
-import type { Profile } from './profile.ts';
 
 /** For each name, the lowest and the highest limit. */
 export type Ranges<Names extends string> = Readonly<Record<Names, readonly [number, number]>>;
 
 /** What limits are drawn from, lowest and highest: a run of two seconds reaches them. */
-const ranges: Ranges<Exclude<keyof Limits, 'readAheadEntries'>> = {
+const ranges: Ranges<keyof Limits> = {
   waitingRequests: [1, 12],
   waitingBytes: [1, 600],
   waiters: [1, 8],
@@ -28,6 +27,7 @@ const ranges: Ranges<Exclude<keyof Limits, 'readAheadEntries'>> = {
   deletedEntries: [3, 16],
   scannedEntries: [1, 8],
   scannedBytes: [1, 1500],
+  readAheadEntries: [1, 8],
   fsmBatches: [1, 3],
   fsmBatchBytes: [1, 1500],
 };
@@ -61,18 +61,8 @@ export function drawLimits(random: Random): Limits {
   return drawSmall(random, LIMITS, ranges);
 }
 
-/** Most runs have the usual values of newer limits, so that most older seeds give the same run. */
-const USUAL_SHARE = 0.9;
-/** The same for the bytes of a transport, which half of the runs do not have. */
+/** Share of the runs in which a transport may hold its usual number of bytes. */
 const USUAL_BYTES_SHARE = 0.8;
-
-/** Draws the newer limits. Call it after all other draws of a profile. */
-export function drawNewerLimits(random: Random, { limits }: Profile): Partial<Profile> {
-  const readAheadEntries = randomInteger(random, 1, 8);
-  if (random.next() < USUAL_SHARE) return {};
-  const buffersPerSync = randomInteger(random, 1, 3);
-  return { limits: { ...limits, readAheadEntries }, buffersPerSync };
-}
 
 /** Draws `maxBytes` of a transport. Requests may be larger: one that is alone is accepted. */
 export function drawTransportBytes(random: Random): number {

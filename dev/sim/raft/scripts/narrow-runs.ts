@@ -1,6 +1,7 @@
 import { seededRandom } from '../../../../internal/random.ts';
 import { LIMITS } from '../../../../raft/runtime/limits.ts';
 import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';
 import { hashText } from '../../../../testing/sim/world/trace.ts';
 import type { SimulationOptions } from '../run-options.ts';
@@ -96,33 +97,6 @@ function scripted(
   return { durationMs, faults: [], profile: { ...PLAIN, ...profile }, script };
 }
 
-/** One run of so many is one of {@link narrowRuns}. */
-const NARROW_EVERY = 5;
-
-/**
- * Situations that take several things in the right order, which random faults hardly ever bring
- * about: a disk that comes back empty or old, a leader that is replaced while it sleeps, snapshots
- * that fail for long. Those that cost the most when they go wrong are listed twice.
- */
-const narrowRuns: readonly NarrowRun[] = [
-  scripted(OLD_DISKS, forgetAnAcknowledgement),
-  scripted(OLD_DISKS, forgetAnAcknowledgement),
-  scripted(GROWN_FROM_ONE, wipeTheFounder, FOUNDER_RUN_MS),
-  scripted(GROWN_FROM_ONE, wipeTheFounder, FOUNDER_RUN_MS),
-  scripted({ ...OLD_DISKS, nodes: 3 }, putBackTheLeader),
-  scripted(PROMOTIONS, promoteAfterLoss, 3000),
-  scripted(LATE_ANSWERS, answerLate),
-  scripted(LONG_LEASES, replaceLeaderUnnoticed),
-  scripted(LONG_LEASES, replacePausedLeader),
-  { faults: DIVIDED, profile: CHANGES },
-  away,
-  away,
-  { durationMs: 6000, faults: FAILING_FILES, profile: SMALL_BUFFERS },
-];
-
-/** How many runs each of {@link laterRuns} has for one run of all {@link narrowRuns} together. */
-const LATER_SHARE = 0.04;
-
 const lonelyRestore: NarrowRun = {
   ...scripted(LONELY_RESTORES, restoreAlone, 2500),
   profile: { noticesDeadLeaders: false, ...LONELY_RESTORES },
@@ -203,58 +177,55 @@ const replacedChanges = scripted(
 );
 const siblings: NarrowRun = { ...scripted(SIBLINGS, writeToNeighbours), profile: SIBLINGS };
 
-/** More of them. What is added at its end leaves the other narrow runs to their seeds. */
-const laterRuns: readonly NarrowRun[] = [
-  lonelyRestore,
-  lonelyRestore,
-  lonelyRestore,
-  lonelyRestore,
-  siblings,
-  siblings,
-  siblings,
-  scripted(WITH_A_NONVOTER, sleepThroughElections),
-  scripted(WITH_A_NONVOTER, sleepThroughElections),
-  scripted(TRANSFERS, muteTransferTarget),
-  scripted(JOINS, joinTogether),
-  scripted(JOINS, joinTogether),
-  scripted(LONELY_RESTORES, readDuringRestores),
-  scripted(LONELY_RESTORES, readDuringRestores),
-  scripted(BARE_LOGS, returnBriefly),
-  scripted(DELAYED_ANSWERS, delayAnswers),
-  scripted(LATE_ANSWERS, slowDownTheLeader),
-  scripted(LONELY_RESTORES, restoreTwiceAlone),
-  lostSnapshotNames,
-  scripted(RESTORES_ONLY, restoreTwiceAlone),
-  scripted({ ...RESTORES_ONLY, nodes: 4 }, restoreTwiceAlone),
-  scripted({ ...RESTORES_ONLY, nodes: 4, proposalsPerSecond: 0 }, restoreTwiceAlone),
-  orphanedChanges,
-  orphanedChanges,
-  orphanedChanges,
-  slowNonvoter,
-  slowNonvoter,
-  crashesInWrites,
-  crashesInWrites,
-  highIndexes,
-  highIndexes,
-  highIndexes,
-  longFiles,
-  longFiles,
-  replacedChanges,
-  replacedChanges,
-  failingRestores,
-  failingRestores,
-  slowRestores,
-  scripted({ ...RESTORES_ONLY, nodes: 5 }, restoreOnMinority),
-  slowMachines,
-  slowMachines,
-  givenUpRestores,
-  givenUpRestores,
-  damagedLogs,
-  damagedLogs,
-  largeState,
-  manySnapshots,
-  manySnapshots,
+/**
+ * Situations that take several things in the right order, which random faults hardly ever bring
+ * about: a disk that comes back empty or old, a leader that is replaced while it sleeps, snapshots
+ * that fail for long. The number says how often each is drawn, compared with the others.
+ */
+const weightedRuns: readonly (readonly [number, NarrowRun])[] = [
+  [4, scripted(OLD_DISKS, forgetAnAcknowledgement)],
+  [4, scripted(GROWN_FROM_ONE, wipeTheFounder, FOUNDER_RUN_MS)],
+  [2, scripted({ ...OLD_DISKS, nodes: 3 }, putBackTheLeader)],
+  [2, scripted(PROMOTIONS, promoteAfterLoss, 3000)],
+  [2, scripted(LATE_ANSWERS, answerLate)],
+  [2, scripted(LONG_LEASES, replaceLeaderUnnoticed)],
+  [2, scripted(LONG_LEASES, replacePausedLeader)],
+  [2, { faults: DIVIDED, profile: CHANGES }],
+  [4, away],
+  [2, { durationMs: 6000, faults: FAILING_FILES, profile: SMALL_BUFFERS }],
+  [4, lonelyRestore],
+  [3, siblings],
+  [2, scripted(WITH_A_NONVOTER, sleepThroughElections)],
+  [1, scripted(TRANSFERS, muteTransferTarget)],
+  [2, scripted(JOINS, joinTogether)],
+  [2, scripted(LONELY_RESTORES, readDuringRestores)],
+  [1, scripted(BARE_LOGS, returnBriefly)],
+  [1, scripted(DELAYED_ANSWERS, delayAnswers)],
+  [1, scripted(LATE_ANSWERS, slowDownTheLeader)],
+  [1, scripted(LONELY_RESTORES, restoreTwiceAlone)],
+  [1, lostSnapshotNames],
+  [1, scripted(RESTORES_ONLY, restoreTwiceAlone)],
+  [1, scripted({ ...RESTORES_ONLY, nodes: 4 }, restoreTwiceAlone)],
+  [1, scripted({ ...RESTORES_ONLY, nodes: 4, proposalsPerSecond: 0 }, restoreTwiceAlone)],
+  [3, orphanedChanges],
+  [2, slowNonvoter],
+  [2, crashesInWrites],
+  [3, highIndexes],
+  [2, longFiles],
+  [2, replacedChanges],
+  [2, failingRestores],
+  [1, slowRestores],
+  [1, scripted({ ...RESTORES_ONLY, nodes: 5 }, restoreOnMinority)],
+  [2, slowMachines],
+  [2, givenUpRestores],
+  [2, damagedLogs],
+  [1, largeState],
+  [2, manySnapshots],
 ];
+const narrowRuns = weightedRuns.flatMap(([weight, run]) => new Array<NarrowRun>(weight).fill(run));
+
+/** Share of the runs that are narrow ones. */
+const NARROW_SHARE = 0.6;
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */
 function isOpen({ seed, strikes, traceLines, profile = {}, ...fixed }: SimulationOptions): boolean {
@@ -265,10 +236,6 @@ function isOpen({ seed, strikes, traceLines, profile = {}, ...fixed }: Simulatio
 /** Makes one run of a few a narrow one, by its seed; a run with anything fixed stays as it is. */
 export function narrowed(options: SimulationOptions): SimulationOptions {
   if (!isOpen(options)) return options;
-  const at = seededRandom(hashText(`${options.seed} narrow`)).next() * NARROW_EVERY;
-  const narrow =
-    at < 1
-      ? narrowRuns[Math.floor(at * narrowRuns.length)]
-      : laterRuns[Math.floor((at - 1) / LATER_SHARE)];
-  return narrow === undefined ? options : { ...options, ...narrow };
+  const random = seededRandom(hashText(`${options.seed} narrow`));
+  return random.next() < NARROW_SHARE ? { ...options, ...oneOf(random, narrowRuns) } : options;
 }

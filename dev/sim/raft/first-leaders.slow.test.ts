@@ -1,0 +1,19 @@
+import { describe, expect, it } from 'vitest';
+import { SEED } from '../../fixtures/tier.ts';
+import { runSimulation } from './simulator.ts';
+
+describe('a cluster whose first leaders die, or are cut off', () => {
+  it.each([false, true])('has one ID, and writes go on; with old nodes: %s', async (oldNodes) => {
+    for (let seed = SEED; seed < SEED + 50; seed += 1) {
+      const { violation } = await runSimulation({
+        seed,
+        durationMs: 500,
+        faults: ['kill', 'power-loss', 'blackout', 'isolate', 'split', 'stranger'],
+        faultEveryMs: 50,
+        profile: { oldNodes, neighbours: 0, snapshotThreshold: 1, trailingLogs: 0 },
+        traceLines: 0,
+      });
+      expect(violation, `seed ${seed}`).toBeNull();
+    }
+  });
+});

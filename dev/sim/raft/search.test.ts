@@ -1,0 +1,24 @@
+import { describe, expect, it } from 'vitest';
+import { SEED } from '../../fixtures/tier.ts';
+import { describeFailure, runSimulation } from './simulator.ts';
+
+const SEEDS = 100;
+const SEEDS_PER_TEST = 20;
+
+describe('a simulated cluster under every fault', () => {
+  for (let first = SEED; first < SEED + SEEDS; first += SEEDS_PER_TEST) {
+    const last = first + SEEDS_PER_TEST - 1;
+    it(`keeps every rule with seeds ${first} to ${last}`, async () => {
+      let acknowledged = 0;
+      for (let seed = first; seed <= last; seed += 1) {
+        const result = await runSimulation({ seed, traceLines: 0 });
+        if (result.violation !== null) {
+          throw new Error(describeFailure(await runSimulation({ seed })));
+        }
+        acknowledged += result.acknowledged;
+      }
+      // A cluster that does nothing breaks no rule either.
+      expect(acknowledged).toBeGreaterThan(SEEDS_PER_TEST * 5);
+    });
+  }
+});
