@@ -1,14 +1,13 @@
-import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { requestOf } from '../../dev/pages/commands.ts';
 import { killChildren } from '../../dev/processes/cluster/child-process.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
 import { blocksOf, example, ThreeProcesses } from '../../dev/processes/cluster/three-processes.ts';
-import { waitFor } from '../../dev/processes/cluster/wait.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);
@@ -31,13 +30,13 @@ describe('examples/kv', () => {
     expect(await backup).toMatchObject({ code: 0 });
   });
 
-  it('takes reads and writes on every server', async () => {
+  it('takes reads and writes on every server, and refuses web pages of other sites', async () => {
     await using servers = await ThreeProcesses.start(example('examples/kv/server.js'));
     const ask = async (name: string, path: string, init: RequestInit = {}) => {
       const response = await fetch(servers.url(name) + path, init);
       return [response.status, await response.text()];
     };
-    await waitFor('a ready server', async () => (await ask('a', '/status'))[0] === 200);
+    for (const name of servers.names) await servers.ask(name, '/status');
     const json = { 'content-type': 'application/json' };
     const key = `/kv/${encodeURIComponent('ä/?#%')}`;
     expect(await ask('b', key, { method: 'PUT', body: 'x' })).toEqual([200, 'x']);
@@ -49,10 +48,7 @@ describe('examples/kv', () => {
     expect((await ask('c', '/kv/list'))[0]).toBe(404);
     expect((await ask('a', '/kv', { method: 'POST', body: 'no object' }))[0]).toBe(400);
     expect((await ask('a', '/kv/n', { method: 'PUT', body: 'x'.repeat(2 ** 21) }))[0]).toBe(413);
-  });
 
-  it('refuses web pages of other sites', async () => {
-    await using servers = await ThreeProcesses.start(example('examples/kv/server.js'));
     /** `fetch` does not send these headers. */
     const statusOf = (method: string, headers: Record<string, string>) =>
       new Promise((resolve, reject) => {
@@ -63,7 +59,7 @@ describe('examples/kv', () => {
         asked.on('error', reject).end();
       });
     const foreign = { origin: 'http://evil.example' };
-    expect(await waitFor('an answer', () => statusOf('PUT', foreign))).toBe(403);
+    expect(await statusOf('PUT', foreign)).toBe(403);
     expect(await statusOf('GET', { host: 'evil.example' })).toBe(403);
     expect(await statusOf('PUT', {})).toBe(200);
   });
@@ -104,47 +100,5 @@ describe('examples/kv/main.js', () => {
   it('says what it needs', async () => {
     const { code, err } = await runProgram(script, ['--id', 'a']);
     expect([code, err]).toEqual([2, expect.stringContaining('expected --id, --raft, --http')]);
-  });
-});
-
-describe('the demo', () => {
-  const demo = (...args: string[]) => ['--data', directory, ...args];
-  const program = 'dist/examples/kv/demo.js';
-  let directory = '';
-
-  beforeEach(async () => {
-    directory = await mkdtemp(join(tmpdir(), 'quorate-demo-'));
-  });
-  afterEach(() => rm(directory, { recursive: true, force: true }));
-
-  it('gives a good verdict, on new data and on those of an earlier run', async () => {
-    const first = await runProgram(program, demo('--exit', '--limit', '1500'));
-    expect(first.out + first.err).toContain('Verdict: good.');
-    expect(first.code).toBe(0);
-    const second = await runProgram(program, demo('--exit', '--limit', '50'));
-    expect(second.out).toContain('the 1,500 records of an earlier run');
-    expect(second.out).toContain('Verdict: good.');
-    const third = await runProgram(program, demo('--exit', '--limit', '50', '--fresh'));
-    expect(third.out).toContain('Verdict: good.');
-    expect(third.out).not.toContain('earlier run');
-  });
-
-  it('stays up until Ctrl-C; a second one runs beside it', async () => {
-    const running = startProgram(program, demo('--limit', '50'));
-    await running.printed('until Ctrl-C');
-    const [, url = ''] = /curl (\S+\/status)/.exec(running.output()) ?? [];
-    expect((await fetch(url)).status).toBe(200);
-    const beside = await runProgram(program, demo('--exit', '--limit', '50'));
-    expect(beside.out).toContain('Verdict: good.');
-    expect(await readdir(directory)).toHaveLength(2);
-    running.signal('SIGINT');
-    expect((await running.ended).code).toBe(0);
-    await expect(fetch(url)).rejects.toThrow();
-  });
-
-  it('says which arguments it takes', async () => {
-    const { code, err } = await runProgram(program, ['--limit', 'many']);
-    expect(code).toBe(1);
-    expect(err).toMatch(/^--limit: expected a number, got many\n\nnpm run demo -- /);
   });
 });

@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, openSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,8 +12,22 @@ export const NAMES = ['a', 'b', 'c'] as const;
 export type Name = (typeof NAMES)[number];
 
 const HTTP_PORTS = 1000;
-const LOOK_INTERVAL_MS = 50;
-const START_LIMIT_MS = 60_000;
+const RETRY_INTERVAL_MS = 50;
+/** Far more than an election takes, on a busy machine too. */
+const RETRY_LIMIT_MS = 180_000;
+
+/** Repeats a request until it succeeds. Throws its last error after three minutes. */
+export async function retry<T>(request: () => Promise<T>): Promise<T> {
+  const endMs = performance.now() + RETRY_LIMIT_MS;
+  for (;;) {
+    try {
+      return await request();
+    } catch (error) {
+      if (performance.now() > endMs) throw error;
+      await sleep(RETRY_INTERVAL_MS);
+    }
+  }
+}
 
 async function isFree(port: number): Promise<boolean> {
   const server = createServer().listen({ port, host: '127.0.0.1', exclusive: true });
@@ -37,16 +51,12 @@ export async function findPorts(first: number): Promise<number> {
 /** One record. */
 export type Entry = readonly [key: string, value: unknown];
 
-/** What the demo reads of `GET /status`. */
-export interface Status {
-  readonly leader: string;
-}
-
 /** The three servers of the store, each in a process of its own. */
 export class Servers {
   readonly #port: number;
   readonly #directory: string;
   readonly #processes = new Map<Name, ChildProcess>();
+  #isClosed = false;
 
   /**
    * @param port the first of their ports
@@ -55,7 +65,6 @@ export class Servers {
   constructor(port: number, directory: string) {
     this.#port = port;
     this.#directory = directory;
-    mkdirSync(directory, { recursive: true });
   }
 
   /** Where a server answers, such as `http://127.0.0.1:8001`. */
@@ -65,28 +74,29 @@ export class Servers {
 
   /** Starts a server, and waits until it has everything that was written before. */
   async start(name: Name): Promise<void> {
-    const log = openSync(join(this.#directory, `${name}.log`), 'w');
+    if (this.#isClosed) return;
+    const logFile = join(this.#directory, `${name}.log`);
+    const log = openSync(logFile, 'a');
     const program = fileURLToPath(new URL('./server.js', import.meta.url));
     const args = [name, String(this.#port), this.#directory];
     const child = fork(program, args, { stdio: ['ignore', log, log, 'ipc'] });
     closeSync(log);
     this.#processes.set(name, child);
-    const limitMs = performance.now() + START_LIMIT_MS;
-    while (child.exitCode === null && performance.now() < limitMs) {
-      const isReady = await this.status(name).then(
-        () => true,
-        () => false,
-      );
-      if (isReady) return;
-      await sleep(LOOK_INTERVAL_MS);
-    }
-    const file = join(this.#directory, `${name}.log`);
-    throw new Error(`${name} does not start. ${file} says:\n${readFileSync(file, 'utf8')}`);
+    const isReady = await Promise.race([
+      this.leader(name).then(() => true),
+      once(child, 'exit').then(() => false),
+    ]);
+    if (!isReady) throw new Error(`${name} does not start:\n${readFileSync(logFile, 'utf8')}`);
   }
 
-  /** What a server says of itself. Throws unless it is ready. */
-  async status(name: Name): Promise<Status> {
-    return JSON.parse(await this.#ask(name, '/status'));
+  /** Waits until a server is ready, and gives the leader that it knows. */
+  leader(asked: Name): Promise<Name> {
+    return retry(async () => {
+      const status = JSON.parse(await this.#ask(asked, '/status'));
+      const leader = NAMES.find((name) => name === status.leader);
+      if (leader === undefined) throw new Error(`${asked} knows no leader`);
+      return leader;
+    });
   }
 
   /** Writes records through a server. */
@@ -98,23 +108,24 @@ export class Servers {
 
   /** Reads everything that a server has. */
   async records(name: Name): Promise<Readonly<Record<string, unknown>>> {
-    return JSON.parse(await this.#ask(name, '/kv'));
+    return JSON.parse(await retry(() => this.#ask(name, '/kv')));
   }
 
-  /** Ends a server with a signal, and waits until it is gone. */
-  async end(name: Name, signal: NodeJS.Signals): Promise<void> {
+  /** Ends a server as `kill -9` does, and waits until it is gone. */
+  async kill(name: Name): Promise<void> {
     const child = this.#processes.get(name);
-    this.#processes.delete(name);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
     const exited = once(child, 'exit');
-    child.kill(signal);
+    child.kill('SIGKILL');
     await exited;
   }
 
-  /** Ends all of them in order. */
+  /** Kills all of them, and starts none any more. */
   async close(): Promise<void> {
-    await Promise.all(NAMES.map((name) => this.end(name, 'SIGTERM')));
+    this.#isClosed = true;
+    await Promise.all(NAMES.map((name) => this.kill(name)));
   }
+
   /** Throws unless the request succeeds. */
   async #ask(name: Name, path: string, init: RequestInit = {}): Promise<string> {
     const response = await fetch(this.url(name) + path, init);

@@ -1,0 +1,46 @@
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { killChildren } from '../../dev/processes/cluster/child-process.ts';
+import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
+
+const DEMO = 'dist/examples/kv/demo.js';
+const temporary = mkdtempSync(join(tmpdir(), 'quorate-'));
+vi.stubEnv('TMPDIR', temporary);
+const leftData = () => readdirSync(temporary).filter((name) => name.startsWith('quorate-demo'));
+
+beforeAll(buildFirst);
+afterEach(killChildren);
+afterAll(() => rmSync(temporary, { recursive: true }));
+
+it('the demo stays up until Ctrl-C, and another one runs beside it on other ports', async () => {
+  const staying = startProgram(DEMO, ['--stay']);
+  await staying.printed('Ctrl-C stops them');
+  const [, url = ''] = /curl (\S+\/status)/.exec(staying.output()) ?? [];
+  const beside = await runProgram(DEMO);
+  expect(beside.out).toMatch(/^Verdict: good\..*\n.*npm run demo -- --stay\n$/m);
+  expect(beside.code).toBe(0);
+  expect((await fetch(url)).status).toBe(200);
+  expect(leftData()).toHaveLength(1);
+  staying.signal('SIGINT');
+  expect((await staying.ended).code).toBe(0);
+  await expect(fetch(url)).rejects.toThrow();
+  expect(leftData()).toEqual([]);
+});
+
+it('the demo gives no verdict when it is interrupted, and leaves no data', async () => {
+  const demo = startProgram(DEMO, []);
+  await demo.printed('Writing');
+  demo.signal('SIGINT');
+  const { code, out } = await demo.ended;
+  expect(out).not.toContain('Verdict');
+  expect(code).toBe(130);
+  expect(leftData()).toEqual([]);
+});
+
+it('the demo says which arguments it takes', async () => {
+  const { code, err } = await runProgram(DEMO, ['--dance']);
+  expect(err).toMatch(/^usage: npm run demo /);
+  expect(code).toBe(2);
+});
