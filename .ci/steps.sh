@@ -1,0 +1,96 @@
+# What `.ci/run` and `.ci/long` share. Every step runs even if an earlier one has failed, and `close`
+# prints the sums: "N passed, N failed, N skipped".
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+export CI=true NO_COLOR=1 npm_config_fund=false npm_config_audit=false
+
+scratch=$(mktemp -d)
+export scratch
+touch "$scratch/counts" "$scratch/failures"
+trap 'rm -rf "$scratch"' EXIT
+trap 'trap - INT TERM; kill $(cat "$scratch"/pid.* 2>/dev/null) $(jobs -p) 2>/dev/null; exit 130' INT TERM
+
+# No step takes this long; the limit only ends one that hangs.
+limit=30m
+
+# count PASSED FAILED SKIPPED
+count() { echo "$@" >>"$scratch/counts"; }
+
+# tests_in FILE WORD: how many tests have "passed", "failed" or were "skipped", by vitest's summary.
+tests_in() {
+  awk -v word="$2" '$1 == "Tests" { for (i = 3; i <= NF; i++) if ($i == word) sum += $(i - 1) }
+    END { print sum + 0 }' "$1"
+}
+
+# step COMMAND: runs a line of the shell. Its tests count one by one; without any, it counts as one.
+step() {
+  local start=$SECONDS output=$scratch/output.$BASHPID pid=$scratch/pid.$BASHPID
+  printf '\n=== %s\n' "$1"
+  rm -f "$output" && touch "$output"
+  # Not a pipe: a process that the command leaves behind would keep that open.
+  timeout --verbose --kill-after=10s "$limit" bash -c "$1" </dev/null >>"$output" 2>&1 &
+  local command=$!
+  echo "$command" >"$pid"
+  tail --lines=+1 --follow --sleep-interval=0.1 --pid="$command" "$output" &
+  wait "$!"
+  wait "$command"
+  local code=$? passed failed skipped
+  rm "$pid"
+  passed=$(tests_in "$output" passed) failed=$(tests_in "$output" failed)
+  skipped=$(tests_in "$output" skipped)
+  if ((code == 0)); then
+    count $((passed + skipped > 0 ? passed : 1)) 0 "$skipped"
+    printf -- '--- ok: %s (%d s)\n' "$1" $((SECONDS - start))
+    return
+  fi
+  # A crash outside of a test fails the step although every test has passed.
+  count "$passed" $((failed > 0 ? failed : 1)) "$skipped"
+  printf -- '--- FAILED with %d: %s (%d s)\n' "$code" "$1" $((SECONDS - start))
+  # A CI system may show only the end of a run, so `close` repeats this.
+  {
+    printf '\n=== the end of %s: exit code %d after %d s\n' "$1" "$code" $((SECONDS - start))
+    tail --lines=40 "$output" | cut --characters=-300
+  } >>"$scratch/failures"
+  return 1
+}
+
+# skip COMMAND REASON
+skip() {
+  count 0 0 1
+  printf '\n--- skipped: %s (%s)\n' "$1" "$2"
+}
+
+# in_background FUNCTION: its steps get the processor time that the following ones leave idle.
+in_background() {
+  (
+    trap - EXIT
+    renice -n 19 -p "$BASHPID" >/dev/null
+    "$1"
+    touch "$scratch/background.ended"
+  ) >"$scratch/background.log" 2>&1 &
+}
+
+# install PROGRAM...: installs Debian's packages of these names, unless the programs are there.
+install() {
+  local program missing=() sudo=''
+  for program in "$@"; do command -v "$program" >/dev/null || missing+=("$program"); done
+  ((${#missing[@]} > 0)) || return 0
+  ((EUID == 0)) || sudo='sudo '
+  step "${sudo}apt-get update -qq && ${sudo}apt-get install -qq -y ${missing[*]} >/dev/null"
+}
+
+close() {
+  wait
+  if [[ -f $scratch/background.log ]]; then
+    cat "$scratch/background.log"
+    [[ -f $scratch/background.ended ]] || count 0 1 0
+  fi
+  cat "$scratch/failures"
+  printf '\ntook %d min %d s\n' $((SECONDS / 60)) $((SECONDS % 60))
+  awk '{ passed += $1; failed += $2; skipped += $3 }
+    END {
+      printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped
+      exit failed > 0 || passed == 0
+    }' "$scratch/counts"
+  exit
+}
