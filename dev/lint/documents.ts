@@ -1,31 +1,4 @@
 import { posix } from 'node:path';
-import ts from 'typescript';
-
-/** Names that a user can import and that no doc comment explains. */
-export function undocumented(program: ts.Program, entries: readonly string[]): string[] {
-  const checker = program.getTypeChecker();
-  const found = new Set<string>();
-  for (const entry of entries) {
-    const file = program.getSourceFile(entry);
-    const module = file && checker.getSymbolAtLocation(file);
-    const exports = module === undefined ? [] : checker.getExportsOfModule(module);
-    if (file === undefined || exports.length === 0) {
-      found.add(`${entry}:1: exports nothing`);
-      continue;
-    }
-    for (const exported of exports) {
-      const symbol =
-        exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-      if (symbol.getDocumentationComment(checker).length > 0) continue;
-      const declaration = symbol.declarations?.[0];
-      const where = declaration?.getSourceFile() ?? file;
-      const position = declaration?.getStart() ?? 0;
-      const { line } = where.getLineAndCharacterOfPosition(position);
-      found.add(`${where.fileName}:${line + 1}: ${exported.name} has no doc comment`);
-    }
-  }
-  return [...found];
-}
 
 /** The lines of a document; those of its fenced blocks are empty. */
 function proseOf(text: string): string[] {

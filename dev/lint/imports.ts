@@ -75,7 +75,7 @@ const ARROWS: Record<string, readonly string[]> = {
   snapshot: ['internal', 'words', 'snapshot'],
   observer: ['internal', 'words', 'observer'],
   autopilot: ['internal', 'words', 'autopilot'],
-  gossip: ['internal', 'words', 'transport', 'gossip'],
+  gossip: ['internal', 'transport', 'gossip'],
 };
 const INSIDE = [...Object.keys(ARROWS), 'front'];
 /** What stands on the whole library. */

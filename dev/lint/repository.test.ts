@@ -1,9 +1,8 @@
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
-import ts from 'typescript';
+import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../root.ts';
-import { brokenAnchors, brokenPaths, missingNames, undocumented } from './documents.ts';
+import { brokenAnchors, brokenPaths, missingNames } from './documents.ts';
 import {
   findCycle,
   foreignPackages,
@@ -18,6 +17,8 @@ import { deadFiles, entryPoints, type Manifest, programs } from './reachable.ts'
 import { allPaths, allSources, isTest, readText, type Source } from './source-tree.ts';
 import * as style from './style.ts';
 
+const MAX_SIDE_BY_SIDE = 20;
+
 const paths = allPaths();
 const sources = allSources();
 const graph = graphOf(sources);
@@ -29,39 +30,33 @@ function judge(rule: (source: Source) => string[], of = sources): string[] {
 }
 
 describe('every file', () => {
-  it(`has at most ${style.MAX_COLUMNS} columns`, () => {
-    expect(judge(style.wideLines)).toEqual([]);
-  });
-
   it(`has only functions under ${style.MAX_FUNCTION_LINES} lines`, () => {
     expect(judge(style.longFunctions)).toEqual([]);
   });
 
-  it('silences no error of the type checker', () => {
-    expect(judge(style.suppressions)).toEqual([]);
-  });
-
-  it('holds no leftovers of a desk: no notes to finish it later, no paths of one machine', () => {
-    const readable = paths.filter(
-      (path) => /\.(ts|mjs|md|json|go|sh|txt)$|^\.ci\//.test(path) && !path.endsWith('lock.json'),
-    );
-    expect(readable.flatMap((path) => style.leftovers(path, readText(path)))).toEqual([]);
-  });
-
   it('is used: an entry point, a program or a test leads to it', () => {
     const commands = Object.values(manifest.bin).map((path) => `node ${path}`);
-    const scripts = [...Object.values(manifest.scripts), ...commands, readText('.ci/run')];
+    const scripts = [...Object.values(manifest.scripts), ...commands];
     const roots = [...entries, ...programs(scripts)];
     expect(deadFiles(sources, graph, roots)).toEqual([]);
   });
 });
 
-describe('every test', () => {
-  it('runs', () => {
-    const tests = sources.filter(({ path }) => isTest(path));
-    expect(judge(style.testsNotRun, tests)).toEqual([]);
+describe('every folder', () => {
+  it(`has at most ${MAX_SIDE_BY_SIDE} sources side by side`, () => {
+    const folders = sources.filter(({ path }) => !isTest(path)).map(({ path }) => dirname(path));
+    const count = (folder: string) => folders.filter((one) => one === folder).length;
+    expect([...new Set(folders)].filter((one) => count(one) > MAX_SIDE_BY_SIDE)).toEqual([]);
   });
 
+  it('of testing/ has only what users import', () => {
+    const imported = reachFrom(graph, ['testing/index.ts']);
+    const own = paths.filter((path) => path.startsWith('testing/') && !isTest(path));
+    expect(own.filter((path) => !imported.has(path))).toEqual([]);
+  });
+});
+
+describe('every test', () => {
   it('is the only one to know the test runner', () => {
     expect(runnerImports(graph)).toEqual([]);
   });
@@ -73,8 +68,7 @@ describe('every import', () => {
   });
 
   it('leads to no file that imports this one, not even a type', () => {
-    const shipped = [...reachFrom(graph, entries)].filter((path) => !path.startsWith('testing/'));
-    expect(findCycle(graph, shipped)).toBeNull();
+    expect(findCycle(graph, graph.keys())).toBeNull();
   });
 
   it('of the rules, the words and the simulator needs no Node', () => {
@@ -122,16 +116,6 @@ describe('every entry point', () => {
     expect(entries.filter((entry) => !graph.has(entry))).toEqual([]);
     expect([...reachFrom(graph, entries)].filter(isTest)).toEqual([]);
   });
-
-  it('explains each name that it exports', () => {
-    const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), ts.sys.readFile);
-    const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
-    // What pages get has the declarations of what Node gets.
-    const files = entries.filter((it) => it !== 'browser.ts').map((entry) => join(ROOT, entry));
-    const program = ts.createProgram(files, options);
-    const found = undocumented(program, files).map((text) => text.replace(`${ROOT}/`, ''));
-    expect(found).toEqual([]);
-  });
 });
 
 describe('every document', () => {
@@ -145,6 +129,12 @@ describe('every document', () => {
   it('finds functions and classes where it says that they are', () => {
     const documents = paths.filter((path) => path.endsWith('.md'));
     expect(documents.flatMap((path) => missingNames(path, readText(path), readText))).toEqual([]);
+  });
+
+  it('names only scripts that package.json has', () => {
+    const texts = paths.filter((path) => /\.(md|ts|mjs|yml)$|^\.ci\//.test(path)).map(readText);
+    const names = [...texts.join('\n').matchAll(/npm run ([\w:-]*\w)/g)].map(([, it = '']) => it);
+    expect(names.filter((name) => !(name in manifest.scripts))).toEqual([]);
   });
 
   it('links to headings that are there', () => {

@@ -67,23 +67,3 @@ export function findNodes(source: Source, ask: (node: ts.Node) => string | undef
   visit(source.ast);
   return found;
 }
-
-/** Every comment of a source, where it starts and what it says. */
-export function commentsOf(source: Source): { position: number; text: string }[] {
-  const { ast, text } = source;
-  const starts = new Map<number, string>();
-  const keep = (range: ts.CommentRange): void => {
-    starts.set(range.pos, text.slice(range.pos, range.end));
-  };
-  const visit = (node: ts.Node): void => {
-    if (ts.isJSDoc(node)) return;
-    const children = node.getChildren(ast);
-    if (children.length === 0) {
-      for (const range of ts.getLeadingCommentRanges(text, node.getFullStart()) ?? []) keep(range);
-      for (const range of ts.getTrailingCommentRanges(text, node.getEnd()) ?? []) keep(range);
-    }
-    for (const child of children) visit(child);
-  };
-  visit(ast);
-  return [...starts].map(([position, comment]) => ({ position, text: comment }));
-}

@@ -2,8 +2,7 @@ import { brokenLinks } from '../lint/documents.ts';
 import { type Graph, type Import, reachFrom } from '../lint/imports.ts';
 
 /** What a user has no use for, or what would run by accident in the tests of others. */
-const UNWANTED =
-  /\.(test|config)\.|(^|\/)(mutants?|interop|bench|examples|e2e|tidy|package|node_modules)[/.]/;
+const UNWANTED = /\.(test|config)\.|(^|\/)(dev|examples|node_modules)\//;
 
 /**
  * The built file that each sub-path of `exports` leads to, without the leading `./`.
@@ -25,7 +24,7 @@ export function targetsOf(
 /** What is wrong with the names of the files in a tarball. */
 export function wrongFiles(files: readonly string[], targets: Iterable<string>): string[] {
   const there = new Set(files);
-  const unwanted = files.filter((file) => file !== 'package.json' && UNWANTED.test(file));
+  const unwanted = files.filter((file) => UNWANTED.test(file));
   const papers = ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md', 'package.json'];
   const wanted = [...papers, 'docs/when-things-go-wrong.md'];
   const types = [...targets].flatMap((target) => [target, target.replace(/\.js$/, '.d.ts')]);

@@ -3,7 +3,7 @@ import type { GoType, Member, Surface } from './surface-list.ts';
 const HEAD = `# API of hashicorp/raft, and its names in quorate
 
 Search this page for a Go name. It has everything that SOURCE exports, and
-what was added after that release. \`npm run docs:tables\` writes the page, and a test compares it
+what was added after that release. \`npm run fix\` writes the page, and a test compares it
 with the package.
 
 These rules apply to every name:

@@ -17,7 +17,7 @@ describe('the list', () => {
     expect(lists.map((list) => list.length)).toEqual([32, 16, 26, 82, 195, 111]);
   });
 
-  it('is what docs/api-parity.md shows; `npm run docs:tables` writes it anew', async () => {
+  it('is what docs/api-parity.md shows; `npm run fix` writes it anew', async () => {
     await expect(parityPage(surface)).toMatchFileSnapshot(join(ROOT, 'docs/api-parity.md'));
   });
 });
