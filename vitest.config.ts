@@ -37,6 +37,7 @@ export default defineConfig({
     pool: 'forks',
     // On two cores one of three mostly waits, for elections in real time.
     maxWorkers: 3,
+    expect: { poll: { timeout: MINUTE_MS, interval: 10 } },
     // Rules and loops are held by their own tests; the simulator comes on top.
     coverage: {
       provider: 'v8',

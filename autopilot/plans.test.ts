@@ -1,6 +1,6 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { clusterOf } from '../dev/fixtures/autopilot.ts';
+import { fc, runs } from '../dev/fixtures/fast-check.ts';
 import { type AutopilotConfig, withDefaults } from './config.ts';
 import { type RaftChanges, StablePromoter } from './promoter.ts';
 import { planRemovals } from './removal.ts';
@@ -179,10 +179,7 @@ describe('in any cluster that has a quorum', () => {
         if (i < plan.length - 1) expect(isSafe).toBe(true);
       }
     };
-    fc.assert(fc.property(clusters, someIDs, someIDs, fc.nat(6), check), {
-      seed: 1,
-      numRuns: 500,
-    });
+    fc.assert(fc.property(clusters, someIDs, someIDs, fc.nat(6), check), runs(500));
   });
 
   it('removals leave one, take no server that runs, and keep most voters', () => {
@@ -201,6 +198,6 @@ describe('in any cluster that has a quorum', () => {
         expect(votes.voters).toBeGreaterThan(before.voters / 2);
       }
     };
-    fc.assert(fc.property(clusters, fc.nat(6), check), { seed: 1, numRuns: 500 });
+    fc.assert(fc.property(clusters, fc.nat(6), check), runs(500));
   });
 });

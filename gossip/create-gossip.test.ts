@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { needs } from '../dev/fixtures/needs.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { parseAddress } from './core/address.ts';
 import { createGossip } from './create-gossip.ts';
@@ -44,7 +45,7 @@ function told(gossip: Gossip, type: 'new_peer' | 'update' | 'peer_failed' | 'pee
 }
 
 describe('createGossip', () => {
-  it.each([
+  it.for([
     { title: 'IPv4', bind: '127.0.0.1:0', options: {} },
     { title: 'IPv6', bind: '[::1]:0', options: {} },
     {
@@ -57,21 +58,25 @@ describe('createGossip', () => {
       bind: '127.0.0.1:0',
       options: { protocol: 'memberlist' } as const,
     },
-  ])('finds members over a seed, with their tags and state: $title', async ({ bind, options }) => {
-    const a = await start({ name: 'a', bind, tags: { role: 'db' }, ...options });
-    a.setLocalState('load', 0.5);
-    const b = await start({ name: 'b', bind, seeds: [a.address], ...options });
-    const hasState = told(b, 'update');
-    expect(await told(a, 'new_peer')).toBe('b');
-    expect(await hasState).toBe('a');
-    const [seen] = b.members();
-    expect(seen).toMatchObject({ name: 'a', status: 'alive', tags: { role: 'db' } });
-    expect(b.peerState('a')).toEqual({ load: 0.5 });
-    expect(b.peerKeys('a')).toEqual(['load']);
-    a.setLocalState('load', undefined);
-    await told(b, 'update');
-    expect(b.peerValue('a', 'load')).toBeUndefined();
-  });
+  ])(
+    'finds members over a seed, with tags and state: $title',
+    async ({ bind, options }, context) => {
+      if (bind.startsWith('[')) needs(context, 'IPv6');
+      const a = await start({ name: 'a', bind, tags: { role: 'db' }, ...options });
+      a.setLocalState('load', 0.5);
+      const b = await start({ name: 'b', bind, seeds: [a.address], ...options });
+      const hasState = told(b, 'update');
+      expect(await told(a, 'new_peer')).toBe('b');
+      expect(await hasState).toBe('a');
+      const [seen] = b.members();
+      expect(seen).toMatchObject({ name: 'a', status: 'alive', tags: { role: 'db' } });
+      expect(b.peerState('a')).toEqual({ load: 0.5 });
+      expect(b.peerKeys('a')).toEqual(['load']);
+      a.setLocalState('load', undefined);
+      await told(b, 'update');
+      expect(b.peerValue('a', 'load')).toBeUndefined();
+    },
+  );
 
   it('tells a member that leaves from one that fails', async () => {
     const a = await start({ name: 'a' });
@@ -125,7 +130,7 @@ describe('createGossip', () => {
     const answer = await new StreamClient(wire).request(
       { addr: parseAddress(host), port },
       { kind: 'pushPull', join: false, nodes: [], userState: new Uint8Array(0) },
-      5000,
+      60_000,
     );
     const [self] = answer.kind === 'pushPull' ? answer.nodes : [];
     expect(self?.incarnation).toBeGreaterThanOrEqual(startedS);

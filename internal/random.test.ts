@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../dev/fixtures/fast-check.ts';
 import { type Random, randomInteger, seededRandom, systemRandom } from './random.ts';
 
 function draw(random: Random, count: number): number[] {

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../dev/fixtures/fast-check.ts';
 import { RingBuffer } from './ring-buffer.ts';
 
 describe('RingBuffer', () => {
@@ -28,7 +28,7 @@ describe('RingBuffer', () => {
       });
     };
     const operations = fc.array(operation, { maxLength: 80 });
-    fc.assert(fc.property(fc.integer({ min: 0, max: 5 }), operations, agree), { numRuns: 150 });
+    fc.assert(fc.property(fc.integer({ min: 0, max: 5 }), operations, agree), runs(150));
   });
 
   it('is empty once everything was taken out', () => {

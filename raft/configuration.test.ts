@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../dev/fixtures/fast-check.ts';
 import {
   ConfigurationChangeCommand as Command,
   Configuration,
@@ -255,7 +255,7 @@ describe('nextConfiguration', () => {
         expect(quorumSize(next) + quorumSize(current)).toBeGreaterThan(all.size);
       }
     };
-    fc.assert(fc.property(servers, command, touched, run), { numRuns: 300 });
+    fc.assert(fc.property(servers, command, touched, run), runs(300));
   });
 });
 

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../dev/fixtures/fast-check.ts';
 import { type CowMapSnapshot, newCowMap } from './cow-map.ts';
 
 it('shows the moment of the snapshot while writes go on', () => {
@@ -164,6 +164,6 @@ describe('against a map that is copied', () => {
       for (const action of list) comparison.perform(action);
       comparison.check();
     });
-    fc.assert(property, { seed: 2026, numRuns: 3000 });
+    fc.assert(property, runs(3000));
   });
 });

@@ -23,8 +23,8 @@ const TEST_MS = 300_000;
 /** Opens a copy of a store for each bit that it is given, and prints what it finds there. */
 const program = await bundleProgram(`
 import fs from 'node:fs';
-import { newLMDBStore } from './store/lmdb-store.ts';
-import { newWALStore } from './store/wal-store.ts';
+import { newLMDBStore } from './store/lmdb/index.ts';
+import { newWALStore } from './store/wal/index.ts';
 const [opener, path, ...bits] = process.argv.slice(2);
 const intact = fs.readFileSync(path + '/data.mdb');
 for (const bit of bits) {

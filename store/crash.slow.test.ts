@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -6,6 +6,8 @@ import { createInterface } from 'node:readline';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { needs } from '../dev/fixtures/needs.ts';
+import { SEED } from '../dev/fixtures/tier.ts';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { randomInteger, seededRandom } from '../internal/random.ts';
 import { newLMDBStore } from './lmdb/index.ts';
@@ -19,9 +21,9 @@ import { newWALStore } from './wal/index.ts';
 const PROGRAM = `
 import { writeSync } from 'node:fs';
 import { utf8 } from './internal/bytes.ts';
-import { ZERO_TIME } from './internal/timestamp.ts';
-import { newLMDBStore } from './store/lmdb-store.ts';
-import { newWALStore } from './store/wal-store.ts';
+import { ZERO_TIME } from './internal/time/timestamp.ts';
+import { newLMDBStore } from './store/lmdb/index.ts';
+import { newWALStore } from './store/wal/index.ts';
 
 const [mode, path, padding, opener] = process.argv.slice(2);
 const say = (text) => writeSync(1, text + '\\n');
@@ -143,7 +145,7 @@ async function verify(acknowledged: number, openStore: OpenStore): Promise<void>
 
 describe.each(openers)('a store of %o in a process that is killed', (openStore) => {
   it('has every acknowledged batch, and each batch whole, after every kill (S167)', async () => {
-    const random = seededRandom(20);
+    const random = seededRandom(SEED);
     for (let life = 0; life < 6; life += 1) {
       const child = start(process.execPath, [program, 'write', path, '100', openStore.name]);
       const calls = randomInteger(random, 5, 60);
@@ -176,7 +178,8 @@ describe.each(openers)('a store of %o in a process that is killed', (openStore) 
 });
 
 describe.each(openers)('a store of %o on a disk that refuses a write', (openStore) => {
-  it('says so, refuses all that follows, and has what it acknowledged', async () => {
+  it('says so, refuses all that follows, and has what it acknowledged', async (context) => {
+    needs(context, 'sh');
     // The shell lets the process write no file above this size: the same as a failing disk.
     const limited = ['-c', `ulimit -f 3072; exec "$@"`, 'sh', process.execPath, program];
     const child = start('sh', [...limited, 'fill', path, '70000', openStore.name]);
@@ -246,25 +249,22 @@ function expectedOf(openStore: OpenStore, isNewFile: boolean): RegExp {
   return isNewFile ? /^new-file entries names (sync meta ?){2}$/ : /^entries sync meta$/;
 }
 
-if (spawnSync('strace', ['-V']).status === 0) {
-  describe.each(openers)('a store of %o as the kernel sees it', (openStore) => {
-    it('answers only when everything that a write needs is on the disk', async () => {
-      const log = join(path, 'trace');
-      const seen = 'trace=openat,write,pwrite64,fsync,fdatasync';
-      const traced = ['-f', '-e', seen, '-o', log, process.execPath, program, 'some'];
-      const child = start('strace', [...traced, join(path, 'db'), '0', openStore.name]);
-      expect(lastDone(await linesOf(child, () => false))).toBe(6);
+describe.each(openers)('a store of %o as the kernel sees it', (openStore) => {
+  it('answers only when everything that a write needs is on the disk', async (context) => {
+    needs(context, 'strace');
+    const log = join(path, 'trace');
+    const seen = 'trace=openat,write,pwrite64,fsync,fdatasync';
+    const traced = ['-f', '-e', seen, '-o', log, process.execPath, program, 'some'];
+    const child = start('strace', [...traced, join(path, 'db'), '0', openStore.name]);
+    expect(lastDone(await linesOf(child, () => false))).toBe(6);
 
-      const events = eventsIn(await readFile(log, 'utf8'));
-      for (let k = 1; k <= 6; k += 1) {
-        const [from, to] = [events.indexOf(`call ${k}`), events.indexOf(`done ${k}`)];
-        expect(to).toBeGreaterThan(from);
-        // The first batch begins a file, and so does the fifth, which replaces the one before.
-        const expected = expectedOf(openStore, k === 1 || k === 5);
-        expect(events.slice(from + 1, to).join(' '), `batch ${k}`).toMatch(expected);
-      }
-    });
+    const events = eventsIn(await readFile(log, 'utf8'));
+    for (let k = 1; k <= 6; k += 1) {
+      const [from, to] = [events.indexOf(`call ${k}`), events.indexOf(`done ${k}`)];
+      expect(to).toBeGreaterThan(from);
+      // The first batch begins a file, and so does the fifth, which replaces the one before.
+      const expected = expectedOf(openStore, k === 1 || k === 5);
+      expect(events.slice(from + 1, to).join(' '), `batch ${k}`).toMatch(expected);
+    }
   });
-} else {
-  console.warn('strace is not installed: the order of system calls is not checked here');
-}
+});

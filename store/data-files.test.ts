@@ -8,8 +8,8 @@ import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 /** Opens stores as a user for whom permissions count: root may list every directory. */
 const PROGRAM = `
 import { chownSync } from 'node:fs';
-import { newFileSnapshotStore } from './snapshot/new-file-snapshot-store.ts';
-import { newLMDBStore } from './store/lmdb-store.ts';
+import { newFileSnapshotStore } from './snapshot/file/new-file-snapshot-store.ts';
+import { newLMDBStore } from './store/lmdb/index.ts';
 
 const NOBODY = 65534;
 const [parent, made] = process.argv.slice(2);

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { createInterface } from 'node:readline';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { needs } from '../dev/fixtures/needs.ts';
 import { OWNER_FILE } from './directory-lock.ts';
 
 /** Does what it is told, line by line, and says how each ended. */
@@ -13,8 +14,8 @@ const PROGRAM = `
 import { cpSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Worker, isMainThread, workerData } from 'node:worker_threads';
-import { newLMDBStore } from './store/lmdb-store.ts';
-import { newWALStore } from './store/wal-store.ts';
+import { newLMDBStore } from './store/lmdb/index.ts';
+import { newWALStore } from './store/wal/index.ts';
 
 const [path, opener] = isMainThread ? process.argv.slice(2) : workerData;
 const newStore = opener === 'newWALStore' ? newWALStore : newLMDBStore;
@@ -78,35 +79,31 @@ function start(environment: NodeJS.ProcessEnv = process.env, path = join(directo
   };
 }
 
-const hasLockCommand = spawnSync('flock', ['--version']).status === 0;
+describe('a directory that is open', () => {
+  // Without the command, only the number of the owner protects: see below.
+  beforeEach((context) => needs(context, 'flock'));
 
-// Everywhere else the number alone protects: see below.
-if (hasLockCommand) {
-  describe('a directory that is open', () => {
-    it('stays locked when its owner copies it, and is free when the owner is killed', async () => {
-      const [owner, other] = [start(), start()];
-      expect([await owner('open'), await owner('append 1')]).toEqual(['done', 'done']);
-      expect([await owner('copy'), await owner('append 1')]).toEqual(['done', 'done']);
-      const refused = /^ERR_STORE_LOCKED .*open in another process.*opened by process \d+ on /;
-      expect(await other('open')).toMatch(refused);
-      expect(await owner('append 1')).toBe('done');
-      children[0]?.kill('SIGKILL');
-      await expect.poll(() => other('open')).toBe('done');
-      expect(await other('terms')).toBe('111111111');
-    });
-
-    it('is refused to another thread, and under another name', async () => {
-      const owner = start();
-      await owner('open');
-      expect(await owner('thread')).toBe('ERR_STORE_LOCKED');
-      const link = join(directory, 'link');
-      await symlink(join(directory, 'store'), link);
-      expect(await start(process.env, link)('open')).toMatch(/^ERR_STORE_LOCKED/);
-    });
+  it('stays locked when its owner copies it, and is free when the owner is killed', async () => {
+    const [owner, other] = [start(), start()];
+    expect([await owner('open'), await owner('append 1')]).toEqual(['done', 'done']);
+    expect([await owner('copy'), await owner('append 1')]).toEqual(['done', 'done']);
+    const refused = /^ERR_STORE_LOCKED .*open in another process.*opened by process \d+ on /;
+    expect(await other('open')).toMatch(refused);
+    expect(await owner('append 1')).toBe('done');
+    children[0]?.kill('SIGKILL');
+    await expect.poll(() => other('open')).toBe('done');
+    expect(await other('terms')).toBe('111111111');
   });
-} else {
-  console.warn('flock is not installed: the lock of a directory is not checked here');
-}
+
+  it('is refused to another thread, and under another name', async () => {
+    const owner = start();
+    await owner('open');
+    expect(await owner('thread')).toBe('ERR_STORE_LOCKED');
+    const link = join(directory, 'link');
+    await symlink(join(directory, 'store'), link);
+    expect(await start(process.env, link)('open')).toMatch(/^ERR_STORE_LOCKED/);
+  });
+});
 
 describe.each(['newWALStore', 'newLMDBStore'])('a directory of %s whose lock is lost', (name) => {
   beforeAll(() => {

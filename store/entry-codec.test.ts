@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../dev/fixtures/fast-check.ts';
 import { concatBytes, copyBytes, utf8 } from '../internal/bytes.ts';
 import { Timestamp, ZERO_TIME } from '../internal/time/timestamp.ts';
 import { type Log, LogType } from '../raft/ports/log.ts';

@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
+import { needs } from '../dev/fixtures/needs.ts';
 
 /** Writes, reads and deletes while other code takes each descriptor as soon as it is free. */
 const PROGRAM = `
-import { openSync, readdirSync } from 'node:fs';
-import { newWALStore } from './store/wal-store.ts';
+import { openSync } from 'node:fs';
+import { newWALStore } from './store/wal/index.ts';
 
 function takeAll() {
   try {
@@ -42,7 +43,8 @@ beforeAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true }));
 
-it('a log goes on while others use up all files that its process may open', async () => {
+it('a log goes on while others use up all files that its process may open', async (context) => {
+  needs(context, 'sh');
   const command = [process.execPath, program, directory];
   const child = spawn('sh', ['-c', 'ulimit -n 80; exec "$@"', 'sh', ...command], {
     stdio: ['ignore', 'pipe', 'pipe'],

@@ -11,7 +11,7 @@ describe('the plan of a benchmark', () => {
   });
 
   it('keeps the results of a whole run only, but for a file that was named', () => {
-    expect(planOf([]).json).toMatch(/^bench\/results\/\d{4}-\d\d-\d\d\.json$/);
+    expect(planOf([]).json).toMatch(/^dev\/bench\/results\/\d{4}-\d\d-\d\d\.json$/);
     expect(planOf(['--only', 'idle']).json).toBeNull();
     expect(planOf(['--quick']).json).toBeNull();
     expect(planOf(['--only', 'idle', '--json', 'x.json']).json).toBe('x.json');

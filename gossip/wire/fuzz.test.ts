@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
+import { isLong, SEED } from '../../dev/fixtures/tier.ts';
 import { collectGarbage } from '../../dev/processes/peer/memory.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
@@ -9,8 +10,7 @@ import { nodeCipher } from './node-cipher.ts';
 import { decodePacket, encodePacket } from './packet.ts';
 import { StreamReader } from './stream.ts';
 
-/** `GOSSIP_FUZZ=1000000 npx vitest run gossip/wire/fuzz` takes a minute or two. */
-const { GOSSIP_FUZZ: count = '20000' } = process.env;
+const COUNT = isLong ? 1_000_000 : 20_000;
 const MEBIBYTE = 1024 * 1024;
 
 const url = new URL('../../dev/interop/vectors/gossip.json', import.meta.url);
@@ -67,9 +67,9 @@ function attempt<T>(decode: () => T): T | null {
   }
 }
 
-const timeout = 60_000 + Number(count);
-it(`survives ${count} damaged messages, and keeps nothing of them`, { timeout }, () => {
-  const random = seededRandom(20);
+const timeout = 180_000 + COUNT;
+it(`survives ${COUNT} damaged messages, and keeps nothing of them`, { timeout }, () => {
+  const random = seededRandom(SEED);
   // Most of the time would go into stacks that nobody reads.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
@@ -83,7 +83,7 @@ it(`survives ${count} damaged messages, and keeps nothing of them`, { timeout },
   };
   let accepted = 0;
   let beforeBytes = 0;
-  for (let i = 0; i < Number(count); i += 1) {
+  for (let i = 0; i < COUNT; i += 1) {
     // Code that runs for the first time takes memory, too.
     if (i === 10_000) beforeBytes = usedBytes();
     const bytes = mutate(random);
@@ -97,6 +97,6 @@ it(`survives ${count} damaged messages, and keeps nothing of them`, { timeout },
     const middle = randomInteger(random, 0, bytes.length);
     attempt(() => reader.push(bytes.subarray(0, middle)) ?? reader.push(bytes.subarray(middle)));
   }
-  expect(accepted).toBeGreaterThan(Number(count) / 100);
+  expect(accepted).toBeGreaterThan(COUNT / 100);
   expect(usedBytes() - beforeBytes).toBeLessThan(8 * MEBIBYTE);
 });

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { utf8 } from '../bytes.ts';
 import { Crc64 } from './crc64.ts';
 
@@ -31,7 +31,7 @@ it('equals the definition for any bytes, cut anywhere', () => {
     const checksum = new Crc64().update(bytes.subarray(0, cut)).update(bytes.subarray(cut));
     expect(hex(checksum.digest())).toBe(slowly(bytes));
   });
-  fc.assert(property, { seed: 64, numRuns: 500 });
+  fc.assert(property, runs(500));
 });
 
 it('equals the definition where its loops begin and end', () => {

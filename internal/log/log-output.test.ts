@@ -4,6 +4,7 @@ import { openSync } from 'node:fs';
 import { Writable } from 'node:stream';
 import { afterEach, describe, expect, it } from 'vitest';
 import { bundleProgram } from '../../dev/fixtures/bundled-program.ts';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { harmlessOutput, standardError } from './log-output.ts';
 
 const children: ChildProcess[] = [];
@@ -13,7 +14,7 @@ afterEach(() => {
 
 /** Ways to log. Loading pino makes standard error non-blocking for the whole process. */
 const writers = {
-  output: `import { standardError } from './internal/log-output.ts';
+  output: `import { standardError } from './internal/log/log-output.ts';
     const log = (text) => standardError().write(text + '\\n');`,
   logger: `import { newLogger } from './observer/logger.ts';
     const logger = newLogger();
@@ -60,7 +61,8 @@ describe('standard error that nobody reads', () => {
     },
   );
 
-  it('may be a pipe of a shell', async () => {
+  it('may be a pipe of a shell', async (context) => {
+    needs(context, 'sh');
     const script = '"$0" "$1" 2>&1 >/dev/null | { sleep 0.2; tail -n 1; }';
     const program = await programOf('process.exit()');
     const child = spawn('sh', ['-c', script, process.execPath, program]);
@@ -77,7 +79,8 @@ describe('standard error that nobody reads', () => {
     expect(await once(child, 'exit')).toEqual([3, null]);
   });
 
-  it('may be a file on a full disk', async () => {
+  it('may be a file on a full disk', async (context) => {
+    needs(context, '/dev/full');
     const child = start(await programOf('process.exit(3)'), openSync('/dev/full', 'w'));
     expect(await firstLineOf(child)).toBe('alive\n');
     child.stdin?.write('end');

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
+import { fc } from '../../dev/fixtures/fast-check.ts';
 import { Timestamp, ZERO_TIME } from '../time/timestamp.ts';
 import { Decoder } from './decode.ts';
 import { Encoder } from './encode.ts';

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { TermIndex } from './term-index.ts';
 
 /** What a TermIndex stands for, as slow and obvious as possible: an entry for every index. */
@@ -123,6 +123,6 @@ describe('TermIndex', () => {
         expect(rebuilt.runs).toEqual(terms.runs);
       }
     };
-    fc.assert(fc.property(fc.array(operation, { maxLength: 30 }), run), { numRuns: 150 });
+    fc.assert(fc.property(fc.array(operation, { maxLength: 30 }), run), runs(150));
   });
 });

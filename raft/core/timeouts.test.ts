@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc } from '../../dev/fixtures/fast-check.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { heartbeatIntervalMs, randomTimeoutMs } from './timeouts.ts';
 

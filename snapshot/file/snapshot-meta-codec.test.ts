@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import { Configuration } from '../../raft/configuration.ts';
@@ -151,6 +151,6 @@ describe('meta.json', () => {
         expect(error).toMatchObject({ code: 'ERR_MALFORMED_SNAPSHOT_META' });
       }
     });
-    fc.assert(property, { seed: 3, numRuns: 2000 });
+    fc.assert(property, runs(2000));
   });
 });

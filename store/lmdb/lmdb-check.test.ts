@@ -12,7 +12,7 @@ import { checkPages } from './lmdb-check.ts';
 
 /** Uses a store for each path that it is given, and says how that ended: a crash says nothing. */
 const PROGRAM = `
-import { newLMDBStore } from './store/lmdb-store.ts';
+import { newLMDBStore } from './store/lmdb/index.ts';
 for (const path of process.argv.slice(2)) {
   try {
     const store = await newLMDBStore({ path });

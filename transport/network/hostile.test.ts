@@ -1,6 +1,6 @@
 import net from 'node:net';
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
@@ -119,7 +119,7 @@ describe('a transport that anybody may connect to', () => {
         expect(half).toBeGreaterThan(40);
         expect(replies.subarray(0, half).equals(replies.subarray(half))).toBe(true);
       }),
-      { numRuns: 60 },
+      runs(60),
     );
     await server.close();
     await serving;

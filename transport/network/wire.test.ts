@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
@@ -336,7 +336,7 @@ describe('damaged bytes', () => {
           readAll(type, new Uint8Array(damaged), chunk);
         },
       ),
-      { numRuns: 5000 },
+      runs(5000),
     );
   });
 
@@ -345,7 +345,7 @@ describe('damaged bytes', () => {
       fc.property(fc.nat(4), fc.uint8Array({ minLength: 1, maxLength: 200 }), (type, garbage) =>
         readAll(type, garbage, 7),
       ),
-      { numRuns: 5000 },
+      runs(5000),
     );
   });
 });

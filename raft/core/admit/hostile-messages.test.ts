@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   appendBy,
@@ -14,6 +13,7 @@ import {
   theOnly,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { type Log, LogType } from '../../ports/log.ts';
@@ -132,7 +132,7 @@ describe('messages that no correct server sends', () => {
       expect(node.snapshotIndex).toBe(snapshotIndex);
     };
     const some = fc.array(input, { minLength: 1, maxLength: 6 });
-    fc.assert(fc.property(fc.constantFrom(...nodes), some, run), { numRuns: 2000 });
+    fc.assert(fc.property(fc.constantFrom(...nodes), some, run), runs(2000));
   });
 
   it('do not raise the term so far that no election is possible', () => {
@@ -143,7 +143,7 @@ describe('messages that no correct server sends', () => {
     };
     const some = fc.array(input, { minLength: 1, maxLength: 6 });
     const joined = fc.constantFrom(...nodes.filter((make) => make().terms.lastIndex > 0));
-    fc.assert(fc.property(joined, some, run), { numRuns: 1000 });
+    fc.assert(fc.property(joined, some, run), runs(1000));
   });
 });
 

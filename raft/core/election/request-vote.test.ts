@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   campaign,
@@ -15,6 +14,7 @@ import {
   voteFor,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestVoteRequest, RequestVoteResponse } from '../../ports/messages.ts';
@@ -338,6 +338,6 @@ describe('for any sequence of requests', () => {
         winners.set(fields.term, from);
       }
     };
-    fc.assert(fc.property(fc.array(request, { maxLength: 12 }), vote), { numRuns: 300 });
+    fc.assert(fc.property(fc.array(request, { maxLength: 12 }), vote), runs(300));
   });
 });

@@ -1,6 +1,6 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { appendBy, entries, newNode, step, theOnly } from '../../../dev/fixtures/core.ts';
+import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { AppendEntriesResponse } from '../../ports/messages.ts';
 import { termOf } from '../new-node.ts';
 
@@ -68,6 +68,6 @@ describe('a follower’s log', () => {
         }
       });
     };
-    fc.assert(fc.property(fc.array(reign, { maxLength: 8 }), follow), { numRuns: 150 });
+    fc.assert(fc.property(fc.array(reign, { maxLength: 8 }), follow), runs(150));
   });
 });

@@ -1,6 +1,6 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { server, voters } from '../../../dev/fixtures/core.ts';
+import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { Commitment } from './commitment.ts';
 
@@ -125,8 +125,6 @@ describe('Commitment', () => {
         expect(moved).toBe(committed > before);
       }
     };
-    fc.assert(fc.property(someVoters, fc.nat({ max: 5 }), fc.array(event), agree), {
-      numRuns: 200,
-    });
+    fc.assert(fc.property(someVoters, fc.nat({ max: 5 }), fc.array(event), agree), runs(200));
   });
 });

@@ -1,4 +1,3 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
   command,
@@ -13,6 +12,7 @@ import {
   stepOfPeer,
   theOnly,
 } from '../../../dev/fixtures/core.ts';
+import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { ConfigurationChangeCommand } from '../../configuration.ts';
 import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
@@ -262,7 +262,7 @@ describe('a peer that answers', () => {
     };
     const logs = fc.constantFrom([], [1], [1, 1, 2, 3, 3], [1, 1, 1, 1, 1, 1, 1], [1, 2, 2]);
     const property = fc.property(logs, fc.array(event, { maxLength: 60 }), live);
-    fc.assert(property, { numRuns: 150 });
+    fc.assert(property, runs(150));
   });
 
   it('gets the log as soon as a heartbeat is answered again, however long the pause is', () => {

@@ -1,5 +1,5 @@
-import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { logOf } from '../../../dev/fixtures/runtime.ts';
 import { TermIndex } from '../../core/term-index.ts';
@@ -8,13 +8,13 @@ import { readTermIndex } from './read-term-index.ts';
 /** Lengths of runs, each of a term above the one before, from `first` on. */
 function storeOf(
   first: number,
-  runs: readonly number[],
+  termLengths: readonly number[],
   hole: { at: number; size: number } | null,
 ) {
   const store = new AbleHookedStore();
   let index = first;
   const terms: [number, number][] = [];
-  runs.forEach((length, i) => {
+  termLengths.forEach((length, i) => {
     for (let left = length; left > 0; left -= 1) {
       if (hole !== null && terms.length === hole.at) index += hole.size;
       terms.push([index, 2 * i + 1]);
@@ -30,7 +30,7 @@ function storeOf(
   return { store, slow, terms, reads: () => reads };
 }
 
-const runs = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 8 });
+const termLengths = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 8 });
 
 describe('the term index of a stored log', () => {
   it('is empty for an empty log', async () => {
@@ -40,11 +40,11 @@ describe('the term index of a stored log', () => {
 
   it('is the same as after reading every entry', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: 50 }), runs, async (first, lengths) => {
+      fc.asyncProperty(fc.integer({ min: 1, max: 50 }), termLengths, async (first, lengths) => {
         const { store, slow } = storeOf(first, lengths, null);
         expect((await readTermIndex(store, 0)).runs).toEqual(slow.runs);
       }),
-      { numRuns: 200, seed: 1 },
+      runs(200),
     );
   });
 
@@ -52,7 +52,7 @@ describe('the term index of a stored log', () => {
     await fc.assert(
       fc.asyncProperty(
         fc.integer({ min: 1, max: 50 }),
-        runs,
+        termLengths,
         fc.nat(),
         fc.integer({ min: 1, max: 40 }),
         fc.nat(),
@@ -65,7 +65,7 @@ describe('the term index of a stored log', () => {
           expect((await readTermIndex(store, snapshotIndex)).runs).toEqual(slow.runs);
         },
       ),
-      { numRuns: 200, seed: 2 },
+      runs(200),
     );
   });
 
