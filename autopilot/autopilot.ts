@@ -16,7 +16,7 @@ import type { ObservationSink } from '../raft/observation.ts';
 import { RaftState } from '../raft/state.ts';
 import type { ApplicationIntegration } from './application.ts';
 import { majorityOf } from './failure-tolerance.ts';
-import { type AutopilotParts, Leadership } from './leadership.ts';
+import { type AutopilotParts, LeaderLoop } from './leader-loop.ts';
 import { type Promoter, StablePromoter } from './promoter.ts';
 import type { AutopilotState, ServerHealth } from './servers.ts';
 
@@ -43,7 +43,7 @@ export class Autopilot {
   readonly #observer: ObservationSink;
   #isStarted = false;
   #reconciles = true;
-  #leadership: Leadership | null = null;
+  #leadership: LeaderLoop | null = null;
   /** Resolves when all leaderships have ended. */
   #ended: Promise<void> = Promise.resolve();
 
@@ -192,7 +192,7 @@ export class Autopilot {
   #follow(state: RaftState): void {
     this.#endLeadership();
     if (state !== RaftState.Leader) return;
-    const leadership = new Leadership(this.#parts, () => this.#reconciles);
+    const leadership = new LeaderLoop(this.#parts, () => this.#reconciles);
     this.#leadership = leadership;
     this.#ended = this.#ended.then(() => leadership.run());
   }

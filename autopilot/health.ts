@@ -2,7 +2,7 @@ import type { AutopilotConfig } from './config.ts';
 import type { ServerHealth, ServerState } from './servers.ts';
 
 /** The end of the leader's log. */
-export interface LogEnd {
+export interface LeaderLogEnd {
   readonly lastTerm: number;
   readonly lastIndex: number;
 }
@@ -13,7 +13,7 @@ export interface LogEnd {
  */
 export function isHealthy(
   { server, stats, silentFor }: Omit<ServerState, 'health'>,
-  leader: LogEnd,
+  leader: LeaderLogEnd,
   { lastContactThreshold, maxTrailingLogs }: AutopilotConfig,
 ): boolean {
   if (server.nodeStatus !== 'alive' || stats === null) return false;

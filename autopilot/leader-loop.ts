@@ -36,7 +36,7 @@ interface View {
  * Autopilot while this node leads. One loop does everything, so a plan is never made while another
  * one is carried out. Go: `beginExecution`.
  */
-export class Leadership {
+export class LeaderLoop {
   readonly silences: Silences;
   readonly #parts: AutopilotParts;
   /** Asked before each change: a person may disable reconciliation at any time. */

@@ -6,7 +6,7 @@ import {
 } from '../raft/configuration.ts';
 import type { AutopilotConfig } from './config.ts';
 import { failureTolerance } from './failure-tolerance.ts';
-import { isHealthy, type LogEnd, nextHealth } from './health.ts';
+import { isHealthy, type LeaderLogEnd, nextHealth } from './health.ts';
 import {
   type AutopilotServer,
   type AutopilotState,
@@ -19,7 +19,7 @@ import {
 export interface StateInputs {
   readonly config: AutopilotConfig;
   readonly configuration: Configuration;
-  readonly leader: LogEnd & { readonly id: ServerID };
+  readonly leader: LeaderLogEnd & { readonly id: ServerID };
   /** What the application knows. */
   readonly known: ReadonlyMap<ServerID, AutopilotServer>;
   /** What the servers have just reported. */
@@ -65,7 +65,7 @@ function nextServer(inputs: StateInputs, { id, address, suffrage }: Server): Ser
   };
 }
 
-function endOf({ lastTerm, lastIndex }: LogEnd): LogEnd {
+function endOf({ lastTerm, lastIndex }: LeaderLogEnd): LeaderLogEnd {
   return { lastTerm, lastIndex };
 }
 

@@ -75,7 +75,7 @@ async function checkFormat(file: LMDBFile, path: string | null, report: Report):
 }
 
 /** The entries that were read so far. */
-class Entries {
+class EntriesRead {
   readonly runs: Run[] = [];
   readonly unreadable = new Set<number>();
   entries = 0;
@@ -227,7 +227,7 @@ export async function readLog(
       (thrown: unknown) => asError(asError(thrown).cause ?? thrown),
     );
     await checkFormat(file, damage === null ? path : null, report);
-    const found = new Entries(report);
+    const found = new EntriesRead(report);
     for await (const entry of entriesOnDisk(file, path, report)) found.add(entry);
     const { entries, runs, unreadable } = found;
     const terms = await readTerms(file, report);

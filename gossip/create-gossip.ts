@@ -4,7 +4,7 @@ import { parseAddress } from './core/address.ts';
 import { newGossipNode } from './core/node.ts';
 import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from './core/versions.ts';
 import { Gossip } from './gossip.ts';
-import { GossipKeys } from './keyring.ts';
+import { GossipKeys } from './gossip-keys.ts';
 import type { WireOptions } from './messages.ts';
 import { GossipNetwork } from './network.ts';
 import {

@@ -85,7 +85,7 @@ export class EventReader implements AsyncIterator<GossipEvent, undefined> {
 export type GossipListener<T extends GossipEvent['type']> = (event: GossipEventOf<T>) => void;
 
 /** Passes events to the loops and listeners of the application. */
-export class EventHub {
+export class GossipEventHub {
   readonly #readers = new Set<EventReader>();
   readonly #listeners = new Set<(event: GossipEvent) => void>();
   readonly #onError: (error: unknown) => void;

@@ -5,14 +5,19 @@ import { type Endpoint, isSameEndpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
 import type { GossipNode } from './core/node.ts';
-import { EventHub, type EventReader, type GossipEvent, type GossipListener } from './events.ts';
-import type { GossipKeys } from './keyring.ts';
-import { LocalState } from './local-state.ts';
-import type { StateValue } from './member-state.ts';
+import {
+  type EventReader,
+  type GossipEvent,
+  GossipEventHub,
+  type GossipListener,
+} from './events.ts';
+import type { GossipKeys } from './gossip-keys.ts';
 import type { GossipNetwork } from './network.ts';
 import { type Peer, peerOf } from './peer.ts';
-import { NodeRunner } from './runner.ts';
+import { GossipRunner } from './runner.ts';
 import { resolveAddress, tendSeeds } from './seeds.ts';
+import { StateAccess } from './state-access.ts';
+import type { StateValue } from './state-codec.ts';
 import { encodeTags, type Tags } from './tags.ts';
 import { GossipError } from './wire/errors.ts';
 
@@ -37,11 +42,11 @@ export interface GossipParts {
 export class Gossip implements AsyncIterable<GossipEvent> {
   /** Replaces the keys while the node runs; `null` if it was started without encryption. */
   readonly keys: GossipKeys | null;
-  readonly #runner: NodeRunner;
+  readonly #runner: GossipRunner;
   readonly #network: GossipNetwork;
   readonly #logger: PartLogger;
-  readonly #events: EventHub;
-  readonly #state: LocalState;
+  readonly #events: GossipEventHub;
+  readonly #state: StateAccess;
   readonly #closing = new AbortController();
   readonly #joins = new Map<number, Deferred<string | null>>();
   readonly #left = newDeferred<void>();
@@ -49,12 +54,12 @@ export class Gossip implements AsyncIterable<GossipEvent> {
 
   /** @internal */
   constructor({ node, network, keys, logger, seeds }: GossipParts) {
-    this.#runner = new NodeRunner(node, systemClock, (effect) => this.#perform(effect));
+    this.#runner = new GossipRunner(node, systemClock, (effect) => this.#perform(effect));
     this.#network = network;
     this.#logger = logger;
     this.keys = keys;
-    this.#events = new EventHub((error) => logger.error({ error }, 'a listener has thrown'));
-    this.#state = new LocalState(this.#runner);
+    this.#events = new GossipEventHub((error) => logger.error({ error }, 'a listener has thrown'));
+    this.#state = new StateAccess(this.#runner);
     this.input({ kind: 'start' });
     void tendSeeds({
       seeds,

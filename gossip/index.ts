@@ -29,9 +29,9 @@ export type {
   UserEvent,
 } from './events.ts';
 export { Gossip } from './gossip.ts';
-export { GossipKeys } from './keyring.ts';
-export type { StateValue } from './member-state.ts';
+export { GossipKeys } from './gossip-keys.ts';
 export type { GossipOptions } from './options.ts';
 export type { Peer, PeerStatus } from './peer.ts';
+export type { StateValue } from './state-codec.ts';
 export type { Tags } from './tags.ts';
 export { GossipError, type GossipErrorCode } from './wire/errors.ts';

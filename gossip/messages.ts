@@ -114,7 +114,7 @@ export interface ErrorMessage {
 }
 
 /** Every message of memberlist, without the layers around it. */
-export type Message =
+export type GossipMessage =
   | PingMessage
   | IndirectPingMessage
   | AckMessage

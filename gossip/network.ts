@@ -1,8 +1,8 @@
 import type { PartLogger } from '../internal/log/part-logger.ts';
+import type { HostPort } from '../transport/stream/socket-address.ts';
 import type { Endpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
 import type { WireOptions } from './messages.ts';
-import type { HostPort } from './options.ts';
 import { PacketSocket } from './packet-socket.ts';
 import { StreamClient } from './stream-client.ts';
 import { StreamServer } from './stream-server.ts';

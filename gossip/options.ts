@@ -4,11 +4,11 @@ import { base64ToBytes } from '../internal/base64.ts';
 import { copyBytes } from '../internal/bytes.ts';
 import { checkObject } from '../internal/checks.ts';
 import type { Logger } from '../internal/log/logger.ts';
-import { splitHostPort } from '../transport/stream/socket-address.ts';
+import { type HostPort, splitHostPort } from '../transport/stream/socket-address.ts';
 import { type GossipProfile, LAN_PROFILE, LOCAL_PROFILE, WAN_PROFILE } from './core/config.ts';
 import type { Tags } from './tags.ts';
 import { GossipError } from './wire/errors.ts';
-import { MAX_LABEL_BYTES } from './wire/limits.ts';
+import { MAX_LABEL_BYTES } from './wire/wire-limits.ts';
 
 /** How to start a node with {@link createGossip}. */
 export interface GossipOptions {
@@ -59,12 +59,6 @@ export interface GossipOptions {
 /** The port of memberlist and serf. */
 export const DEFAULT_PORT = 7946;
 const KEY_BYTES = [16, 24, 32];
-
-/** A host and a port. */
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
 
 function invalid(text: string): GossipError {
   return new GossipError('ERR_GOSSIP_CONFIG', text);

@@ -1,7 +1,7 @@
 import dgram from 'node:dgram';
 import { isIPv6 } from 'node:net';
+import type { HostPort } from '../transport/stream/socket-address.ts';
 import { type Endpoint, formatEndpoint, parseAddress } from './core/address.ts';
-import type { HostPort } from './options.ts';
 
 /** Bytes that the system keeps for a busy process; memberlist's number. */
 const RECEIVE_BUFFER_BYTES = 2 * 1024 * 1024;

@@ -10,7 +10,7 @@ import { nextTimerMs, step } from './core/step.ts';
  * Runs the rules on a clock: one step at a time, whose effects are all performed before those of
  * the next one. So an application may call the node from a listener.
  */
-export class NodeRunner {
+export class GossipRunner {
   readonly node: GossipNode;
   readonly #clock: Clock;
   readonly #timer: DeadlineTimer;

@@ -11,16 +11,16 @@ const FIRST_PAUSE_MS = 1000;
 const MAX_ADDRESSES = 32;
 
 /** Finds the IP addresses of a host. */
-export type Lookup = (host: string, signal: AbortSignal) => Promise<readonly string[]>;
+export type FindAddresses = (host: string, signal: AbortSignal) => Promise<readonly string[]>;
 
-const lookupHost: Lookup = async (host, signal) =>
+const lookupHost: FindAddresses = async (host, signal) =>
   (await hostLookup.find(host, signal)).map(({ address }) => address);
 
 /** The endpoints of an address such as `db.example:7946`. Rejects if the name is not known. */
 export async function resolveAddress(
   address: string,
   signal: AbortSignal,
-  lookup: Lookup = lookupHost,
+  lookup: FindAddresses = lookupHost,
 ): Promise<Endpoint[]> {
   const { host, port } = splitAddress(address);
   const found = isIP(host) === 0 ? await lookup(host, signal) : [host];
@@ -34,7 +34,7 @@ export interface SeedOptions {
   readonly intervalMs: number;
   readonly signal: AbortSignal;
   readonly clock: Clock;
-  readonly lookup?: Lookup;
+  readonly lookup?: FindAddresses;
   /** Whether this node or a member that is alive has this address. */
   isKnown(endpoint: Endpoint): boolean;
   /** Whether this node has found another member. */

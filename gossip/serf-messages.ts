@@ -21,7 +21,7 @@ export interface JoinIntent {
 }
 
 /** An event of the application for all members. */
-export interface UserEvent {
+export interface UserEventMessage {
   readonly kind: 'userEvent';
   readonly time: number;
   readonly name: string;
@@ -55,7 +55,7 @@ export interface SerfExchange {
   readonly left: readonly string[];
   /** The next unused Lamport time of events. */
   readonly eventTime: number;
-  readonly events: readonly UserEvent[];
+  readonly events: readonly UserEventMessage[];
   /** The next unused Lamport time of queries. */
   readonly queryTime: number;
   /** States of members, a field that serf does not have; `null` if the peer does not know it. */
@@ -66,7 +66,7 @@ export interface SerfExchange {
 export type SerfMessage =
   | LeaveIntent
   | JoinIntent
-  | UserEvent
+  | UserEventMessage
   | SerfExchange
   | ({ readonly kind: 'state' } & StateRecord);
 
@@ -164,7 +164,7 @@ const pastEventStruct = new Struct<Omit<EventOnWire, 'time' | 'coalesce'>>([
 
 interface EventsOfTime {
   time: number;
-  events: UserEvent[];
+  events: UserEventMessage[];
 }
 
 const eventsStruct = new Struct<EventsOfTime>([
@@ -181,11 +181,11 @@ const eventsStruct = new Struct<EventsOfTime>([
   ),
 ]);
 
-function eventOf({ time, name: event, payload, coalesce }: EventOnWire): UserEvent {
+function eventOf({ time, name: event, payload, coalesce }: EventOnWire): UserEventMessage {
   return { kind: 'userEvent', time, name: event, payload: payload ?? new Uint8Array(0), coalesce };
 }
 
-function readEvents(from: Decoder): UserEvent[] {
+function readEvents(from: Decoder): UserEventMessage[] {
   let count = 0;
   return readList(from, () => {
     // An unused place in serf's buffer is nil.

@@ -1,11 +1,11 @@
-import { encodeState, isCurrent, type StateEntries, type StateValue } from './member-state.ts';
-import type { NodeRunner } from './runner.ts';
+import type { GossipRunner } from './runner.ts';
+import { encodeState, isCurrent, type StateEntries, type StateValue } from './state-codec.ts';
 
 /** The state of members, as the application reads and writes it. */
-export class LocalState {
-  readonly #runner: NodeRunner;
+export class StateAccess {
+  readonly #runner: GossipRunner;
 
-  constructor(runner: NodeRunner) {
+  constructor(runner: GossipRunner) {
     this.#runner = runner;
   }
 

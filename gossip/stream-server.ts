@@ -1,6 +1,6 @@
 import net from 'node:net';
+import type { HostPort } from '../transport/stream/socket-address.ts';
 import type { WireOptions } from './messages.ts';
-import type { HostPort } from './options.ts';
 import { encodeStream, StreamReader } from './wire/stream.ts';
 import type { StreamMessage } from './wire/stream-body.ts';
 

@@ -1,7 +1,7 @@
 import { Decoder } from '../internal/msgpack/decode.ts';
 import { Encoder } from '../internal/msgpack/encode.ts';
 import { GossipError } from './wire/errors.ts';
-import { MAX_META_BYTES } from './wire/limits.ts';
+import { MAX_META_BYTES } from './wire/wire-limits.ts';
 
 /** The tags of a member: short texts by name, which everybody sees. */
 export type Tags = Readonly<Record<string, string>>;

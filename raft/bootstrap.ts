@@ -2,7 +2,7 @@ import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { checkParts, serversOf } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
-import { configurationProposal } from './core/membership/configurations.ts';
+import { configurationProposal } from './core/membership/configuration-entries.ts';
 import { ErrCantBootstrap, performStep } from './errors.ts';
 import type { LogStore, MaybePromise } from './ports/log.ts';
 import type { SnapshotStore } from './ports/snapshot.ts';

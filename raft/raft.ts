@@ -14,7 +14,7 @@ import {
   type ServerAddress,
   type ServerID,
 } from './configuration.ts';
-import { describeNode } from './core/new-node.ts';
+import { describeNode } from './core/node-state.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,
@@ -31,10 +31,10 @@ import { type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
-import { LIMITS } from './runtime/limits.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
+import { NODE_LIMITS } from './runtime/node-limits.ts';
 import { NodeRunner } from './runtime/node-runner.ts';
-import type { Parts } from './runtime/self.ts';
+import type { Parts } from './runtime/parts.ts';
 import type { RaftState } from './state.ts';
 import type { Timeout } from './timeout.ts';
 
@@ -306,5 +306,5 @@ export async function newRaft(
 ): Promise<Raft> {
   validateConfig(conf);
   guardTimers(conf);
-  return Raft.start({ config: { ...conf }, fsm, logs, stable, snaps, trans, limits: LIMITS });
+  return Raft.start({ config: { ...conf }, fsm, logs, stable, snaps, trans, limits: NODE_LIMITS });
 }

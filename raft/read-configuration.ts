@@ -8,7 +8,7 @@ import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
-import { selfOf } from './runtime/self.ts';
+import { selfOf } from './runtime/parts.ts';
 import { logAfter, readConfigurations } from './runtime/startup.ts';
 
 /**

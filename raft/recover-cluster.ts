@@ -4,13 +4,13 @@ import { hasExistingState } from './bootstrap.ts';
 import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/admit/cluster-id.ts';
-import type { ClusterID } from './core/state.ts';
+import type { ClusterID } from './core/state-parts.ts';
 import { codeOf, performStep, RaftError, wrapError } from './errors.ts';
 import { checkSnapshot, type FSM } from './ports/fsm.ts';
 import { type Log, type LogStore, LogType, type MaybePromise } from './ports/log.ts';
 import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './ports/snapshot.ts';
 import {
-  KEY_CATCH_UP_INDEX,
+  KEY_CAMPAIGN_INDEX,
   KEY_CURRENT_TERM,
   readIdentity,
   readUint64,
@@ -119,11 +119,11 @@ async function raiseTerm(stable: StableStore, term: number): Promise<void> {
   });
 }
 
-/** The recovered snapshot is the whole state, so the node need not catch up before it campaigns. */
-async function endCatchUp(stable: StableStore): Promise<void> {
+/** The recovered snapshot is the whole state, so the node may campaign at once. */
+async function allowCampaigns(stable: StableStore): Promise<void> {
   await step('failed to end catching up', async () => {
-    if ((await readUint64(stable, KEY_CATCH_UP_INDEX)) === 0) return;
-    await stable.setUint64(KEY_CATCH_UP_INDEX, 0);
+    if ((await readUint64(stable, KEY_CAMPAIGN_INDEX)) === 0) return;
+    await stable.setUint64(KEY_CAMPAIGN_INDEX, 0);
   });
 }
 
@@ -188,6 +188,6 @@ export async function recoverCluster(
   const clusterID = recoveredClusterID(old, configuration);
   await writeSnapshot(fsm, snaps, trans, configuration, clusterID, last);
   await raiseTerm(stable, last.term);
-  await endCatchUp(stable);
+  await allowCampaigns(stable);
   await dropLog(checkedLogs);
 }

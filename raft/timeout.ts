@@ -38,7 +38,7 @@ export interface TimeoutOptions {
 export type Timeout = number | TimeoutOptions;
 
 /** A validated timeout. */
-export interface Limits {
+export interface ParsedTimeout {
   /** 0 for none. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
@@ -49,7 +49,7 @@ function isAbortSignal(value: object): value is AbortSignal {
 }
 
 /** Validates a timeout; throws `ERR_INVALID_ARGUMENT`. */
-export function limitsOf(timeout: Timeout): Limits {
+export function parseTimeout(timeout: Timeout): ParsedTimeout {
   if (typeof timeout !== 'object' || timeout === null) {
     checkTimeout(timeout);
     return { timeoutMs: timeout, signal: undefined };

@@ -17,14 +17,14 @@ import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
-import { REPLICA_LIMITS } from './limits.ts';
 import { LOCKS, LockTable } from './locks/lock-table.ts';
 import { Locks } from './locks/locks.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import { PROTOCOL_HEADER, RAFT_HEADER } from './peers/frames.ts';
 import { Replica } from './replica.ts';
-import { ReplicaNode } from './runner.ts';
+import { REPLICA_LIMITS } from './replica-limits.ts';
+import { ReplicaRunner } from './runner.ts';
 
 /**
  * Where a replica keeps its data, if not in files: log, term, vote and snapshots. An
@@ -210,7 +210,7 @@ function checkedOptions<M extends StateMachine>(
  * Starts a replica; see `startReplica`. Opens what the options do not give with what the platform
  * has, and closes everything when a step fails.
  */
-export async function openReplica<
+export async function assembleReplica<
   M extends StateMachine,
   Others extends Record<string, StateMachine> = Record<never, StateMachine>,
 >(options: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
@@ -243,7 +243,7 @@ export async function openReplica<
       logger === undefined ? newLineLogger('replica') : named(logger, 'replica'),
     );
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
-    const node = await ReplicaNode.open({
+    const node = await ReplicaRunner.open({
       ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots },
       ...{ logs: store, stable: store, closeStores },
       limits: REPLICA_LIMITS,

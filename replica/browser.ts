@@ -4,7 +4,7 @@
  * @packageDocumentation
  */
 import { isCommitTracking } from '../raft/ports/log.ts';
-import { invalid, openReplica, type Platform, type ReplicaOptions } from './assemble.ts';
+import { assembleReplica, invalid, type Platform, type ReplicaOptions } from './assemble.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { Replica } from './replica.ts';
 
@@ -34,5 +34,5 @@ export function startReplica<
   M extends StateMachine,
   Others extends Record<string, StateMachine> = Record<never, StateMachine>,
 >(options: ReplicaOptions<M, Others>): Promise<Replica<M, Others>> {
-  return openReplica(options, browser);
+  return assembleReplica(options, browser);
 }

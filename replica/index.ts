@@ -49,4 +49,4 @@ export {
   type ReplicaStatus,
   type ResponseOf,
 } from './replica.ts';
-export { startReplica } from './start-replica.ts';
+export { startReplica } from './start-in-node.ts';

@@ -2,7 +2,7 @@ import { onAbort } from '../internal/abort.ts';
 import { newDeferred } from '../internal/deferred.ts';
 import type { Clock, TimerHandle } from '../internal/time/clock.ts';
 import { asError, RaftError } from '../raft/errors.ts';
-import { abortedBy, limitsOf, type Timeout } from '../raft/timeout.ts';
+import { abortedBy, parseTimeout, type Timeout } from '../raft/timeout.ts';
 
 /** How long {@link repeat} goes on. */
 export interface RepeatOptions {
@@ -23,7 +23,7 @@ export interface RepeatOptions {
  */
 export async function repeat<T>(options: RepeatOptions, attempt: () => Promise<T>): Promise<T> {
   const { clock, timeout, closing, everyMs, failure } = options;
-  const { timeoutMs, signal } = limitsOf(timeout);
+  const { timeoutMs, signal } = parseTimeout(timeout);
   const end = newDeferred<never>();
   let hasEnded = false;
   let last: Error | null = null;

@@ -11,7 +11,7 @@ import type { Timeout } from '../raft/timeout.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaEvents, ReplicaListener } from './events/listeners.ts';
 import type { Lock, LockOptions, Locks, OnceOptions } from './locks/locks.ts';
-import type { ReplicaNode } from './runner.ts';
+import type { ReplicaRunner } from './runner.ts';
 import type { Tick } from './time/cluster-clock.ts';
 
 /** The commands of a state machine. */
@@ -67,22 +67,22 @@ export class Replica<
   readonly id: ServerID;
   /** The state machines that were given as `machines`: `replica.machines.locks.apply(command)`. */
   readonly machines: { readonly [Name in keyof Others]: Applier<Others[Name]> };
-  readonly #node: ReplicaNode;
+  readonly #runner: ReplicaRunner;
   readonly #locks: Locks;
 
   /** @internal Use {@link startReplica}. */
   constructor(
-    node: ReplicaNode,
+    runner: ReplicaRunner,
     locks: Locks,
     id: ServerID,
     names: readonly (keyof Others & string)[],
   ) {
-    this.#node = node;
+    this.#runner = runner;
     this.#locks = locks;
-    void node.stopped.then(() => locks.close());
+    void runner.stopped.then(() => locks.close());
     this.id = id;
     const applierOf = (name: string): Applier<StateMachine> => ({
-      apply: (command, timeout = DEFAULT_TIMEOUT_MS) => node.apply(name, command, timeout),
+      apply: (command, timeout = DEFAULT_TIMEOUT_MS) => runner.apply(name, command, timeout),
     });
     // The names are those of `Others`, and each applier gives its commands to that state machine.
     this.machines = Object.fromEntries(names.map((name) => [name, applierOf(name)])) as {
@@ -107,7 +107,7 @@ export class Replica<
    */
   apply(command: CommandOf<M>, timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<ResponseOf<M>> {
     // The state machine named '' is `M`.
-    return this.#node.apply('', command, timeout) as Promise<ResponseOf<M>>;
+    return this.#runner.apply('', command, timeout) as Promise<ResponseOf<M>>;
   }
 
   /**
@@ -119,7 +119,7 @@ export class Replica<
    * @returns rejects with `ERR_TIMEOUT`, which says why, or `ERR_ABORTED`
    */
   sync(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    return this.#node.sync(timeout);
+    return this.#runner.sync(timeout);
   }
 
   /**
@@ -194,7 +194,7 @@ export class Replica<
    * ```
    */
   on<T extends keyof ReplicaEvents>(type: T, listener: ReplicaListener<T>): () => void {
-    return this.#node.events.on(type, listener);
+    return this.#runner.events.on(type, listener);
   }
 
   /**
@@ -207,7 +207,7 @@ export class Replica<
    *   cannot be
    */
   join(address: ServerAddress, timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    return this.#node.members.join(address, timeout);
+    return this.#runner.membership.join(address, timeout);
   }
 
   /**
@@ -220,11 +220,11 @@ export class Replica<
    *   at this address, and with `ERR_INVALID_CONFIGURATION` for the last one that votes
    */
   async leave(address?: ServerAddress, timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    if (address !== undefined && address !== this.#node.address) {
-      return this.#node.members.leave(address, timeout);
+    if (address !== undefined && address !== this.#runner.address) {
+      return this.#runner.membership.leave(address, timeout);
     }
     await this.#locks.close();
-    await this.#node.leave(timeout);
+    await this.#runner.leave(timeout);
   }
 
   /**
@@ -236,7 +236,7 @@ export class Replica<
    * @returns rejects as `raft.snapshot()` does if there is none yet and none can be taken
    */
   snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {
-    return this.#node.snapshot(index);
+    return this.#runner.snapshot(index);
   }
 
   /**
@@ -245,27 +245,27 @@ export class Replica<
    * leader. In a rolling update, go on to the next replica when this is true.
    */
   get ready(): boolean {
-    return this.#node.isReady;
+    return this.#runner.isReady;
   }
 
   /** For a liveness probe: true until the replica has stopped. A restart helps only then. */
   get live(): boolean {
-    return this.#node.isLive;
+    return this.#runner.isLive;
   }
 
   /** Resolves when the replica has stopped: with the reason, or `null` after `close()`. */
   get stopped(): Promise<Error | null> {
-    return this.#node.stopped;
+    return this.#runner.stopped;
   }
 
   /** The Raft node, for everything else; `null` until {@link ReplicaStatus.waitsFor} is. */
   get raft(): Raft | null {
-    return this.#node.raft;
+    return this.#runner.raft;
   }
 
   /** The replica as it is now, for people. */
   status(): ReplicaStatus {
-    const { raft, waitsFor } = this.#node;
+    const { raft, waitsFor } = this.#runner;
     const configuration = raft?.getConfiguration().configuration() ?? new Configuration();
     return {
       id: this.id,
@@ -289,7 +289,7 @@ export class Replica<
    */
   async close(): Promise<void> {
     await this.#locks.close();
-    await this.#node.close();
+    await this.#runner.close();
   }
 
   /** Closes the replica when the block ends that declared it with `await using`. */

@@ -9,11 +9,11 @@ import type { newRaft } from '../raft/raft.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
-import type { ReplicaLimits } from './limits.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
+import type { ReplicaLimits } from './replica-limits.ts';
 
 /** What a replica is made of. Tests and the simulator bring their own. */
-export interface ReplicaParts {
+export interface RunnerParts {
   readonly id: ServerID;
   /** False if it must count for no majority. */
   readonly isVoter: boolean;

@@ -21,17 +21,17 @@ import { RaftState } from '../raft/state.ts';
 import type { Timeout } from '../raft/timeout.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM, type StateMachine } from './commands/replicated-fsm.ts';
-import { Commands } from './commands/session-runner.ts';
+import { SessionRunner } from './commands/session-runner.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { ReplicatedMap } from './map/replicated-map.ts';
-import { Members } from './membership/add-and-remove.ts';
 import { removeDeadReplicas, removeSilentNonvoters } from './membership/dead-replicas.ts';
-import { Membership } from './membership/joining.ts';
+import { Joining } from './membership/joining.ts';
 import { endFormerSessions, LeaderDuties } from './membership/leader-duties.ts';
-import { Replicas } from './peers/peer-requests.ts';
+import { MembershipChanges } from './membership/membership-changes.ts';
+import { PeerRequests } from './peers/peer-requests.ts';
 import { repeat } from './repeat.ts';
-import type { ReplicaParts } from './runner-parts.ts';
+import type { RunnerParts } from './runner-parts.ts';
 import { isTimed, Ticker } from './time/ticker.ts';
 
 /**
@@ -44,18 +44,18 @@ const IDLE_LIMIT_MS = 500;
 const READ_RETRY_MS = 20;
 
 /** A replica without the types of its state machines: {@link Replica} adds them. */
-export class ReplicaNode {
+export class ReplicaRunner {
   /** Resolves when everything is closed. */
   readonly stopped: Promise<Error | null>;
   readonly events: NodeEvents;
-  readonly members: Members;
-  readonly #parts: ReplicaParts;
+  readonly membership: MembershipChanges;
+  readonly #parts: RunnerParts;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #fsm: ReplicatedFSM;
-  readonly #commands: Commands;
-  readonly #replicas: Replicas;
-  readonly #membership: Membership;
+  readonly #session: SessionRunner;
+  readonly #peerRequests: PeerRequests;
+  readonly #joining: Joining;
   readonly #closing = new AbortController();
   readonly #started: Deferred<void> = newDeferred();
   readonly #end: Deferred<Error | null> = newDeferred();
@@ -66,7 +66,7 @@ export class ReplicaNode {
   #isLeaving = false;
   #stopping: Promise<void> | null = null;
 
-  private constructor(parts: ReplicaParts, hasData: boolean) {
+  private constructor(parts: RunnerParts, hasData: boolean) {
     const { id, machines, listeners, config, limits, logger, layer } = parts;
     const { clock = systemClock, random = systemRandom } = config;
     this.#parts = parts;
@@ -77,29 +77,29 @@ export class ReplicaNode {
     const closing = this.#closing.signal;
     const session = new ClientSession(id, Object.keys(machines), random, limits);
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
-    this.#replicas = new Replicas({
+    this.#peerRequests = new PeerRequests({
       layer,
       clock,
       logger,
       process,
       maxFrameBytes: MAX_FRAME_BYTES,
       limits,
-      introduce: (asker) => this.#membership.introduce(asker),
-      waitsFor: () => this.#membership.waitsFor,
-      invited: (address) => this.#membership.invite(address),
+      introduce: (asker) => this.#joining.introduce(asker),
+      waitsFor: () => this.#joining.waitsFor,
+      invited: (address) => this.#joining.invite(address),
       removed: () => void this.#stop(removed(id)),
     });
-    this.#commands = new Commands({
+    this.#session = new SessionRunner({
       clock,
       session,
       maxCommandSize: config.maxCommandSize,
-      propose: (entries) => this.#replicas.propose(entries),
+      propose: (entries) => this.#peerRequests.propose(entries),
     });
     this.#fsm = new ReplicatedFSM({
       server: id,
       machines,
       logger,
-      tellClient: (input) => this.#commands.tell(input),
+      tellClient: (input) => this.#session.tell(input),
       applied: (name, command) => this.events.applied(name, command),
       configured: (configuration) => this.#configured(configuration),
       restored: (servers) => {
@@ -107,7 +107,7 @@ export class ReplicaNode {
         endFormerSessions(this.#raft, servers);
       },
     });
-    this.#membership = new Membership({
+    this.#joining = new Joining({
       ...parts,
       process,
       hasData,
@@ -115,14 +115,14 @@ export class ReplicaNode {
       closing,
       raft: () => this.#raft,
       start: (founders) => this.#start(founders),
-      identify: (address) => this.#replicas.identify(address),
-      apply: (leader, applicant) => this.#replicas.admit(leader, applicant),
+      identify: (address) => this.#peerRequests.identify(address),
+      apply: (leader, applicant) => this.#peerRequests.admit(leader, applicant),
     });
-    this.members = new Members({
+    this.membership = new MembershipChanges({
       clock,
       closing,
-      membership: this.#membership,
-      replicas: this.#replicas,
+      joining: this.#joining,
+      peerRequests: this.#peerRequests,
       raft: () => this.#raft,
       isReady: () => this.#isReady,
     });
@@ -135,10 +135,10 @@ export class ReplicaNode {
    * Opens a replica. With data on the disk, it resolves when the node runs, or rejects with what
    * `newRaft` rejects with; without, at once: the node starts when the other replicas are there.
    */
-  static async open(parts: ReplicaParts): Promise<ReplicaNode> {
+  static async open(parts: RunnerParts): Promise<ReplicaRunner> {
     const { logs, stable, snapshots } = parts;
     const hasData = await hasExistingState(logs, stable, snapshots);
-    const node = new ReplicaNode(parts, hasData);
+    const node = new ReplicaRunner(parts, hasData);
     if (!hasData) return node;
     try {
       await node.#started.promise;
@@ -160,7 +160,7 @@ export class ReplicaNode {
 
   /** Where the others reach it. */
   get address(): ServerAddress {
-    return this.#replicas.address;
+    return this.#peerRequests.address;
   }
 
   get isReady(): boolean {
@@ -177,13 +177,13 @@ export class ReplicaNode {
   }
 
   get waitsFor(): string | null {
-    return this.#membership.waitsFor;
+    return this.#joining.waitsFor;
   }
 
   /** Applies a command once, with the state machine of this name. */
   async apply(machine: string, command: unknown, timeout: Timeout): Promise<unknown> {
     const data = this.#fsm.encode(machine, command);
-    return await this.#commands.apply({ machine, data }, timeout);
+    return await this.#session.apply({ machine, data }, timeout);
   }
 
   /** Waits until this replica has applied all that was committed before the call. */
@@ -202,7 +202,7 @@ export class ReplicaNode {
   async leave(timeout: Timeout): Promise<void> {
     this.#isLeaving = true;
     try {
-      await this.members.leave(this.address, timeout);
+      await this.membership.leave(this.address, timeout);
     } finally {
       await this.close();
     }
@@ -213,13 +213,13 @@ export class ReplicaNode {
     return this.#stop(null);
   }
 
-  /** One attempt of {@link ReplicaNode.sync}. */
+  /** One attempt of {@link ReplicaRunner.sync}. */
   async #readNewest(timeout: Timeout = 0): Promise<void> {
-    const index = await this.#replicas.readIndex();
+    const index = await this.#peerRequests.readIndex();
     await this.#raft?.untilApplied(index, timeout);
   }
 
-  /** The same, as long as others have not removed it; then see `Membership.rejoin`. */
+  /** The same, as long as others have not removed it; then see `Joining.rejoin`. */
   async #readAsMember(): Promise<void> {
     await this.#readNewest();
     const members = this.#raft?.getConfiguration().configuration() ?? new Configuration();
@@ -245,17 +245,17 @@ export class ReplicaNode {
 
   async #enter(): Promise<void> {
     try {
-      await this.#membership.enter();
+      await this.#joining.enter();
       // Who is ready stops when somebody removes it, unless it comes back: see #configured.
       const isEnough = (): boolean => this.#isReady && !this.#returns;
-      await Promise.all([this.#catchUp(), this.#membership.rejoin(isEnough)]);
+      await Promise.all([this.#becomeReady(), this.#joining.rejoin(isEnough)]);
     } catch (error) {
       // Not awaited: stopping waits for the end of this function.
       if (!this.#closing.signal.aborted) void this.#stop(asError(error));
     }
   }
 
-  async #catchUp(): Promise<void> {
+  async #becomeReady(): Promise<void> {
     await this.sync(0, () => this.#readAsMember());
     this.#isReady = this.#stopping === null;
     if (!this.#isReady) return;
@@ -277,13 +277,13 @@ export class ReplicaNode {
       }
       const raft = await newRaft(config, this.#fsm, logs, stable, snapshots, transport);
       this.#raft = raft;
-      this.#replicas.use(
-        new LeaderDuties(raft, (address) => this.#replicas.identify(address)),
+      this.#peerRequests.use(
+        new LeaderDuties(raft, (address) => this.#peerRequests.identify(address)),
         raft,
       );
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
-      if (raft.leader() !== '') this.#commands.tell({ kind: 'resend' });
+      if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });
       void raft.stopped.then((error) => this.#stop(error));
       this.#removeDead(raft);
       this.#started.resolve();
@@ -304,7 +304,7 @@ export class ReplicaNode {
       discovery,
       logger: this.#logger,
       clock: this.#clock,
-      statsOf: (address) => this.#replicas.statsOf(address),
+      statsOf: (address) => this.#peerRequests.statsOf(address),
     });
   }
 
@@ -324,7 +324,7 @@ export class ReplicaNode {
 
   #observe({ data }: Observation): undefined {
     if (data.kind !== 'LeaderObservation' || data.leaderAddr === '') return;
-    this.#commands.tell({ kind: 'resend' });
+    this.#session.tell({ kind: 'resend' });
   }
 
   /** A committed configuration: this replica stops when it was removed, unless it comes back. */
@@ -345,16 +345,16 @@ export class ReplicaNode {
     this.#isReady = false;
     if (cause !== null) this.#logger.error({ error: cause }, 'this replica stops');
     const reason = cause ?? new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed');
-    if (cause === null) await this.#commands.drain(reason, IDLE_LIMIT_MS);
+    if (cause === null) await this.#session.drain(reason, IDLE_LIMIT_MS);
     // `shutdown()` waits for a transfer that the application has started.
     const transferLeadership =
       cause === null && (await this.#transferLeadership()) === ErrLeadershipTransferInProgress;
-    this.#commands.close(reason);
+    this.#session.close(reason);
     this.#closing.abort(reason);
     await this.#entering;
     const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;
     if (error !== null) this.#logger.error({ error }, 'the node did not shut down in order');
-    await this.#replicas.close();
+    await this.#peerRequests.close();
     try {
       await this.#parts.closeStores();
     } catch (error) {

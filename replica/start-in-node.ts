@@ -3,7 +3,7 @@ import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.t
 import { newWALStore } from '../store/wal/index.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
-import { invalid, openReplica, type Platform, type ReplicaOptions } from './assemble.ts';
+import { assembleReplica, invalid, type Platform, type ReplicaOptions } from './assemble.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { Replica } from './replica.ts';
@@ -67,5 +67,5 @@ export function startReplica<
   M extends StateMachine,
   Others extends Record<string, StateMachine> = Record<never, StateMachine>,
 >(options: ReplicaOptions<M, Others>): Promise<Replica<M, Others>> {
-  return openReplica(options, node);
+  return assembleReplica(options, node);
 }

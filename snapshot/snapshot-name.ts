@@ -32,10 +32,10 @@ export function snapshotName(term: number, index: number, wallMs: number): strin
 }
 
 /** The sort key of a snapshot; its name contains all fields. */
-type SnapshotAge = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
+type SnapshotSortKey = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
 
 /** Parses the name of a snapshot; `null` for any other name. */
-export function ageOf(name: string): (SnapshotAge & { readonly wallMs: number }) | null {
+export function ageOf(name: string): (SnapshotSortKey & { readonly wallMs: number }) | null {
   const parts = /^(\d{1,15})-(\d{1,15})-(\d{1,15})$/.exec(name);
   if (parts === null) return null;
   const [term = 0, index = 0, wallMs = 0] = parts.slice(1).map(Number);
@@ -43,7 +43,7 @@ export function ageOf(name: string): (SnapshotAge & { readonly wallMs: number })
 }
 
 /** Sorts the newest first: by term, then index, then name, the name compared as text (as in Go). */
-export function newestFirst(a: SnapshotAge, b: SnapshotAge): number {
+export function newestFirst(a: SnapshotSortKey, b: SnapshotSortKey): number {
   if (a.term !== b.term) return b.term - a.term;
   if (a.index !== b.index) return b.index - a.index;
   if (a.id === b.id) return 0;

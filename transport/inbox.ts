@@ -1,7 +1,7 @@
 import { Channel } from '../internal/channel.ts';
 import type { RPC } from '../raft/ports/transport.ts';
 
-interface Waiting {
+interface WaitingSender {
   readonly rpc: RPC;
   readonly accepted: () => void;
 }
@@ -14,7 +14,7 @@ const nothingToWithdraw = (): void => {};
  */
 export class Inbox extends Channel<RPC> {
   /** In order of arrival; a set, so that any of them can be removed quickly. */
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<WaitingSender>();
 
   /**
    * Delivers a request, now or as soon as there is room, and then calls `accepted`. Returns a

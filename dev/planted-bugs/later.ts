@@ -89,7 +89,7 @@ export const brokenLater: readonly Mutant[] = [
     title: 'a server that was empty forgets over a restart how far it has to catch up',
     edits: [
       {
-        file: 'raft/core/new-node.ts',
+        file: 'raft/core/node-state.ts',
         find: '    this.catchUpIndex = initial.catchUpIndex;',
         replace: '    this.catchUpIndex = initial.terms.lastIndex > 0 ? 0 : initial.catchUpIndex;',
       },
@@ -166,7 +166,7 @@ export const brokenLater: readonly Mutant[] = [
     title: 'a configuration counts as committed only when an entry behind it is',
     edits: [
       {
-        file: 'raft/core/membership/configurations.ts',
+        file: 'raft/core/membership/configuration-entries.ts',
         find: '  if (configurations.latestIndex > node.commitIndex) return;',
         replace: '  if (configurations.latestIndex >= node.commitIndex) return;',
       },

@@ -78,7 +78,7 @@ export const brokenLimits: readonly Mutant[] = [
   {
     name: 'lease-without-heartbeats',
     title: 'heartbeats are too rare for the lease of the leader',
-    file: 'raft/core/timeouts.ts',
+    file: 'raft/core/timers.ts',
     find: 'Math.min(config.heartbeatTimeoutMs / 10, config.leaderLeaseTimeoutMs / 5)',
     replace: 'config.heartbeatTimeoutMs / 10',
     run: {

@@ -42,7 +42,7 @@ export const brokenMembership: readonly Mutant[] = [
   {
     name: 'configuration-not-rolled-back',
     title: 'a configuration stays in force although its entry was cut',
-    file: 'raft/core/membership/configurations.ts',
+    file: 'raft/core/membership/configuration-entries.ts',
     find: '  configurations.latest = configurations.committed;\n',
     replace: '',
     run: { faults: DIVIDED, profile: CHANGES },
@@ -51,7 +51,7 @@ export const brokenMembership: readonly Mutant[] = [
   {
     name: 'demoted-leader-shuts-down',
     title: 'a leader that lost its vote takes itself for removed',
-    file: 'raft/core/membership/configurations.ts',
+    file: 'raft/core/membership/configuration-entries.ts',
     find: "  return inConfiguration(committed, node.self.id) ? 'demoted' : 'removed';",
     replace: "  return 'removed';",
     run: { faults: [], profile: CHANGES },

@@ -1,4 +1,4 @@
-import { LIMITS } from '../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../raft/runtime/node-limits.ts';
 import {
   BARE_LOGS,
   DIVIDED,
@@ -212,7 +212,7 @@ export const brokenReplication: readonly Mutant[] = [
         rpcTimeoutMs: 60,
         workEveryMs: 100_000,
         proposalsPerSecond: 30,
-        limits: { ...LIMITS, retainableBytes: 1, logMarkBytes: 1 },
+        limits: { ...NODE_LIMITS, retainableBytes: 1, logMarkBytes: 1 },
       },
     },
     seeds: 40,

@@ -5,7 +5,7 @@ export const brokenUnseenLast: readonly Mutant[] = [
   {
     name: 'second-configuration-does-not-commit-the-first',
     title: 'a second configuration in the log does not mark the first as committed',
-    file: 'raft/core/membership/configurations.ts',
+    file: 'raft/core/membership/configuration-entries.ts',
     find:
       '  configurations.committed = configurations.latest;\n' +
       '  configurations.committedIndex = configurations.latestIndex;\n' +

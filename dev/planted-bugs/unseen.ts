@@ -40,7 +40,7 @@ export const brokenUnseen: readonly Mutant[] = [
   {
     name: 'cut-spares-the-configuration-at-the-cut',
     title: 'a configuration exactly where the log is truncated stays in force',
-    file: 'raft/core/membership/configurations.ts',
+    file: 'raft/core/membership/configuration-entries.ts',
     find: 'if (configurations.latestIndex < from) return;',
     replace: 'if (configurations.latestIndex <= from) return;',
     seeds: 200,

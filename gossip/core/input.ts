@@ -1,4 +1,4 @@
-import type { StateEntries } from '../member-state.ts';
+import type { StateEntries } from '../state-codec.ts';
 import type { PacketMessage } from '../wire/packet.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
 import type { Endpoint } from './address.ts';

@@ -1,6 +1,6 @@
 import { type Random, randomInteger } from '../../internal/random.ts';
-import type { StateEntries } from '../member-state.ts';
-import type { Query, UserEvent } from '../serf-messages.ts';
+import type { Query, UserEventMessage } from '../serf-messages.ts';
+import type { StateEntries } from '../state-codec.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
 import type { Endpoint } from './address.ts';
 import type { GossipConfig } from './config.ts';
@@ -87,7 +87,7 @@ export interface GossipNode {
   leaving: Leaving;
   /** The next unused Lamport time of serf's messages about members. */
   intentClock: number;
-  readonly events: RecentMessages<UserEvent>;
+  readonly events: RecentMessages<UserEventMessage>;
   readonly queries: RecentMessages<Query>;
 }
 

@@ -4,10 +4,10 @@ import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
 import { MsgpackError } from '../../internal/msgpack/error.ts';
 import type { Struct } from '../../internal/msgpack/struct.ts';
-import type { AliveMessage, Message, PingMessage } from '../messages.ts';
+import type { AliveMessage, GossipMessage, PingMessage } from '../messages.ts';
 import { malformed } from './errors.ts';
-import { MAX_META_BYTES, MAX_NAME_BYTES } from './limits.ts';
 import * as structs from './structs.ts';
+import { MAX_META_BYTES, MAX_NAME_BYTES } from './wire-limits.ts';
 
 /** The first byte of a message or layer. */
 export const MessageType = {
@@ -29,7 +29,7 @@ export const MessageType = {
 } as const;
 
 /** Messages that are one msgpack map. */
-export type MapMessage = Exclude<Message, { kind: 'user' | 'pushPull' }>;
+export type MapMessage = Exclude<GossipMessage, { kind: 'user' | 'pushPull' }>;
 
 const nothing = new Uint8Array(0);
 const noSource = { sourceAddr: null, sourcePort: 0, sourceNode: '' };

@@ -1,7 +1,7 @@
 import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { MessageType } from './codec.ts';
 import { GossipError } from './errors.ts';
-import { MAX_LABEL_BYTES } from './limits.ts';
+import { MAX_LABEL_BYTES } from './wire-limits.ts';
 
 /** What stands before a packet or stream: nothing without a label. */
 export function labelHeader(label: string): Uint8Array {

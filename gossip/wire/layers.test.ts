@@ -4,7 +4,6 @@ import { seededRandom } from '../../internal/random.ts';
 import type { Keyring, PushPullMessage, WireOptions } from '../messages.ts';
 import { encodeCompressed } from './compression.ts';
 import { GossipError, type GossipErrorCode } from './errors.ts';
-import { MAX_PUSH_PULL_NODES, MAX_STATE_BYTES, MAX_STREAM_BYTES } from './limits.ts';
 import { compress, decompress } from './lzw.ts';
 import { nodeCipher } from './node-cipher.ts';
 import {
@@ -15,6 +14,7 @@ import {
   packetRoomBytes,
 } from './packet.ts';
 import { encodeStream, StreamReader } from './stream.ts';
+import { MAX_PUSH_PULL_NODES, MAX_STATE_BYTES, MAX_STREAM_BYTES } from './wire-limits.ts';
 
 const plain: WireOptions = {
   keyring: null,

@@ -78,7 +78,7 @@ const starts = new Uint32Array(MAX_CODES);
 const lengths = new Uint16Array(MAX_CODES);
 
 /** Grows with what is written, up to a limit. */
-class Output {
+class BoundedOutput {
   #bytes: Uint8Array;
   readonly #limit: number;
   length = 0;
@@ -122,7 +122,7 @@ class Output {
 
 /** Reverses {@link compress}. Throws when the result would have more than `limit` bytes. */
 export function decompress(input: Uint8Array, limit: number): Uint8Array {
-  const output = new Output(4 * input.length, limit);
+  const output = new BoundedOutput(4 * input.length, limit);
   let [width, newest, bits, count, at] = [MIN_WIDTH, END, 0, 0, 0];
   let lastStart = 0;
   for (;;) {

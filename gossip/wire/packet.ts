@@ -2,16 +2,16 @@
 import { concatBytes, copyBytes, utf8 } from '../../internal/bytes.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
-import type { Message, WireOptions } from '../messages.ts';
+import type { GossipMessage, WireOptions } from '../messages.ts';
 import { decodeMapMessage, decoding, encodeMapMessage, MessageType } from './codec.ts';
 import { decodeCompressed, encodeCompressed } from './compression.ts';
 import { decrypt, ENCRYPTION_BYTES, encrypt } from './encryption.ts';
 import { GossipError, malformed } from './errors.ts';
 import { labelHeader, skipLabel } from './label.ts';
-import { MAX_UNPACKED_PACKET_BYTES } from './limits.ts';
+import { MAX_UNPACKED_PACKET_BYTES } from './wire-limits.ts';
 
 /** Messages that travel in packets; the others need a stream. */
-export type PacketMessage = Exclude<Message, { kind: 'pushPull' | 'error' }>;
+export type PacketMessage = Exclude<GossipMessage, { kind: 'pushPull' | 'error' }>;
 
 /** A compound message counts its parts in one byte. */
 const MAX_PARTS = 255;

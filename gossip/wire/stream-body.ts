@@ -4,20 +4,20 @@ import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
 import { Scanner } from '../../internal/msgpack/scan.ts';
 import {
+  type GossipMessage,
   MEMBER_STATUSES,
-  type Message,
   type PushPullMessage,
   type PushPullNode,
 } from '../messages.ts';
 import { decodeMapMessage, encodeMap, encodeMapMessage, isMember, MessageType } from './codec.ts';
 import { decodeCompressed } from './compression.ts';
 import { malformed } from './errors.ts';
-import { MAX_PUSH_PULL_NODES, MAX_STATE_BYTES, MAX_STREAM_BYTES } from './limits.ts';
 import * as structs from './structs.ts';
+import { MAX_PUSH_PULL_NODES, MAX_STATE_BYTES, MAX_STREAM_BYTES } from './wire-limits.ts';
 
 /** Messages that travel in streams; the others need a packet. */
 export type StreamMessage = Extract<
-  Message,
+  GossipMessage,
   { kind: 'ping' | 'ack' | 'user' | 'pushPull' | 'error' }
 >;
 

@@ -6,8 +6,8 @@ import { encodeCompressed } from './compression.ts';
 import { decrypt, ENCRYPTION_BYTES, encrypt } from './encryption.ts';
 import { GossipError } from './errors.ts';
 import { labelHeader, skipLabel } from './label.ts';
-import { MAX_STATE_BYTES, MAX_STREAM_BYTES } from './limits.ts';
 import { BodyReader, decodeBody, encodeBody, type StreamMessage } from './stream-body.ts';
+import { MAX_STATE_BYTES, MAX_STREAM_BYTES } from './wire-limits.ts';
 
 /**
  * What a message is in its connection. The caller sends the request, with the label before it; the

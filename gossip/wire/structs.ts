@@ -12,7 +12,7 @@ import type {
 } from '../messages.ts';
 
 /** A message that is being decoded. */
-export type Draft<T> = { -readonly [K in keyof T]: T[K] };
+export type MessageDraft<T> = { -readonly [K in keyof T]: T[K] };
 
 function limited<N extends string>(key: string, name: N, max: number): Field<Record<N, number>> {
   return {
@@ -59,26 +59,26 @@ function member<N extends string>(key: string, name: N): Field<Record<N, string>
   };
 }
 
-interface Source {
+interface PingSource {
   sourceAddr: Uint8Array | null;
   sourcePort: number;
   sourceNode: string;
 }
 
 /** Where an answer goes; Go leaves out what is empty. */
-const source: readonly Field<Source>[] = [
+const source: readonly Field<PingSource>[] = [
   { ...bytes('SourceAddr', 'sourceAddr'), isAbsent: ({ sourceAddr }) => !sourceAddr?.length },
   { ...uint16('SourcePort', 'sourcePort'), isAbsent: ({ sourcePort }) => sourcePort === 0 },
   { ...name('SourceNode', 'sourceNode'), isAbsent: ({ sourceNode }) => sourceNode === '' },
 ];
 
-export const ping = new Struct<Draft<PingMessage>>([
+export const ping = new Struct<MessageDraft<PingMessage>>([
   uint32('SeqNo', 'seqNo'),
   name('Node', 'node'),
   ...source,
 ]);
 
-export const indirectPing = new Struct<Draft<IndirectPingMessage>>([
+export const indirectPing = new Struct<MessageDraft<IndirectPingMessage>>([
   uint32('SeqNo', 'seqNo'),
   slice('Target', 'target'),
   uint16('Port', 'port'),
@@ -87,12 +87,12 @@ export const indirectPing = new Struct<Draft<IndirectPingMessage>>([
   ...source,
 ]);
 
-export const ack = new Struct<Draft<AckMessage>>([
+export const ack = new Struct<MessageDraft<AckMessage>>([
   uint32('SeqNo', 'seqNo'),
   bytes('Payload', 'payload'),
 ]);
 
-export const nack = new Struct<Draft<NackMessage>>([uint32('SeqNo', 'seqNo')]);
+export const nack = new Struct<MessageDraft<NackMessage>>([uint32('SeqNo', 'seqNo')]);
 
 /** What `suspect` and `dead` say. */
 export interface Accusation {
@@ -107,7 +107,7 @@ export const accusation = new Struct<Accusation>([
   member('From', 'from'),
 ]);
 
-export const alive = new Struct<Draft<AliveMessage>>([
+export const alive = new Struct<MessageDraft<AliveMessage>>([
   uint32('Incarnation', 'incarnation'),
   member('Node', 'node'),
   slice('Addr', 'addr'),
@@ -116,7 +116,7 @@ export const alive = new Struct<Draft<AliveMessage>>([
   slice('Vsn', 'vsn'),
 ]);
 
-export const error = new Struct<Draft<ErrorMessage>>([member('Error', 'error')]);
+export const error = new Struct<MessageDraft<ErrorMessage>>([member('Error', 'error')]);
 
 /** What stands before the members and the user state of a push/pull. */
 export interface PushPullHeader {
@@ -132,7 +132,7 @@ export const pushPullHeader = new Struct<PushPullHeader>([
 ]);
 
 /** A member as it is on the wire, where its status is a number. */
-export type WireNode = Draft<Omit<PushPullNode, 'status'>> & { state: number };
+export type WireNode = MessageDraft<Omit<PushPullNode, 'status'>> & { state: number };
 
 export const pushPullNode = new Struct<WireNode>([
   member('Name', 'name'),

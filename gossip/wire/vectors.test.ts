@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { MEMBER_STATUSES, type Message, type WireOptions } from '../messages.ts';
+import { type GossipMessage, MEMBER_STATUSES, type WireOptions } from '../messages.ts';
 import { MessageType } from './codec.ts';
 import { nodeCipher } from './node-cipher.ts';
 import { decodePacket, encodePacket } from './packet.ts';
@@ -28,7 +28,7 @@ interface Vector {
 const url = new URL('../../dev/interop/vectors/gossip.json', import.meta.url);
 const vectors: readonly Vector[] = JSON.parse(readFileSync(url, 'utf8'));
 
-const types: Record<Message['kind'], number> = {
+const types: Record<GossipMessage['kind'], number> = {
   ping: MessageType.Ping,
   indirectPing: MessageType.IndirectPing,
   ack: MessageType.Ack,
@@ -63,7 +63,7 @@ function fieldsOf(from: object, drop: readonly string[]): Record<string, unknown
 }
 
 /** Go's description of one of our messages; nil and empty are the same in it. */
-function describeMessage(message: Message, isStream: boolean): Described {
+function describeMessage(message: GossipMessage, isStream: boolean): Described {
   const type = types[message.kind];
   if (message.kind === 'user') {
     const raw = hexOf(message.payload);

@@ -7,7 +7,7 @@ export interface LineOutput {
 }
 
 /** The functions of Node's file system used here. */
-interface FileSystem {
+interface NodeFileCalls {
   readonly constants: Record<'O_WRONLY' | 'O_NONBLOCK' | 'O_NOCTTY', number>;
   fstatSync(fd: number): { isFile(): boolean };
   openSync(path: string, flags: number): number;
@@ -25,7 +25,7 @@ const NOWHERE: ByteSink = { write: (bytes) => bytes.length };
  * that `fd` is unchanged for other processes that share it. Where that is impossible (sockets,
  * systems without /proc), Node makes `fd` itself non-blocking, as it does for the console.
  */
-function openWithoutBlocking(fs: FileSystem, fd: 1 | 2): number {
+function openWithoutBlocking(fs: NodeFileCalls, fd: 1 | 2): number {
   if (fs.fstatSync(fd).isFile()) return fd;
   const { O_WRONLY, O_NONBLOCK, O_NOCTTY } = fs.constants;
   try {
@@ -36,7 +36,7 @@ function openWithoutBlocking(fs: FileSystem, fd: 1 | 2): number {
   }
 }
 
-function newDescriptorSink(fs: FileSystem, fd: 1 | 2): ByteSink {
+function newDescriptorSink(fs: NodeFileCalls, fd: 1 | 2): ByteSink {
   let ours: number;
   try {
     ours = openWithoutBlocking(fs, fd);

@@ -1,7 +1,7 @@
 import { settleClusterID } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
-import { settleConfiguration } from './membership/configurations.ts';
-import type { NodeState } from './new-node.ts';
+import { settleConfiguration } from './membership/configuration-entries.ts';
+import type { NodeState } from './node-state.ts';
 import { confirmSnapshot } from './snapshot/interrupted-restore.ts';
 
 /**

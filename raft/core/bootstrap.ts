@@ -2,8 +2,8 @@ import { type Configuration, checkConfiguration, hasVote } from '../configuratio
 import { asError, ErrCantBootstrap, ErrNotVoter } from '../errors.ts';
 import type { Log } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import { configurationProposal, noteEntries } from './membership/configurations.ts';
-import { lastIndexOf, type NodeState } from './new-node.ts';
+import { configurationProposal, noteEntries } from './membership/configuration-entries.ts';
+import { lastIndexOf, type NodeState } from './node-state.ts';
 import type { Rule } from './rule.ts';
 
 /**

@@ -19,8 +19,8 @@ import type {
   Transfer,
   TransferOffer,
   Vote,
-} from './state.ts';
-import type { PeerTimerName, TimerName } from './timeouts.ts';
+} from './state-parts.ts';
+import type { PeerTimerName, TimerName } from './timers.ts';
 
 /**
  * Effects that must finish before the next one in the list starts. Only the main lane may use them.
@@ -31,7 +31,7 @@ export type DurableEffect =
   /** Saves the ID of the cluster that this server belongs to. */
   | { readonly kind: 'persistClusterID'; readonly clusterID: ClusterID }
   /** Saves the index that a server with an empty log must reach before it may campaign. */
-  | { readonly kind: 'persistCatchUpIndex'; readonly index: number }
+  | { readonly kind: 'persistCampaignIndex'; readonly index: number }
   /** Appends new entries to a follower's log. */
   | { readonly kind: 'append'; readonly entries: Log[] }
   /** Deletes entries `from` to `upTo`, the end of the log, and appends `entries`, in one write. */
@@ -186,7 +186,7 @@ export type TimerRequest =
 const DURABLE: Readonly<Record<DurableEffect['kind'], true>> = {
   persistHardState: true,
   persistClusterID: true,
-  persistCatchUpIndex: true,
+  persistCampaignIndex: true,
   append: true,
   replaceTail: true,
   awaitDurable: true,

@@ -17,7 +17,7 @@ import {
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { RaftState } from '../state.ts';
 import type { Effects } from './effect.ts';
-import { noteConfiguration, settleConfiguration } from './membership/configurations.ts';
+import { noteConfiguration, settleConfiguration } from './membership/configuration-entries.ts';
 
 describe('a follower whose heartbeat timer fires', () => {
   it('sets the timer again if it had contact recently (S26)', () => {
@@ -122,7 +122,7 @@ describe('a follower that must not campaign', () => {
     const request = { term: 3, leaderCommitIndex: 3 };
     const first = appendBy('b', { ...request, entries: [alone] });
     const out = step(node, { kind: 'appendEntries', request: first, requestID: 1 });
-    expect(kindsOf(out).indexOf('persistCatchUpIndex')).toBeLessThan(
+    expect(kindsOf(out).indexOf('persistCampaignIndex')).toBeLessThan(
       kindsOf(out).indexOf('append'),
     );
     campaign(node, 5000);
@@ -136,7 +136,7 @@ describe('a follower that must not campaign', () => {
       request: appendBy('b', rest),
       requestID: 2,
     });
-    expect(only(second, 'persistCatchUpIndex')).toEqual([]);
+    expect(only(second, 'persistCampaignIndex')).toEqual([]);
     campaign(node, 10_000);
     expect(node.role).not.toBe(RaftState.Follower);
   });
@@ -145,7 +145,7 @@ describe('a follower that must not campaign', () => {
     const node = newNode({ log: [], servers: new Configuration() });
     const hear = (from: string, fields: Parameters<typeof appendBy>[1]) =>
       step(node, { kind: 'appendEntries', request: appendBy(from, fields), requestID: 1 });
-    const noted = (out: Effects) => only(out, 'persistCatchUpIndex').map(({ index }) => index);
+    const noted = (out: Effects) => only(out, 'persistCampaignIndex').map(({ index }) => index);
 
     const far = { term: 3, prevLogEntry: 9000, prevLogTerm: 3, leaderCommitIndex: 9000 };
     expect(noted(hear('stranger', far))).toEqual([9000]);
@@ -161,7 +161,7 @@ describe('a follower that must not campaign', () => {
     const rest = { prevLogEntry: 2, prevLogTerm: 4, entries: entries(3, 4) };
     const out = hear('b', { term: 4, ...rest, leaderCommitIndex: 3 });
     expect(noted(out)).toEqual([0]);
-    expect(kindsOf(out).indexOf('persistCatchUpIndex')).toBeGreaterThan(
+    expect(kindsOf(out).indexOf('persistCampaignIndex')).toBeGreaterThan(
       kindsOf(out).indexOf('awaitDurable'),
     );
     campaign(node, 10_000);

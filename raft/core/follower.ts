@@ -2,9 +2,9 @@ import { hasVote } from '../configuration.ts';
 import type { Effects } from './effect.ts';
 import { campaign } from './election/election.ts';
 import type { Now } from './input.ts';
-import { lastIndexOf, type NodeState, termOf } from './new-node.ts';
+import { lastIndexOf, type NodeState, termOf } from './node-state.ts';
 import { setLeader } from './role.ts';
-import { randomTimeoutMs } from './timeouts.ts';
+import { randomTimeoutMs } from './timers.ts';
 
 /** Milliseconds since the last contact with a leader. */
 export function silenceMs(node: NodeState, now: Now): number {
@@ -26,28 +26,28 @@ export function noteLeaderContact(node: NodeState, nowMs: number): void {
  * outside the cluster. So it does not campaign before its log reaches this index; without these
  * entries it could not win a fair election anyway (§5.4.3).
  */
-export function noteCatchUp(node: NodeState, leaderCommit: number, out: Effects): void {
+export function noteCampaignIndex(node: NodeState, leaderCommit: number, out: Effects): void {
   if (node.terms.lastIndex > 0 || leaderCommit <= lastIndexOf(node)) return;
-  if (leaderCommit <= node.catchUpIndex) return;
+  if (leaderCommit <= node.campaignIndex) return;
   // Fault: an empty server joins a running cluster
-  setCatchUpIndex(node, leaderCommit, out);
+  setCampaignIndex(node, leaderCommit, out);
 }
 
 /**
- * Clears a catch-up index that this log may never reach. If the log has the leader's commit index,
- * and that entry is of the leader's term, it has every committed entry (§5.4.3). A higher catch-up
+ * Clears a campaign index that this log may never reach. If the log has the leader's commit index,
+ * and that entry is of the leader's term, it has every committed entry (§5.4.3). A higher campaign
  * index then came from a leader of another cluster, which used a wrong address.
  */
-export function settleCatchUp(node: NodeState, leaderCommit: number, out: Effects): void {
-  if (lastIndexOf(node) >= node.catchUpIndex || leaderCommit !== node.commitIndex) return;
+export function settleCampaignIndex(node: NodeState, leaderCommit: number, out: Effects): void {
+  if (lastIndexOf(node) >= node.campaignIndex || leaderCommit !== node.commitIndex) return;
   if (termOf(node, leaderCommit) !== node.currentTerm) return;
   // Fault: an empty server hears a leader of another cluster before its own
-  setCatchUpIndex(node, 0, out);
+  setCampaignIndex(node, 0, out);
 }
 
-function setCatchUpIndex(node: NodeState, index: number, out: Effects): void {
-  node.catchUpIndex = index;
-  out.push({ kind: 'persistCatchUpIndex', index });
+function setCampaignIndex(node: NodeState, index: number, out: Effects): void {
+  node.campaignIndex = index;
+  out.push({ kind: 'persistCampaignIndex', index });
 }
 
 const NO_VOTE_IN_UNSTABLE =
@@ -63,7 +63,7 @@ const NO_VOTE_IN_UNSTABLE =
 export function reasonNotToCampaign(node: NodeState): string | null {
   const { latest, latestIndex, committed, committedIndex } = node.configurations;
   if (latestIndex === 0) return 'no known peers, aborting election';
-  if (lastIndexOf(node) < node.catchUpIndex) {
+  if (lastIndexOf(node) < node.campaignIndex) {
     return 'log is not complete since this server was empty, aborting election';
   }
   if (hasVote(latest, node.self.id)) return null;

@@ -15,10 +15,10 @@ import type {
 } from '../ports/messages.ts';
 import type { PeerName } from '../ports/transport.ts';
 import type { Candidacy } from './election/candidacy.ts';
-import type { CoreConfig } from './new-node.ts';
+import type { CoreConfig } from './node-state.ts';
 import type { RequestID } from './request-id.ts';
-import type { CatchUp, Leadership, Progress, Transfer, TransferOffer } from './state.ts';
-import type { PeerTimerName, TimerName } from './timeouts.ts';
+import type { CatchUp, Leadership, Progress, Transfer, TransferOffer } from './state-parts.ts';
+import type { PeerTimerName, TimerName } from './timers.ts';
 
 /** The time at which an input is handled. */
 export interface Now {
@@ -36,7 +36,7 @@ export interface Proposal {
 }
 
 /** The reply to a request, or its error. */
-export type Outcome<Reply> =
+export type RPCOutcome<Reply> =
   | { readonly reply: Reply; readonly error?: undefined }
   | { readonly error: Error; readonly reply?: undefined };
 
@@ -76,7 +76,7 @@ interface Received<Request> {
 export interface VoteAnswer<Reply> {
   readonly candidacy: Candidacy;
   readonly from: ServerID;
-  readonly outcome: Outcome<Reply>;
+  readonly outcome: RPCOutcome<Reply>;
 }
 
 /** Inputs of the main lane: everything that can change term, vote, role or log. */
@@ -123,13 +123,13 @@ export type MainInput =
   | {
       readonly kind: 'timeoutNowReply';
       readonly transfer: Transfer;
-      readonly outcome: Outcome<TimeoutNowResponse>;
+      readonly outcome: RPCOutcome<TimeoutNowResponse>;
     }
   | { readonly kind: 'transferFailed'; readonly transfer: Transfer }
   | {
       readonly kind: 'transferConfirmed';
       readonly transferOffer: TransferOffer;
-      readonly outcome: Outcome<RequestPreVoteResponse>;
+      readonly outcome: RPCOutcome<RequestPreVoteResponse>;
     }
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }
@@ -156,7 +156,7 @@ interface OfPeer {
 interface Replied<Reply> extends OfPeer {
   readonly round: number;
   readonly sentAtMs: number;
-  readonly outcome: Outcome<Reply>;
+  readonly outcome: RPCOutcome<Reply>;
 }
 
 /** Inputs of a peer's lane: they change only progress, contact times and match indexes. */

@@ -6,11 +6,11 @@ import { endTransfer } from './election/leadership-transfer.ts';
 import type { Now } from './input.ts';
 import { updatePeers } from './membership/membership.ts';
 import { endCatchUp } from './membership/new-server.ts';
-import { describeNode, lastIndexOf, type NodeState } from './new-node.ts';
+import { describeNode, lastIndexOf, type NodeState } from './node-state.ts';
 import { Commitment } from './replication/commitment.ts';
 import { dispatch } from './replication/proposal.ts';
 import { abandonRestore } from './snapshot/restore.ts';
-import { Leadership } from './state.ts';
+import { Leadership } from './state-parts.ts';
 
 /**
  * What a new leader does (§5.2, §8): replicates to all servers, appends a no-op of its own term,

@@ -7,7 +7,7 @@ const INTERVAL_MS = 60_000;
 const MAX_SUBJECTS = 100;
 
 /** Logs errors, but those about one subject only now and then: heartbeats repeat the cause. */
-export class LimitedLog {
+export class LimitedLogger {
   readonly #log: Logger;
   readonly #lastMs = new Map<string, number>();
 

@@ -24,7 +24,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { LogType } from '../ports/log.ts';
 import { RequestPreVoteRequest } from '../ports/messages.ts';
-import type { NodeState } from './new-node.ts';
+import type { NodeState } from './node-state.ts';
 
 type Options = Parameters<typeof newNode>[0];
 

@@ -17,7 +17,7 @@ import {
   NodeState,
   noConfigurations,
   termOf,
-} from './new-node.ts';
+} from './node-state.ts';
 import { TermIndex } from './term-index.ts';
 
 describe('a node that has just been started', () => {

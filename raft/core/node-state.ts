@@ -7,7 +7,7 @@ import type { RaftError } from '../errors.ts';
 import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import type { Candidacy } from './election/candidacy.ts';
-import { LimitedLog } from './limited-log.ts';
+import { LimitedLogger } from './limited-logger.ts';
 import { Addresses } from './replication/peer-addresses.ts';
 import type {
   ClusterID,
@@ -18,7 +18,7 @@ import type {
   RefusedSnapshots,
   TransferOffer,
   Vote,
-} from './state.ts';
+} from './state-parts.ts';
 import type { TermIndex } from './term-index.ts';
 
 /** The config values that the core reads. */
@@ -69,7 +69,7 @@ export interface InitialState {
   readonly snapshotTerm: number;
   readonly clusterID: ClusterID;
   readonly proposedClusterID: ProposedClusterID | null;
-  readonly catchUpIndex: number;
+  readonly campaignIndex: number;
   readonly confirmedSnapshot: number;
   /** Entries up to here are known to be committed. */
   readonly commitIndex: number;
@@ -96,7 +96,7 @@ export class NodeState {
   clusterID: ClusterID = '';
   proposedClusterID: ProposedClusterID | null;
   /** The commit index when this server joined with an empty log; see `follower.ts`. */
-  catchUpIndex: number;
+  campaignIndex: number;
   /** A snapshot index known to be committed. No effect waits for its write. */
   confirmedSnapshot: number;
 
@@ -136,7 +136,7 @@ export class NodeState {
   refusedSnapshots: RefusedSnapshots | null = null;
   readonly addresses = new Addresses();
   /** For errors about messages, which their senders repeat. */
-  readonly limitedLog: LimitedLog;
+  readonly limitedLog: LimitedLogger;
   /** A leader asked this server to take over, and is being asked to confirm it. */
   transferOffer: TransferOffer | null = null;
   /** When contact resumed after a silence in which another leader may have been elected. */
@@ -147,14 +147,14 @@ export class NodeState {
     this.config = config;
     this.random = random;
     this.log = log;
-    this.limitedLog = new LimitedLog(log);
+    this.limitedLog = new LimitedLogger(log);
     this.currentTerm = initial.currentTerm;
     this.vote = initial.vote;
     this.terms = initial.terms;
     this.snapshotIndex = initial.snapshotIndex;
     this.snapshotTerm = initial.snapshotTerm;
     this.proposedClusterID = initial.proposedClusterID;
-    this.catchUpIndex = initial.catchUpIndex;
+    this.campaignIndex = initial.campaignIndex;
     this.confirmedSnapshot = initial.confirmedSnapshot;
     this.commitIndex = initial.commitIndex;
     this.lastApplied = initial.commitIndex;

@@ -16,7 +16,7 @@ import {
 import { RaftState } from '../state.ts';
 import { Effects } from './effect.ts';
 import type { ReloadedConfig } from './input.ts';
-import type { NodeState } from './new-node.ts';
+import type { NodeState } from './node-state.ts';
 import { setLeader } from './role.ts';
 
 function reload(node: NodeState, changes: Partial<ReloadedConfig>): Effects {

@@ -14,7 +14,7 @@ import {
 import { TimeoutNowRequest } from '../ports/messages.ts';
 import { RaftState } from '../state.ts';
 import { Effects } from './effect.ts';
-import { checkInvariants, type NodeState } from './new-node.ts';
+import { checkInvariants, type NodeState } from './node-state.ts';
 import { becomeCandidate, becomeFollower, becomeShutdown, setLeader } from './role.ts';
 
 function performing(change: (out: Effects) => void): Effects {

@@ -4,8 +4,8 @@ import type { Effects } from './effect.ts';
 import { Candidacy } from './election/candidacy.ts';
 import type { Now } from './input.ts';
 import { endLeadership } from './leader.ts';
-import { describeNode, type NodeState } from './new-node.ts';
-import { randomTimeoutMs } from './timeouts.ts';
+import { describeNode, type NodeState } from './node-state.ts';
+import { randomTimeoutMs } from './timers.ts';
 
 /** Sets the known leader and notifies observers if it changed. Go: `setLeader`. */
 export function setLeader(

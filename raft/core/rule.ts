@@ -1,6 +1,6 @@
 import type { Effects } from './effect.ts';
 import type { Input, MainInput, Now, PeerInput } from './input.ts';
-import type { NodeState } from './new-node.ts';
+import type { NodeState } from './node-state.ts';
 
 /** The input of one kind. */
 export type InputOf<K extends Input['kind']> = Extract<Input, { readonly kind: K }>;

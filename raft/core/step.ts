@@ -25,7 +25,7 @@ import { onRequestVote } from './election/request-vote.ts';
 import { onTimeoutNow, onTransferConfirmed } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
-import { howVoteEnded, settleConfiguration } from './membership/configurations.ts';
+import { howVoteEnded, settleConfiguration } from './membership/configuration-entries.ts';
 import { onCatchUp, onChangeConfiguration, onStopCatchUp } from './membership/membership.ts';
 import {
   acceptsAnswer,
@@ -33,7 +33,7 @@ import {
   onAnswerTaken,
   onCatchUpTimer,
 } from './membership/new-server.ts';
-import { checkInvariants, type NodeState } from './new-node.ts';
+import { checkInvariants, type NodeState } from './node-state.ts';
 import { askHeldReads, onReadIndex, onVerify } from './read/verify-leader.ts';
 import { onReloadConfig } from './reload-config.ts';
 import { onAppendEntries } from './replication/append-entries.ts';

@@ -3,7 +3,7 @@ import { RaftState } from '../state.ts';
 import { senderOf } from './admit/sender-identity.ts';
 import type { Effects } from './effect.ts';
 import type { Now } from './input.ts';
-import type { NodeState } from './new-node.ts';
+import type { NodeState } from './node-state.ts';
 import { becomeFollower, setLeader } from './role.ts';
 
 /**

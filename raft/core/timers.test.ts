@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { fc } from '../../dev/fixtures/fast-check.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { heartbeatIntervalMs, randomTimeoutMs } from './timeouts.ts';
+import { heartbeatIntervalMs, randomTimeoutMs } from './timers.ts';
 
 describe('beatIntervalMs', () => {
   it.each([

@@ -28,7 +28,7 @@ export interface WithRPCHeader {
   getRPCHeader(): RPCHeader;
 }
 
-abstract class Message implements WithRPCHeader {
+abstract class RPCMessage implements WithRPCHeader {
   // Only declared: V8 is ten times slower when a base class defines a field for ten subclasses.
   /** The header; Go embeds it. */
   declare readonly rpcHeader: RPCHeader;
@@ -42,10 +42,10 @@ abstract class Message implements WithRPCHeader {
 }
 
 /** The fields of a message, each optional with Go's zero value. */
-type Fields<T> = { readonly [K in keyof T as K extends 'getRPCHeader' ? never : K]?: T[K] };
+type MessageFields<T> = { readonly [K in keyof T as K extends 'getRPCHeader' ? never : K]?: T[K] };
 
 /** Replicates entries; without entries it is a heartbeat (§5.3). Go: `AppendEntriesRequest`. */
-export class AppendEntriesRequest extends Message {
+export class AppendEntriesRequest extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'AppendEntriesRequest';
   /** The leader's term. */
@@ -61,7 +61,7 @@ export class AppendEntriesRequest extends Message {
   /** The leader's commit index. */
   readonly leaderCommitIndex: number;
 
-  constructor(fields: Fields<AppendEntriesRequest>) {
+  constructor(fields: MessageFields<AppendEntriesRequest>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.leader = fields.leader ?? null;
@@ -73,7 +73,7 @@ export class AppendEntriesRequest extends Message {
 }
 
 /** Answers an {@link AppendEntriesRequest}. Go: `AppendEntriesResponse`. */
-export class AppendEntriesResponse extends Message {
+export class AppendEntriesResponse extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'AppendEntriesResponse';
   /** The answering server's term; a newer one ends the leadership. */
@@ -85,7 +85,7 @@ export class AppendEntriesResponse extends Message {
   /** Rejected because of the log, not because of a failure: the leader retries at once. */
   readonly noRetryBackoff: boolean;
 
-  constructor(fields: Fields<AppendEntriesResponse>) {
+  constructor(fields: MessageFields<AppendEntriesResponse>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.lastLog = fields.lastLog ?? 0;
@@ -95,7 +95,7 @@ export class AppendEntriesResponse extends Message {
 }
 
 /** Asks for a vote (§5.2). Go: `RequestVoteRequest`. */
-export class RequestVoteRequest extends Message {
+export class RequestVoteRequest extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'RequestVoteRequest';
   /** The candidate's term. */
@@ -109,7 +109,7 @@ export class RequestVoteRequest extends Message {
   /** Set after a leadership transfer: a live leader is then no reason to reject. */
   readonly leadershipTransfer: boolean;
 
-  constructor(fields: Fields<RequestVoteRequest>) {
+  constructor(fields: MessageFields<RequestVoteRequest>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.candidate = fields.candidate ?? null;
@@ -120,7 +120,7 @@ export class RequestVoteRequest extends Message {
 }
 
 /** Answers a {@link RequestVoteRequest}. Go: `RequestVoteResponse`. */
-export class RequestVoteResponse extends Message {
+export class RequestVoteResponse extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'RequestVoteResponse';
   /** The answering server's term; a newer one ends the candidacy. */
@@ -130,7 +130,7 @@ export class RequestVoteResponse extends Message {
   /** The vote is given. */
   readonly granted: boolean;
 
-  constructor(fields: Fields<RequestVoteResponse>) {
+  constructor(fields: MessageFields<RequestVoteResponse>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.peers = fields.peers ?? null;
@@ -139,7 +139,7 @@ export class RequestVoteResponse extends Message {
 }
 
 /** Asks whether the receiver would grant a vote (thesis §9.6). Go: `RequestPreVoteRequest`. */
-export class RequestPreVoteRequest extends Message {
+export class RequestPreVoteRequest extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'RequestPreVoteRequest';
   /** The term in which the sender would campaign. */
@@ -149,7 +149,7 @@ export class RequestPreVoteRequest extends Message {
   /** Term of the sender's last entry. */
   readonly lastLogTerm: number;
 
-  constructor(fields: Fields<RequestPreVoteRequest>) {
+  constructor(fields: MessageFields<RequestPreVoteRequest>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.lastLogIndex = fields.lastLogIndex ?? 0;
@@ -158,7 +158,7 @@ export class RequestPreVoteRequest extends Message {
 }
 
 /** Answers a {@link RequestPreVoteRequest}. Go: `RequestPreVoteResponse`. */
-export class RequestPreVoteResponse extends Message {
+export class RequestPreVoteResponse extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'RequestPreVoteResponse';
   /** The answering server's term; a newer one ends the candidacy. */
@@ -166,7 +166,7 @@ export class RequestPreVoteResponse extends Message {
   /** The vote would be given. */
   readonly granted: boolean;
 
-  constructor(fields: Fields<RequestPreVoteResponse>) {
+  constructor(fields: MessageFields<RequestPreVoteResponse>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.granted = fields.granted ?? false;
@@ -174,7 +174,7 @@ export class RequestPreVoteResponse extends Message {
 }
 
 /** Sends a snapshot; followed by `size` bytes of state (§7). Go: `InstallSnapshotRequest`. */
-export class InstallSnapshotRequest extends Message {
+export class InstallSnapshotRequest extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'InstallSnapshotRequest';
   /** Version of the metadata; see `SnapshotVersionMax`. */
@@ -196,7 +196,7 @@ export class InstallSnapshotRequest extends Message {
   /** Length of the state in bytes. */
   readonly size: number;
 
-  constructor(fields: Fields<InstallSnapshotRequest>) {
+  constructor(fields: MessageFields<InstallSnapshotRequest>) {
     super(fields.rpcHeader);
     this.snapshotVersion = fields.snapshotVersion ?? 0;
     this.term = fields.term ?? 0;
@@ -211,7 +211,7 @@ export class InstallSnapshotRequest extends Message {
 }
 
 /** Answers an {@link InstallSnapshotRequest}. Go: `InstallSnapshotResponse`. */
-export class InstallSnapshotResponse extends Message {
+export class InstallSnapshotResponse extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'InstallSnapshotResponse';
   /** The answering server's term; a newer one ends the leadership. */
@@ -219,7 +219,7 @@ export class InstallSnapshotResponse extends Message {
   /** The snapshot is installed. */
   readonly success: boolean;
 
-  constructor(fields: Fields<InstallSnapshotResponse>) {
+  constructor(fields: MessageFields<InstallSnapshotResponse>) {
     super(fields.rpcHeader);
     this.term = fields.term ?? 0;
     this.success = fields.success ?? false;
@@ -227,7 +227,7 @@ export class InstallSnapshotResponse extends Message {
 }
 
 /** Tells a server to start an election now (thesis §3.10). Go: `TimeoutNowRequest`. */
-export class TimeoutNowRequest extends Message {
+export class TimeoutNowRequest extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'TimeoutNowRequest';
   /**
@@ -235,17 +235,17 @@ export class TimeoutNowRequest extends Message {
    * this message may be outdated. Beyond Go, which ignores this field.
    */
   readonly askFirst: boolean;
-  constructor(fields: Fields<TimeoutNowRequest> = {}) {
+  constructor(fields: MessageFields<TimeoutNowRequest> = {}) {
     super(fields.rpcHeader);
     this.askFirst = fields.askFirst ?? false;
   }
 }
 
 /** Answers a {@link TimeoutNowRequest}. Go: `TimeoutNowResponse`. */
-export class TimeoutNowResponse extends Message {
+export class TimeoutNowResponse extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'TimeoutNowResponse';
-  constructor(fields: Fields<TimeoutNowResponse> = {}) {
+  constructor(fields: MessageFields<TimeoutNowResponse> = {}) {
     super(fields.rpcHeader);
   }
 }

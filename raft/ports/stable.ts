@@ -59,8 +59,9 @@ export const KEY_LAST_VOTE_CANDIDATE = encoder.encode('LastVoteCand');
 export const KEY_CLUSTER_ID = encoder.encode('ClusterID');
 /**
  * Key of the index that a server with an empty log must reach before it may campaign. Beyond Go.
+ * Its name on disk is fixed.
  */
-export const KEY_CATCH_UP_INDEX = encoder.encode('CatchUpIndex');
+export const KEY_CAMPAIGN_INDEX = encoder.encode('CatchUpIndex');
 
 /** Key of the index of a snapshot that is known to be committed. Beyond Go. */
 export const KEY_CONFIRMED_SNAPSHOT = encoder.encode('ConfirmedSnapshot');

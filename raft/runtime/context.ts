@@ -1,12 +1,12 @@
 import type { Clock } from '../../internal/time/clock.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
-import type { NodeState } from '../core/new-node.ts';
+import type { NodeState } from '../core/node-state.ts';
 import type { Entries } from './log/entries.ts';
 import type { Watchdog } from './log/watchdog.ts';
 import type { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
 import type { Telemetry } from './metrics/telemetry.ts';
+import type { Parts } from './parts.ts';
 import type { Published } from './published.ts';
-import type { Parts } from './self.ts';
 
 /** What the classes of a running node share. `NodeRunner` passes itself to each of them. */
 export interface NodeContext {

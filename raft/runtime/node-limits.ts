@@ -3,10 +3,10 @@ const MIB = 1024 * KIB;
 
 /**
  * Limits on what a node holds or sends at once. When one is reached, the caller waits, the work is
- * split, or the request is rejected. All nodes use {@link LIMITS}; the simulator uses smaller ones,
+ * split, or the request is rejected. All nodes use {@link NODE_LIMITS}; the simulator uses smaller ones,
  * so that a short run reaches each of these branches, which a comment `Limit:` marks.
  */
-export interface Limits {
+export interface NodeLimits {
   /** Callers' requests in the queue of the main lane. */
   readonly waitingRequests: number;
   /** Bytes of commands in the queue of the main lane. */
@@ -54,7 +54,7 @@ export interface Limits {
 }
 
 /** The limits of every node outside the simulator. */
-export const LIMITS: Limits = Object.freeze({
+export const NODE_LIMITS: NodeLimits = Object.freeze({
   waitingRequests: 65_536,
   waitingBytes: 256 * MIB,
   waiters: 65_536,

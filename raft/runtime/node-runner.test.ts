@@ -8,7 +8,7 @@ import type { Future } from '../future.ts';
 import type { Observation } from '../observation.ts';
 import type { Raft } from '../raft.ts';
 import { RaftState } from '../state.ts';
-import { LIMITS } from './limits.ts';
+import { NODE_LIMITS } from './node-limits.ts';
 import { NodeRunner } from './node-runner.ts';
 
 /** How long a shutdown waits for what is under way. */
@@ -290,7 +290,7 @@ describe('the first failure is the last (rule 1)', () => {
     const nodes = new TestCluster();
     const { config, fsm, store, snaps, transport } = nodes.add();
     const stores = { logs: store, stable: store, snaps };
-    const parts = { config, fsm, ...stores, trans: transport, limits: LIMITS };
+    const parts = { config, fsm, ...stores, trans: transport, limits: NODE_LIMITS };
     const runner = await NodeRunner.start(parts, () => null);
     await nodes.time.pass(1);
     runner.node.lastApplied = 1000;

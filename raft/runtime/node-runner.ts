@@ -7,7 +7,7 @@ import { clockOf, loggerOf, randomOf } from '../config.ts';
 import { formatServers } from '../configuration.ts';
 import { Effects } from '../core/effect.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
-import { NodeState } from '../core/new-node.ts';
+import { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown } from '../errors.ts';
 import { supportsClose, supportsPreVote } from '../ports/transport.ts';
@@ -31,13 +31,14 @@ import { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts'
 import { Requests } from './main-lane/requests.ts';
 import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';
+import { coreConfigOf, type Parts, selfOf } from './parts.ts';
 import { type Published, published, steppedDown } from './published.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
 import { SnapshotSender } from './replication/snapshot-sender.ts';
-import { coreConfigOf, diskLimitMs, type Parts, selfOf } from './self.ts';
 import { checkReleased, holdUntil, untilEnded } from './shutdown.ts';
 import { readInitialState } from './startup.ts';
+import { diskLimitMs } from './time-limits.ts';
 
 /** How long a shutdown waits before it fails and names what has not ended. */
 const SHUTDOWN_LIMIT_MS = 10_000;

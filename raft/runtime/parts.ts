@@ -1,13 +1,13 @@
 import { utf8 } from '../../internal/bytes.ts';
 import type { Config } from '../config.ts';
-import type { CoreConfig, Self } from '../core/new-node.ts';
+import type { CoreConfig, Self } from '../core/node-state.ts';
 import { RaftError } from '../errors.ts';
 import type { FSM } from '../ports/fsm.ts';
 import type { LogStore } from '../ports/log.ts';
 import type { SnapshotStore } from '../ports/snapshot.ts';
 import type { StableStore } from '../ports/stable.ts';
 import type { Transport } from '../ports/transport.ts';
-import type { Limits } from './limits.ts';
+import type { NodeLimits } from './node-limits.ts';
 
 /** The parts of a node that the user provides. */
 export interface Parts {
@@ -17,7 +17,7 @@ export interface Parts {
   readonly stable: StableStore;
   readonly snaps: SnapshotStore;
   readonly trans: Transport;
-  readonly limits: Limits;
+  readonly limits: NodeLimits;
 }
 
 /** The identity of a node, from its config and its transport. */
@@ -43,22 +43,8 @@ export function selfOf(config: Config, trans: Transport): Self {
   };
 }
 
-/** Time limit for disks and snapshot streams: this many election timeouts, at least 10 s. */
-const SILENCE_ELECTION_TIMEOUTS = 10;
-const MIN_SILENCE_MS = 10_000;
-
-/** How long the sender of a snapshot may be silent before the transfer is cancelled. */
-export function silenceLimitMs(config: Config): number {
-  return Math.max(MIN_SILENCE_MS, SILENCE_ELECTION_TIMEOUTS * config.electionTimeout);
-}
-
-/** How long a write may take before the disk counts as failed. */
-export function diskLimitMs(config: Config): number {
-  return config.diskTimeout ?? silenceLimitMs(config);
-}
-
 /** The config values that the core reads. */
-export function coreConfigOf(config: Config, preVote: boolean, limits: Limits): CoreConfig {
+export function coreConfigOf(config: Config, preVote: boolean, limits: NodeLimits): CoreConfig {
   return {
     protocolVersion: config.protocolVersion,
     heartbeatTimeoutMs: config.heartbeatTimeout,

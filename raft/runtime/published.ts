@@ -1,4 +1,4 @@
-import { lastIndexOf, type NodeState } from '../core/new-node.ts';
+import { lastIndexOf, type NodeState } from '../core/node-state.ts';
 import { RaftState } from '../state.ts';
 
 /**

@@ -1,7 +1,7 @@
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
 import { RaftError } from '../errors.ts';
-import type { Parts } from './self.ts';
+import type { Parts } from './parts.ts';
 
 /** Stores and state machines that a stopped node still uses. */
 const busy = new WeakMap<object, string>();

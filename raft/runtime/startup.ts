@@ -2,14 +2,14 @@ import type { Config } from '../config.ts';
 import { inConfiguration } from '../configuration.ts';
 import { decodePeers } from '../configuration-codec.ts';
 import { proposedIn } from '../core/admit/cluster-id.ts';
-import { noteConfiguration } from '../core/membership/configurations.ts';
+import { noteConfiguration } from '../core/membership/configuration-entries.ts';
 import {
   type Configurations,
   type InitialState,
   noConfigurations,
   type Self,
-} from '../core/new-node.ts';
-import type { ClusterID, ProposedClusterID, Vote } from '../core/state.ts';
+} from '../core/node-state.ts';
+import type { ClusterID, ProposedClusterID, Vote } from '../core/state-parts.ts';
 import { TermIndex } from '../core/term-index.ts';
 import {
   ErrIncompatibleLogStore,
@@ -31,7 +31,7 @@ import {
 import { newestSnapshot, type SnapshotAge, type SnapshotMeta } from '../ports/snapshot.ts';
 import {
   type Identity,
-  KEY_CATCH_UP_INDEX,
+  KEY_CAMPAIGN_INDEX,
   KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
@@ -47,8 +47,8 @@ import {
   type RestoreSources,
   restoreNewestSnapshot,
 } from './fsm/restore-fsm.ts';
-import { LIMITS, type Limits } from './limits.ts';
 import { missing, readTermIndex } from './log/read-term-index.ts';
+import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
 
 /** The stores and the FSM from which a node starts. */
 export interface Sources extends RestoreSources {
@@ -58,7 +58,7 @@ export interface Sources extends RestoreSources {
   readonly isOneStore?: boolean;
   readonly self: Self;
   readonly config: Pick<Config, 'noSnapshotRestoreOnStart' | 'restoreCommittedLogs'>;
-  readonly limits?: Limits;
+  readonly limits?: NodeLimits;
 }
 
 function damaged(text: string): RaftError {
@@ -119,7 +119,7 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     configurations,
     clusterID,
     proposedClusterID,
-    catchUpIndex: await readUint64(stable, KEY_CATCH_UP_INDEX),
+    campaignIndex: await readUint64(stable, KEY_CAMPAIGN_INDEX),
     confirmedSnapshot: await readUint64(stable, KEY_CONFIRMED_SNAPSHOT),
   };
 }
@@ -276,7 +276,7 @@ function fitsSnapshot(terms: TermIndex, snapshotIndex: number, snapshotTerm: num
  * of that log: at least all entries that `isTracked` names.
  */
 export async function readConfigurations(
-  { logs, self, limits = LIMITS }: Pick<Sources, 'logs' | 'self' | 'limits'>,
+  { logs, self, limits = NODE_LIMITS }: Pick<Sources, 'logs' | 'self' | 'limits'>,
   terms: TermIndex,
   snapshot: SnapshotMeta | null,
   seen: (entry: Log) => void = () => {},
@@ -316,7 +316,7 @@ async function readSome(
   logs: LogStore,
   first: number,
   last: number,
-  { scannedEntries, scannedBytes }: Limits,
+  { scannedEntries, scannedBytes }: NodeLimits,
 ): Promise<readonly Log[]> {
   let end = last;
   if (last - first >= scannedEntries) end = first + scannedEntries - 1; // Limit: entries per read

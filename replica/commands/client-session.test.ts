@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../internal/bytes.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { REPLICA_LIMITS } from '../limits.ts';
+import { REPLICA_LIMITS } from '../replica-limits.ts';
 import {
   ClientSession,
   type Command,
-  type Outcome,
+  type CommandOutcome,
   type SessionEffect,
   type SessionInput,
 } from './client-session.ts';
@@ -18,7 +18,7 @@ const commandOf = (text: string): Command => ({ machine: '', data: utf8(text) })
 class Process {
   readonly session: ClientSession;
   readonly table: SessionTable;
-  readonly outcomes = new Map<Command, Outcome>();
+  readonly outcomes = new Map<Command, CommandOutcome>();
   readonly applied: string[] = [];
   sent: Entry[] = [];
   attempt = 0;
@@ -47,7 +47,7 @@ class Process {
     } else if (!this.table.accept(read)) this.tellSession(null);
     else {
       if (read.kind === 'command') this.applied.push(new TextDecoder().decode(read.data));
-      const outcome: Outcome = { kind: 'applied', response: this.applied.length };
+      const outcome: CommandOutcome = { kind: 'applied', response: this.applied.length };
       this.step({ kind: 'accepted', entry: read, outcome });
     }
   }

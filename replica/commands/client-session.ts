@@ -4,7 +4,7 @@ import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { cappedBackoffMs } from '../../internal/time/backoff.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { RaftError } from '../../raft/errors.ts';
-import { REPLICA_LIMITS, type ReplicaLimits } from '../limits.ts';
+import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
 import type { Entry, Nothing, SessionCommand } from './entry.ts';
 import type { Session } from './session-table.ts';
 
@@ -15,7 +15,7 @@ export interface Command {
 }
 
 /** How a command ended. */
-export type Outcome =
+export type CommandOutcome =
   | { readonly kind: 'applied'; readonly response: unknown }
   /** It was not applied and never will be; `error` says why, if the cluster refused it. */
   | { readonly kind: 'not-applied'; readonly error: Error | null }
@@ -45,7 +45,7 @@ export type SessionInput =
   | {
       readonly kind: 'accepted';
       readonly entry: SessionCommand | Nothing;
-      readonly outcome: Outcome;
+      readonly outcome: CommandOutcome;
     }
   /** The session of this server, after it may have changed; `opened` names one that was to open. */
   | {
@@ -61,7 +61,7 @@ export type SessionEffect =
   /** Sets the timer for `retry`, and replaces an earlier one. */
   | { readonly kind: 'wait'; readonly delayMs: number }
   /** Tells the caller of a command how it ended; once for each command. */
-  | { readonly kind: 'settle'; readonly command: Command; readonly outcome: Outcome };
+  | { readonly kind: 'settle'; readonly command: Command; readonly outcome: CommandOutcome };
 
 const FIRST_WAIT_MS = 10;
 const LAST_WAIT_MS = 500;
@@ -69,7 +69,7 @@ const LAST_WAIT_MS = 500;
 const MAX_BACKOFF_ROUND = 8;
 
 /** A command between its caller and the log. */
-interface Pending {
+interface PendingCommand {
   readonly command: Command;
   /** It has a number, and may be in the log. */
   isSent: boolean;
@@ -79,7 +79,7 @@ interface Pending {
   refusal: Error | null;
 }
 
-const UNKNOWN: Outcome = { kind: 'unknown' };
+const UNKNOWN: CommandOutcome = { kind: 'unknown' };
 
 /**
  * Applies each command of this process exactly once and in order, even if leaders and connections
@@ -100,12 +100,12 @@ export class ClientSession {
   #current = '';
   /** The number of the next command. */
   #next = 1;
-  readonly #unsent = new RingBuffer<Pending>();
+  readonly #unsent = new RingBuffer<PendingCommand>();
   #unsentBytes = 0;
   /** Numbered commands, which end at `#next`. */
-  readonly #inFlight = new RingBuffer<Pending>();
+  readonly #inFlight = new RingBuffer<PendingCommand>();
   #inFlightBytes = 0;
-  readonly #pending = new Map<Command, Pending>();
+  readonly #pending = new Map<Command, PendingCommand>();
   /** Counts how often everything was sent again. */
   #attempt = 1;
   #failures = 0;
@@ -231,7 +231,7 @@ export class ClientSession {
     if (entries.length > 0) this.#out.push({ kind: 'send', attempt: this.#attempt, entries });
   }
 
-  #takeUnsent(): Pending | undefined {
+  #takeUnsent(): PendingCommand | undefined {
     const pending = this.#unsent.shift();
     this.#unsentBytes -= pending?.command.data.length ?? 0;
     return pending;
@@ -245,7 +245,7 @@ export class ClientSession {
   }
 
   /** A command that was given up or refused must not be applied later: nothing takes its number. */
-  #entryOf({ command, isGivenUp, refusal }: Pending, number: number): Entry {
+  #entryOf({ command, isGivenUp, refusal }: PendingCommand, number: number): Entry {
     const own = { server: this.#server, session: this.#id, number };
     if (isGivenUp || refusal !== null) return { kind: 'nothing', ...own };
     return { kind: 'command', ...own, machine: command.machine, data: command.data };
@@ -268,7 +268,7 @@ export class ClientSession {
     this.#sendAgain();
   }
 
-  #accepted(entry: SessionCommand | Nothing, outcome: Outcome): void {
+  #accepted(entry: SessionCommand | Nothing, outcome: CommandOutcome): void {
     if (entry.session !== this.#id) return;
     const pending = this.#inFlight.at(0);
     const isOurs = pending !== undefined && entry.number === this.#oldest();
@@ -342,7 +342,7 @@ export class ClientSession {
     this.#inFlightBytes -= this.#inFlight.shift()?.command.data.length ?? 0;
   }
 
-  #settle(pending: Pending, outcome: Outcome): void {
+  #settle(pending: PendingCommand, outcome: CommandOutcome): void {
     if (pending.isGivenUp) return;
     pending.isGivenUp = true;
     this.#pending.delete(pending.command);

@@ -12,7 +12,7 @@ import {
   type TypedStateMachine,
 } from '../../raft/typed/typed-fsm.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import type { Outcome, SessionInput } from './client-session.ts';
+import type { CommandOutcome, SessionInput } from './client-session.ts';
 import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
 import { type Session, SessionTable } from './session-table.ts';
 
@@ -157,7 +157,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     return applied(response);
   }
 
-  #accepted(entry: SessionCommand | Nothing, outcome: Outcome): void {
+  #accepted(entry: SessionCommand | Nothing, outcome: CommandOutcome): void {
     if (entry.server !== this.#options.server) return;
     this.#options.tellClient({ kind: 'accepted', entry, outcome });
   }

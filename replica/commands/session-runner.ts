@@ -4,12 +4,12 @@ import { runMicrotask } from '../../internal/microtask.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
-import { abortedBy, limitsOf, type Timeout } from '../../raft/timeout.ts';
+import { abortedBy, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommandSize } from '../../raft/validate-command.ts';
 import type {
   ClientSession,
   Command,
-  Outcome,
+  CommandOutcome,
   SessionEffect,
   SessionInput,
 } from './client-session.ts';
@@ -22,8 +22,8 @@ export interface Rejection {
   readonly error: Error;
 }
 
-/** What {@link Commands} needs. */
-export interface CommandsOptions {
+/** What {@link SessionRunner} needs. */
+export interface SessionRunnerOptions {
   readonly clock: Clock;
   readonly session: ClientSession;
   /** The same as in the config of the node. */
@@ -37,7 +37,7 @@ export interface CommandsOptions {
 
 /** How a command ended, and why its caller had stopped waiting, if it had. */
 interface Ending {
-  readonly outcome: Outcome;
+  readonly outcome: CommandOutcome;
   readonly reason: Error | null;
 }
 
@@ -50,8 +50,8 @@ interface Caller {
 }
 
 /** Performs what a {@link ClientSession} decides, and keeps the promises of the callers. */
-export class Commands {
-  readonly #options: CommandsOptions;
+export class SessionRunner {
+  readonly #options: SessionRunnerOptions;
   readonly #callers = new Map<Command, Caller>();
   #timer: TimerHandle | null = null;
   /** Entries of this tick, which are sent together. */
@@ -64,13 +64,13 @@ export class Commands {
   #refusal: Error | null = null;
   #isClosed = false;
 
-  constructor(options: CommandsOptions) {
+  constructor(options: SessionRunnerOptions) {
     this.#options = options;
   }
 
   /** Applies a command; see `Replica.apply`. */
   async apply(command: Command, timeout: Timeout): Promise<unknown> {
-    const { timeoutMs, signal } = limitsOf(timeout);
+    const { timeoutMs, signal } = parseTimeout(timeout);
     if (this.#refusal !== null) throw notApplied(this.#refusal);
     if (signal?.aborted === true) throw notApplied(abortedBy(signal));
     const tooLarge = validateCommandSize(command.data.length, this.#options.maxCommandSize);
@@ -170,7 +170,7 @@ export class Commands {
     return new RaftError('ERR_TIMEOUT', `it took longer than ${timeoutMs} ms${why}`);
   }
 
-  #settle(command: Command, outcome: Outcome): void {
+  #settle(command: Command, outcome: CommandOutcome): void {
     const caller = this.#callers.get(command);
     if (caller === undefined) return;
     this.#callers.delete(command);

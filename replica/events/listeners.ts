@@ -66,7 +66,7 @@ function setOf<Listener>(given: Listener | undefined): Set<Listener> {
 }
 
 /** The listeners of a replica. */
-export class EventHub {
+export class ReplicaEventHub {
   readonly #logger: Logger;
   readonly #listeners: Listeners;
 

@@ -17,7 +17,7 @@ import { LOCKS } from '../locks/lock-table.ts';
 import { repeat } from '../repeat.ts';
 import { isTimed } from '../time/ticker.ts';
 import {
-  EventHub,
+  ReplicaEventHub,
   type ReplicaEvents,
   type ReplicaListener,
   type ReplicaListeners,
@@ -43,7 +43,7 @@ export interface NodeEventsOptions {
 
 /** Makes the events of a replica of what its node does. */
 export class NodeEvents {
-  readonly #hub: EventHub;
+  readonly #hub: ReplicaEventHub;
   readonly #machines: Readonly<Record<string, StateMachine>>;
   readonly #logger: Logger;
   readonly #clock: Clock;
@@ -54,7 +54,7 @@ export class NodeEvents {
   #isUpdatePlanned = false;
 
   constructor({ machines, listeners, logger, clock, closing }: NodeEventsOptions) {
-    this.#hub = new EventHub(logger, listeners);
+    this.#hub = new ReplicaEventHub(logger, listeners);
     this.#machines = machines;
     this.#logger = logger;
     this.#clock = clock;

@@ -1,7 +1,7 @@
 import { onAbort } from '../../internal/abort.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
-import { REPLICA_LIMITS } from '../limits.ts';
+import { REPLICA_LIMITS } from '../replica-limits.ts';
 
 /** What `watch` of a `ReplicatedMap` gives. */
 export type MapChange<K, V> = (

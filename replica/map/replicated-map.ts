@@ -4,7 +4,7 @@ import type { Log } from '../../raft/ports/log.ts';
 import type { SnapshotItems, TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import type { ReplicaLimits } from '../limits.ts';
+import type { ReplicaLimits } from '../replica-limits.ts';
 import { type ClockItem, ClusterClock, type Tick } from '../time/cluster-clock.ts';
 import type { TimedMachine } from '../time/ticker.ts';
 import { Deadlines } from './deadlines.ts';

@@ -9,7 +9,7 @@ import { type ServerAddress, type ServerID, ServerSuffrage } from '../../raft/co
 import { RaftState } from '../../raft/state.ts';
 import { InmemStore } from '../../store/inmem-store.ts';
 import { DiscoveredFounding } from './discovered-founding.ts';
-import type { Answer, FoundingStep, Introduction } from './founding.ts';
+import type { FoundingStep, IdentityAnswer, Introduction } from './founding.ts';
 
 type Simulated = SimulatedReplica<Register>;
 
@@ -61,7 +61,7 @@ class Founder {
   #founding: DiscoveredFounding | null = null;
   #process = 0;
   #hasData = false;
-  #answers = new Map<ServerID, Answer>();
+  #answers = new Map<ServerID, IdentityAnswer>();
   /** What it has done at the end. */
   end: FoundingStep['kind'] = 'wait';
 

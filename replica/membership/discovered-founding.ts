@@ -1,7 +1,7 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { readBytes, type StableStore } from '../../raft/ports/stable.ts';
-import { type Answer, Founding, type FoundingStep, type Introduction } from './founding.ts';
+import { Founding, type FoundingStep, type IdentityAnswer, type Introduction } from './founding.ts';
 
 /** What gossip tells of the other replicas. It may be wrong: only their own answers count. */
 export interface Discovery {
@@ -82,7 +82,7 @@ export class DiscoveredFounding {
    */
   async step(
     others: ReadonlyMap<ServerID, ServerAddress>,
-    answers: ReadonlyMap<ServerID, Answer>,
+    answers: ReadonlyMap<ServerID, IdentityAnswer>,
   ): Promise<FoundingStep> {
     const self = this.#options.introduce();
     const known = introductionsOf(answers);
@@ -136,7 +136,7 @@ export class DiscoveredFounding {
   }
 }
 
-function introductionsOf(answers: ReadonlyMap<ServerID, Answer>): Introduction[] {
+function introductionsOf(answers: ReadonlyMap<ServerID, IdentityAnswer>): Introduction[] {
   const found: Introduction[] = [];
   for (const answer of answers.values()) if (!(answer instanceof Error)) found.push(answer);
   return found;
@@ -146,7 +146,7 @@ function introductionsOf(answers: ReadonlyMap<ServerID, Answer>): Introduction[]
 function nextList(
   self: Introduction,
   expect: number,
-  answers: ReadonlyMap<ServerID, Answer>,
+  answers: ReadonlyMap<ServerID, IdentityAnswer>,
 ): string {
   const lists = new Map<ServerID, string>();
   for (const [id, answer] of answers) {

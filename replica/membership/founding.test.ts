@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
-import { type Answer, Founding, type Introduction } from './founding.ts';
+import { Founding, type IdentityAnswer, type Introduction } from './founding.ts';
 
 const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));
 
@@ -18,7 +18,7 @@ function replica(id: string, more: Partial<Introduction> = {}): Introduction {
   };
 }
 
-const answersOf = (...answers: Introduction[]): Map<string, Answer> =>
+const answersOf = (...answers: Introduction[]): Map<string, IdentityAnswer> =>
   new Map(answers.map((answer) => [answer.id, answer]));
 const member = { hasData: true, clusterID: 'one', voters: 3 };
 
@@ -36,7 +36,7 @@ describe('a replica without data', () => {
 
   it('waits for all, and says for whom and why', () => {
     const founding = new Founding(replica('a'), peers);
-    const reasonOf = (answers: Map<string, Answer>) => founding.step(answers);
+    const reasonOf = (answers: Map<string, IdentityAnswer>) => founding.step(answers);
     const silent = answersOf(replica('b')).set('c', new Error('connection refused'));
     const hidden = answersOf(replica('b')).set('c', new Error('getaddrinfo ENOTFOUND c.cfg'));
     expect(reasonOf(hidden)).toMatchObject({ reason: expect.stringMatching(/publishNotReady/) });
@@ -98,7 +98,7 @@ describe('a replica without data', () => {
       const founding = new Founding(replica('a'), peers);
       Object.assign(disks.get('a') ?? {}, { hasData: false });
       for (let round = 0; round < 10; round += 1) {
-        const answers = new Map<string, Answer>();
+        const answers = new Map<string, IdentityAnswer>();
         for (const id of ['b', 'c']) {
           const disk = disks.get(id) ?? { hasData: false, life: 0 };
           const isSilent = random.next() < 0.3;

@@ -20,7 +20,7 @@ export interface Introduction {
 }
 
 /** The answer of one peer, or why there is none. */
-export type Answer = Introduction | Error;
+export type IdentityAnswer = Introduction | Error;
 
 /** What an empty replica has to do. */
 export type FoundingStep =
@@ -50,7 +50,7 @@ export class Founding {
    * Decides by what the other peers have answered. A cluster is founded only when all of them are
    * there and none has data: if some have lost their disks, the others still have what was written.
    */
-  step(answers: ReadonlyMap<ServerID, Answer>): FoundingStep {
+  step(answers: ReadonlyMap<ServerID, IdentityAnswer>): FoundingStep {
     const known: Introduction[] = [];
     for (const [id, answer] of answers) {
       if (answer instanceof Error) continue;
@@ -101,7 +101,7 @@ export class Founding {
     return { kind: isFounder || isNew || isPair ? 'start' : 'replace' };
   }
 
-  #problemWith(answers: ReadonlyMap<ServerID, Answer>): string | null {
+  #problemWith(answers: ReadonlyMap<ServerID, IdentityAnswer>): string | null {
     for (const [id, address] of this.#peers) {
       if (id === this.#self.id) continue;
       const answer = answers.get(id);

@@ -6,7 +6,7 @@ import type { StableStore } from '../../raft/ports/stable.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { repeat } from '../repeat.ts';
 import { DiscoveredFounding, type Discovery } from './discovered-founding.ts';
-import { type Answer, Founding, type FoundingStep, type Introduction } from './founding.ts';
+import { Founding, type FoundingStep, type IdentityAnswer, type Introduction } from './founding.ts';
 import type { Applicant } from './leader-duties.ts';
 
 /** Time between two rounds of questions to the other replicas. */
@@ -20,8 +20,8 @@ export interface Asker {
   readonly process: string;
 }
 
-/** What a {@link Membership} needs. */
-export interface MembershipOptions {
+/** What a {@link Joining} needs. */
+export interface JoiningOptions {
   readonly id: ServerID;
   /** False if it must count for no majority. */
   readonly isVoter: boolean;
@@ -51,8 +51,8 @@ export interface MembershipOptions {
 }
 
 /** Brings a replica into its cluster: founds it, joins it, or comes back after a lost disk. */
-export class Membership {
-  readonly #options: MembershipOptions;
+export class Joining {
+  readonly #options: JoiningOptions;
   readonly #address: ServerAddress;
   readonly #peersText: string;
   /** `null` if this replica has a list of peers, or never founds a cluster. */
@@ -63,7 +63,7 @@ export class Membership {
   #founders: ReadonlySet<string> = new Set();
   #waitsFor: string | null = null;
 
-  constructor(options: MembershipOptions) {
+  constructor(options: JoiningOptions) {
     this.#options = options;
     this.#address = options.peers.get(options.id) ?? '';
     const sorted = [...options.peers].sort(([a], [b]) => (a < b ? -1 : 1));
@@ -250,15 +250,15 @@ export class Membership {
 
   async #meetAll(
     peers: ReadonlyMap<ServerID, ServerAddress>,
-  ): Promise<ReadonlyMap<ServerID, Answer>> {
+  ): Promise<ReadonlyMap<ServerID, IdentityAnswer>> {
     const others = [...peers].filter(([id]) => id !== this.#options.id);
-    const answers = others.map(async ([id, address]): Promise<[ServerID, Answer]> => {
+    const answers = others.map(async ([id, address]): Promise<[ServerID, IdentityAnswer]> => {
       return [id, await this.#identify(address)];
     });
     return new Map(await Promise.all(answers));
   }
 
-  #identify(address: ServerAddress): Promise<Answer> {
+  #identify(address: ServerAddress): Promise<IdentityAnswer> {
     return this.#options.identify(address).catch(asError);
   }
 
@@ -280,7 +280,7 @@ export class Membership {
 }
 
 /** The processes that have answered, if none of them has data. */
-function emptyProcesses(answers: ReadonlyMap<ServerID, Answer>): ReadonlySet<string> {
+function emptyProcesses(answers: ReadonlyMap<ServerID, IdentityAnswer>): ReadonlySet<string> {
   const processes = new Set<string>();
   for (const answer of answers.values()) {
     if (answer instanceof Error) continue;

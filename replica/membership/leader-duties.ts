@@ -49,7 +49,7 @@ export class LeaderDuties {
     this.#identify = identify;
   }
 
-  /** Proposes entries in this order. See `CommandsOptions.propose`. */
+  /** Proposes entries in this order. See `SessionRunnerOptions.propose`. */
   async propose(entries: readonly Uint8Array[]): Promise<Rejection | null> {
     for (const entry of entries) this.#checkSession(entry);
     const futures: ApplyFuture[] = [];

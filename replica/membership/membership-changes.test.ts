@@ -25,9 +25,9 @@ describe('join', () => {
     await replicas.run(5000);
     expect(d.node?.raft).toBeNull();
     expect(d.node?.waitsFor).toBe("it knows no other replica: call join('sim:d') on a member");
-    await replicas.call(a, (node) => node.members.join(d.address, 10_000));
+    await replicas.call(a, (node) => node.membership.join(d.address, 10_000));
     expect(members()).toEqual(['a', 'b', 'c', 'd']);
-    await replicas.call(a, (node) => node.members.join(d.address, 10_000));
+    await replicas.call(a, (node) => node.membership.join(d.address, 10_000));
     await replicas.call(d, (node) => node.apply('', 'x', 10_000));
   });
 
@@ -36,7 +36,7 @@ describe('join', () => {
     const d = replicas.add('d', []);
     replicas.start();
     await replicas.run(100);
-    await replicas.call(d, (node) => node.members.join(replicas.addressOf('b'), 10_000));
+    await replicas.call(d, (node) => node.membership.join(replicas.addressOf('b'), 10_000));
     expect(d.isReady).toBe(true);
     expect(members()).toEqual(['a', 'b', 'c', 'd']);
   });
@@ -45,7 +45,7 @@ describe('join', () => {
     const { replicas, a } = await running();
     replicas.start([replicas.add('b', [], 'sim:second')]);
     await replicas.run(100);
-    const joining = replicas.call(a, (node) => node.members.join('sim:second', 3000));
+    const joining = replicas.call(a, (node) => node.membership.join('sim:second', 3000));
     await expect(joining).rejects.toThrow('b has not joined yet');
   });
 
@@ -56,13 +56,13 @@ describe('join', () => {
     const alone = replicas.add('alone', null);
     replicas.start([alone]);
     await replicas.until('a cluster of its own', () => alone.isReady);
-    const joining = replicas.call(a, (node) => node.members.join(alone.address, 10_000));
+    const joining = replicas.call(a, (node) => node.membership.join(alone.address, 10_000));
     await expect(joining).rejects.toThrow('alone at sim:alone has data of another cluster');
     const founder = replicas.add('founder', null);
     founder.peers = new Map([...founder.peers, ['other', 'sim:other']]);
     replicas.start([founder]);
     await replicas.run(100);
-    const taking = replicas.call(a, (node) => node.members.join(founder.address, 10_000));
+    const taking = replicas.call(a, (node) => node.membership.join(founder.address, 10_000));
     await expect(taking).rejects.toThrow('founder waits to found a cluster');
   });
 });
@@ -71,14 +71,14 @@ describe('leave', () => {
   it('on any member removes another one, which stops', async () => {
     const { replicas, a, members } = await running();
     const c = replicas.get('c');
-    await replicas.call(a, (node) => node.members.leave(c.address, 10_000));
+    await replicas.call(a, (node) => node.membership.leave(c.address, 10_000));
     await replicas.until('its end', () => c.failure !== null);
     expect(c.failure).toMatchObject({ code: 'ERR_REMOVED' });
     expect(members()).toEqual(['a', 'b']);
     // Of two, both are needed for the removal.
-    await replicas.call(a, (node) => node.members.leave(replicas.addressOf('b'), 10_000));
+    await replicas.call(a, (node) => node.membership.leave(replicas.addressOf('b'), 10_000));
     expect(members()).toEqual(['a']);
-    const last = replicas.call(a, (node) => node.members.leave(a.address, 10_000));
+    const last = replicas.call(a, (node) => node.membership.leave(a.address, 10_000));
     await expect(last).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIGURATION' });
   });
 
@@ -101,12 +101,12 @@ describe('leave', () => {
     await replicas.allReady();
     replicas.crash(replicas.get('c'));
     for (const id of ['c', 'page']) {
-      await replicas.call(a, (node) => node.members.leave(replicas.addressOf(id), 10_000));
+      await replicas.call(a, (node) => node.membership.leave(replicas.addressOf(id), 10_000));
     }
     await replicas.run(20_000);
     expect(members()).toEqual(['a', 'b']);
     expect(page.failure).toMatchObject({ code: 'ERR_REMOVED' });
-    const unknown = replicas.call(a, (node) => node.members.leave('sim:nobody', 10_000));
+    const unknown = replicas.call(a, (node) => node.membership.leave('sim:nobody', 10_000));
     await expect(unknown).rejects.toMatchObject({ code: 'ERR_NOT_MEMBER' });
   });
 

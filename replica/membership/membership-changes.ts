@@ -3,9 +3,9 @@ import { inConfiguration, type ServerAddress, votersOf } from '../../raft/config
 import { asError, RaftError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
-import type { Replicas } from '../peers/peer-requests.ts';
+import type { PeerRequests } from '../peers/peer-requests.ts';
 import { repeat } from '../repeat.ts';
-import type { Membership } from './joining.ts';
+import type { Joining } from './joining.ts';
 
 /** Time between two attempts. */
 const ROUND_MS = 100;
@@ -13,41 +13,41 @@ const ROUND_MS = 100;
 /** Errors after which trying again is of no use. */
 const PERMANENT = new Set(['ERR_INVALID_CONFIG', 'ERR_INVALID_CONFIGURATION', 'ERR_NOT_MEMBER']);
 
-/** What {@link Members} need. */
-export interface MembersOptions {
+/** What {@link MembershipChanges} need. */
+export interface MembershipChangesOptions {
   readonly clock: Clock;
   /** Aborted when this replica closes. */
   readonly closing: AbortSignal;
-  readonly membership: Membership;
-  readonly replicas: Replicas;
+  readonly joining: Joining;
+  readonly peerRequests: PeerRequests;
   /** The node, `null` until it has started. */
   readonly raft: () => Raft | null;
   readonly isReady: () => boolean;
 }
 
 /** Changes who belongs to the cluster of a replica, on any member. */
-export class Members {
-  readonly #options: MembersOptions;
+export class MembershipChanges {
+  readonly #options: MembershipChangesOptions;
 
-  constructor(options: MembersOptions) {
+  constructor(options: MembershipChangesOptions) {
     this.#options = options;
   }
 
   /** See `Replica.join`. */
   async join(address: ServerAddress, timeout: Timeout): Promise<void> {
-    const { isReady, membership } = this.#options;
+    const { isReady, joining } = this.#options;
     if (isReady()) {
       return this.#repeat(timeout, `${address} did not join`, () => this.#invite(address));
     }
-    membership.invite(address);
+    joining.invite(address);
     await this.#repeat(timeout, 'this replica did not join', async () => {
-      if (!isReady()) throw new RaftError('ERR_NOT_STARTED', membership.waitsFor ?? 'it starts');
+      if (!isReady()) throw new RaftError('ERR_NOT_STARTED', joining.waitsFor ?? 'it starts');
     });
   }
 
   /** See `Replica.leave`. */
   async leave(address: ServerAddress, timeout: Timeout): Promise<void> {
-    const { replicas, raft } = this.#options;
+    const { peerRequests, raft } = this.#options;
     const members = raft()?.getConfiguration().configuration();
     const server = members?.servers.find((known) => known.address === address);
     if (members === undefined || server === undefined) {
@@ -57,18 +57,18 @@ export class Members {
       const text = `${server.id} is the last one with a vote: close it to end the cluster`;
       throw new RaftError('ERR_INVALID_CONFIGURATION', text);
     }
-    const remove = (): Promise<void> => replicas.remove(server);
+    const remove = (): Promise<void> => peerRequests.remove(server);
     await this.#repeat(timeout, `${server.id} was not removed`, remove);
-    if (address === replicas.address) return;
+    if (address === peerRequests.address) return;
     // Some replicas come back when they are removed. One that is down need not be told.
-    const isTold = await replicas.tellToLeave(server).catch(() => false);
+    const isTold = await peerRequests.tellToLeave(server).catch(() => false);
     if (isTold) await this.#repeat(timeout, `${server.id} was not removed`, remove);
   }
 
   /** Asks the replica at an address to join. Rejects until it is a member. */
   async #invite(address: ServerAddress): Promise<void> {
-    const { replicas, raft } = this.#options;
-    const other = await replicas.invite(address);
+    const { peerRequests, raft } = this.#options;
+    const other = await peerRequests.invite(address);
     const node = raft();
     const members = node?.getConfiguration().configuration();
     const own = node?.stats()['cluster_id'];

@@ -81,7 +81,7 @@ describe('a replica without a vote', () => {
     replicas.start();
     await replicas.until('a cluster', () => replicas.get('a').isReady && alone.isReady);
     const invite = (by: string) =>
-      replicas.call(replicas.get(by), (node) => node.members.join(page.address, 10_000));
+      replicas.call(replicas.get(by), (node) => node.membership.join(page.address, 10_000));
     await invite('a');
     await replicas.allReady();
     const members = () => replicas.get('a').node?.raft?.getConfiguration().configuration().servers;

@@ -40,7 +40,7 @@ export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];
 export const AnswerKind = Object.freeze({ Result: 0, Error: 255 } as const);
 
 /** One message. */
-export interface Frame {
+export interface PeerFrame {
   /** Connects an answer with its request. */
   readonly id: number;
   readonly kind: number;
@@ -48,7 +48,7 @@ export interface Frame {
 }
 
 /** A message that has arrived. */
-export interface ReceivedFrame extends Frame {
+export interface ReceivedFrame extends PeerFrame {
   readonly sizeBytes: number;
 }
 
@@ -56,7 +56,7 @@ const HEAD_BYTES = 9;
 const AFTER_LENGTH = 4;
 
 /** The bytes of a frame: length of the rest (four bytes), id (four), kind (one), and the body. */
-export function encodeFrame({ id, kind, body }: Frame): Uint8Array {
+export function encodeFrame({ id, kind, body }: PeerFrame): Uint8Array {
   const content = msgpackCodec.encode(body);
   const bytes = new Uint8Array(HEAD_BYTES + content.length);
   const head = new DataView(bytes.buffer);

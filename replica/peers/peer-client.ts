@@ -11,13 +11,13 @@ import type {
 import {
   AnswerKind,
   encodeFrame,
-  type Frame,
   FrameReader,
+  type PeerFrame,
   PROTOCOL_VERSION,
   type RequestKind,
 } from './frames.ts';
 
-interface Pending {
+interface PendingAnswer {
   readonly answer: Deferred<unknown>;
   readonly limit: TimerHandle;
   readonly sentMs: number;
@@ -30,7 +30,7 @@ class PeerConnection implements StreamHandler {
   readonly #clock: Clock;
   readonly #frames: FrameReader;
   readonly #ended: () => void;
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, PendingAnswer>();
   #lastID = 0;
   /** When the other replica last sent something. */
   #heardMs = Number.NEGATIVE_INFINITY;
@@ -102,7 +102,7 @@ class PeerConnection implements StreamHandler {
     this.destroy(new RaftError('ERR_CONNECTION_LOST', text, { cause: error }));
   }
 
-  #answered({ id, kind, body }: Frame): void {
+  #answered({ id, kind, body }: PeerFrame): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     this.#pending.delete(id);

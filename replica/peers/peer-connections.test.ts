@@ -6,7 +6,7 @@ import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
 import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
-import { DEFAULT_SILENCE_MS } from '../../transport/network/connection-limits.ts';
+import { DEFAULT_SILENCE_MS } from '../../transport/network/connection-limiter.ts';
 import { newNetworkTransport } from '../../transport/network/new-network-transport.ts';
 import { AcceptQueue } from '../../transport/stream/accept-queue.ts';
 import { newMux } from '../../transport/stream/mux.ts';
@@ -16,7 +16,7 @@ import type {
   StreamLayer,
 } from '../../transport/stream/stream-layer.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
-import { REPLICA_LIMITS as limits } from '../limits.ts';
+import { REPLICA_LIMITS as limits } from '../replica-limits.ts';
 import {
   encodeFrame,
   FrameReader,

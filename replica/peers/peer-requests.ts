@@ -7,10 +7,10 @@ import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
-import type { ReplicaLimits } from '../limits.ts';
 import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
+import type { ReplicaLimits } from '../replica-limits.ts';
 import { RequestKind } from './frames.ts';
 import { PeerClient } from './peer-client.ts';
 import { PeerServer } from './peer-server.ts';
@@ -30,8 +30,8 @@ interface Removal {
   readonly address: ServerAddress;
 }
 
-/** What {@link Replicas} need. */
-export interface ReplicasOptions {
+/** What {@link PeerRequests} need. */
+export interface PeerRequestsOptions {
   readonly layer: StreamLayer;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -53,8 +53,8 @@ export interface ReplicasOptions {
  * leader that this replica knows. One that arrives here is never sent on (so two replicas that take
  * each other for the leader do not send it back and forth).
  */
-export class Replicas {
-  readonly #options: ReplicasOptions;
+export class PeerRequests {
+  readonly #options: PeerRequestsOptions;
   readonly #client: PeerClient;
   readonly #server: PeerServer;
   #duties: LeaderDuties | null = null;
@@ -63,7 +63,7 @@ export class Replicas {
   /** The request that all reads of this tick share. */
   #reading: Promise<number> | null = null;
 
-  constructor(options: ReplicasOptions) {
+  constructor(options: PeerRequestsOptions) {
     this.#options = options;
     this.#client = new PeerClient(options);
     this.#server = new PeerServer({
@@ -128,7 +128,7 @@ export class Replicas {
     else await this.#askLeader(leader, RequestKind.Remove, removal, PROPOSE_TIMEOUT_MS);
   }
 
-  /** Asks the leader to propose entries. See `CommandsOptions.propose`. */
+  /** Asks the leader to propose entries. See `SessionRunnerOptions.propose`. */
   async propose(entries: readonly Uint8Array[]): Promise<Rejection | null> {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);

@@ -3,16 +3,16 @@ import type { Clock } from '../../internal/time/clock.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
 import { AcceptLoop } from '../../transport/network/accept-loop.ts';
 import {
-  ConnectionLimits,
+  ConnectionLimiter,
   DEFAULT_SILENCE_MS,
   type LimitedConnection,
-} from '../../transport/network/connection-limits.ts';
+} from '../../transport/network/connection-limiter.ts';
 import type {
   StreamConnection,
   StreamHandler,
   StreamLayer,
 } from '../../transport/stream/stream-layer.ts';
-import type { ReplicaLimits } from '../limits.ts';
+import type { ReplicaLimits } from '../replica-limits.ts';
 import {
   AnswerKind,
   encodeFrame,
@@ -40,7 +40,7 @@ export interface PeerServerOptions {
 class PeerConversation implements StreamHandler, LimitedConnection {
   readonly #stream: StreamConnection;
   readonly #options: PeerServerOptions;
-  readonly #limits: ConnectionLimits;
+  readonly #limits: ConnectionLimiter;
   readonly #frames: FrameReader;
   #heldBytes = 0;
   #lastUse: number;
@@ -58,7 +58,7 @@ class PeerConversation implements StreamHandler, LimitedConnection {
   #hasEnded = false;
   #isClosed = false;
 
-  constructor(stream: StreamConnection, options: PeerServerOptions, limits: ConnectionLimits) {
+  constructor(stream: StreamConnection, options: PeerServerOptions, limits: ConnectionLimiter) {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
@@ -236,7 +236,7 @@ export class PeerServer {
   constructor(options: PeerServerOptions) {
     const { layer, clock, logger } = options;
     const { connections, incompleteBytes } = options.limits;
-    const limits = new ConnectionLimits(
+    const limits = new ConnectionLimiter(
       {
         maxConnections: Math.min(connections, layer.maxConnections ?? connections),
         maxBytes: incompleteBytes,

@@ -62,7 +62,7 @@ function malformed(text: string, cause?: Error): RaftError {
 }
 
 /** A JSON object as Go reads it: keys in any case, and null the same as absent. */
-class Fields {
+class JSONFields {
   readonly #values: ReadonlyMap<string, unknown>;
 
   constructor(name: string, value: unknown) {
@@ -100,7 +100,7 @@ class Fields {
 }
 
 function decodeServer(value: unknown): Server {
-  const fields = new Fields('Server', value);
+  const fields = new JSONFields('Server', value);
   const suffrage = fields.integer('Suffrage');
   const known = Object.values(ServerSuffrage).find((candidate) => candidate === suffrage);
   if (known === undefined) throw malformed(`Suffrage must be 0, 1 or 2, got ${suffrage}`);
@@ -111,7 +111,7 @@ function decodeServer(value: unknown): Server {
 }
 
 function decodeConfiguration(value: unknown): Configuration {
-  const servers = new Fields('Configuration', value).get('Servers') ?? [];
+  const servers = new JSONFields('Configuration', value).get('Servers') ?? [];
   if (Array.isArray(servers)) return new Configuration(servers.map(decodeServer));
   throw malformed(`Servers must be an array, got ${JSON.stringify(servers)}`);
 }
@@ -126,7 +126,7 @@ export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   if (checksum !== null && `${text.trimEnd()}\n` !== withChecksum(text.slice(0, checksum.index))) {
     throw malformed('its checksum is wrong');
   }
-  const fields = new Fields('meta.json', parseJSON(text));
+  const fields = new JSONFields('meta.json', parseJSON(text));
   const clusterID = fields.text('ClusterID');
   return {
     meta: {

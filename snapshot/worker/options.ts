@@ -2,7 +2,7 @@ import { checkObject, describe } from '../../internal/checks.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { RaftError } from '../../raft/errors.ts';
 import type { SnapshotWorkers } from './pool.ts';
-import type { Pace, Source } from './slices.ts';
+import type { SliceBudget, Source } from './slices.ts';
 
 const MAX_SLICE_MS = 5;
 /** Measured: with 5 the writes beside a snapshot fell to 60 % of what they are without one. */
@@ -69,7 +69,7 @@ export interface WorkerRestoreInit<Item> extends WorkerOptions {
 }
 
 /** Validates the time limits in `options`; throws `ERR_INVALID_ARGUMENT`. */
-export function paceOf(options: WorkerOptions, usualShare: number): Pace {
+export function paceOf(options: WorkerOptions, usualShare: number): SliceBudget {
   checkObject('options', 'an object', options);
   const { sliceMs = SLICE_MS, share = usualShare, clock = systemClock } = options;
   check('sliceMs', sliceMs, MAX_SLICE_MS);

@@ -6,13 +6,13 @@ const WINDOW = 4;
 /** The other end of a pipe was closed too early. The task that closed it has the cause. */
 export class PipeClosedError extends Error {}
 
-interface Message<T> {
+interface PipeMessage<T> {
   /** Absent at the end. */
   readonly value?: T;
 }
 
 /** Waits for a change. */
-class Waiting {
+class ChangeWaiter {
   #wake: (() => void) | null = null;
 
   wake(): void {
@@ -30,7 +30,7 @@ class Waiting {
 /** The writing end of a message port, which never sends more than the reader can take. */
 export class PipeWriter<T> {
   readonly #port: MessagePort;
-  readonly #waiting = new Waiting();
+  readonly #waiting = new ChangeWaiter();
   #unanswered = 0;
   #closed = false;
 
@@ -54,13 +54,13 @@ export class PipeWriter<T> {
 
   /** Sends a value; what is in `transfer` is moved. Throws for what cannot be cloned. */
   post(value: T, transfer: readonly Transferable[] = []): void {
-    this.#port.postMessage({ value } satisfies Message<T>, transfer);
+    this.#port.postMessage({ value } satisfies PipeMessage<T>, transfer);
     this.#unanswered += 1;
   }
 
   /** Marks the end. */
   end(): void {
-    this.#port.postMessage({} satisfies Message<T>);
+    this.#port.postMessage({} satisfies PipeMessage<T>);
   }
 
   /** Closes the port. */
@@ -72,13 +72,13 @@ export class PipeWriter<T> {
 /** The reading end. Iterate it once; it throws {@link PipeClosedError} if the writer disappears. */
 export class PipeReader<T> implements AsyncIterable<T> {
   readonly #port: MessagePort;
-  readonly #waiting = new Waiting();
-  readonly #messages: Message<T>[] = [];
+  readonly #waiting = new ChangeWaiter();
+  readonly #messages: PipeMessage<T>[] = [];
   #closed = false;
 
   constructor(port: MessagePort) {
     this.#port = port;
-    port.on('message', (message: Message<T>) => {
+    port.on('message', (message: PipeMessage<T>) => {
       this.#messages.push(message);
       this.#waiting.wake();
     });

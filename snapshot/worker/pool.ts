@@ -5,7 +5,7 @@ import { Piscina } from 'piscina';
 import { checkObject, describe } from '../../internal/checks.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
 import type { FileWorkers, StateFile } from '../file/state-file.ts';
-import type { FileSummary, Outcome, Task } from './tasks.ts';
+import type { FileSummary, Task, TaskOutcome } from './tasks.ts';
 import { Threads } from './threads.ts';
 
 /** Enough for one snapshot being written and one being read, for two nodes in a process. */
@@ -53,7 +53,7 @@ function failed(cause: Error): RaftError {
 }
 
 /** Errors of this package keep their codes; other errors become the cause. */
-function errorOf({ code, message }: Extract<Outcome, { ok: false }>): RaftError {
+function errorOf({ code, message }: Extract<TaskOutcome, { ok: false }>): RaftError {
   if (code?.startsWith('ERR_SNAPSHOT') || code === 'ERR_MALFORMED_SNAPSHOT') {
     return new RaftError(code, message);
   }
@@ -92,7 +92,7 @@ export class SnapshotWorkers implements FileWorkers {
     transferList: Transferable[] = [],
     signal?: AbortSignal,
   ): Promise<FileSummary> {
-    let outcome: Outcome;
+    let outcome: TaskOutcome;
     try {
       if (this.#closed) throw new Error('its pool is closed');
       outcome = await this.#threads.run({ task, transferList, signal });

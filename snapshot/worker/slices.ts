@@ -12,7 +12,7 @@ const SPARE = 0.8;
 const MIN_READING_SHARE = 0.1;
 
 /** How much time of the main thread the work on items may take. */
-export interface Pace {
+export interface SliceBudget {
   /** The clock. */
   readonly clock: Clock;
   /** Longest time of one slice in milliseconds, above 0. */
@@ -25,7 +25,7 @@ export interface Pace {
  * Yields to the event loop, and pauses long enough that a slice of `spentMs` stays within its
  * share.
  */
-export async function rest({ clock, share }: Pace, spentMs: number): Promise<void> {
+export async function rest({ clock, share }: SliceBudget, spentMs: number): Promise<void> {
   const restMs = spentMs / share - spentMs;
   await new Promise<void>((resume) => {
     if (restMs < 1) clock.afterIO(resume);
@@ -35,10 +35,10 @@ export async function rest({ clock, share }: Pace, spentMs: number): Promise<voi
 
 /** Yields to the event loop after each slice, so that other work waits no longer than one slice. */
 export class Turns {
-  readonly #pace: Pace;
+  readonly #pace: SliceBudget;
   #startMs: number;
 
-  constructor(pace: Pace) {
+  constructor(pace: SliceBudget) {
     this.#pace = pace;
     this.#startMs = pace.clock.monotonicMs();
   }
@@ -72,7 +72,7 @@ export interface SliceOptions<Item> {
   readonly source: Source<Item>;
   /** Returns buffers of an item that are not used elsewhere: they are moved instead of copied. */
   readonly transfer: ((item: Item) => readonly ArrayBuffer[]) | undefined;
-  readonly pace: Pace;
+  readonly pace: SliceBudget;
   /** Cancels the work. */
   readonly signal: AbortSignal;
 }

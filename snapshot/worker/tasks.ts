@@ -37,6 +37,6 @@ export type Task = ChecksumTask | EncodeTask | DecodeTask;
 export type FileSummary = Omit<StateFile, 'path'>;
 
 /** The result of a task. An error would lose its code between threads. */
-export type Outcome =
+export type TaskOutcome =
   | { readonly ok: true; readonly file: FileSummary }
   | { readonly ok: false; readonly code: string | null; readonly message: string };

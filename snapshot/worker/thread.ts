@@ -11,7 +11,7 @@ import type { StateFile } from '../file/state-file.ts';
 import { msgpackCodec } from '../msgpack-codec.ts';
 import { Gatherer } from './gather.ts';
 import { PipeReader, PipeWriter } from './pipe.ts';
-import type { DecodeTask, EncodeTask, FileSummary, Outcome, Task } from './tasks.ts';
+import type { DecodeTask, EncodeTask, FileSummary, Task, TaskOutcome } from './tasks.ts';
 
 const NICENESS = 10;
 const MIN_PRIORITY = 19;
@@ -31,7 +31,7 @@ async function codecOf(module: string | null): Promise<Codec> {
 }
 
 /** Computes the length and the checksum of a stream. */
-class Tally {
+class StreamChecksum {
   #sizeBytes = 0;
   readonly #checksum = new Crc64();
 
@@ -48,7 +48,7 @@ class Tally {
 /** @param chunkOf returns memory for the next chunk; the same each time if chunks are not kept */
 function* chunksOf(
   path: string,
-  tally: Tally,
+  tally: StreamChecksum,
   chunkOf: () => Uint8Array,
 ): Generator<Uint8Array, undefined> {
   const file = openSync(path, 'r');
@@ -66,19 +66,19 @@ function* chunksOf(
 }
 
 function checksum(path: string): FileSummary {
-  const tally = new Tally();
+  const tally = new StreamChecksum();
   const chunk = new Uint8Array(CHUNK_BYTES);
   for (const _ of chunksOf(path, tally, () => chunk));
   return tally.summary();
 }
 
-interface Output {
+interface ThreadOutput {
   write(bytes: Uint8Array): Promise<number>;
   end(): void;
   close(): void;
 }
 
-function fileOutput(path: string): Output {
+function fileOutput(path: string): ThreadOutput {
   // The file exists and is empty. If it was deleted, the snapshot was cancelled.
   const file = openSync(path, 'r+');
   return {
@@ -91,7 +91,7 @@ function fileOutput(path: string): Output {
   };
 }
 
-function portOutput(port: MessagePort): Output {
+function portOutput(port: MessagePort): ThreadOutput {
   const chunks = new PipeWriter<Uint8Array>(port);
   return {
     write: async (bytes) => {
@@ -111,7 +111,7 @@ async function encode(task: EncodeTask): Promise<FileSummary> {
     const codec = await codecOf(task.codec);
     const { target } = task;
     const output = typeof target === 'string' ? fileOutput(target) : portOutput(target);
-    const tally = new Tally();
+    const tally = new StreamChecksum();
     const write = async (bytes: Uint8Array) => {
       const out = task.compress ? gzipSync(bytes) : bytes;
       tally.count(out);
@@ -134,7 +134,10 @@ async function encode(task: EncodeTask): Promise<FileSummary> {
   }
 }
 
-async function* checked(file: StateFile, tally: Tally): AsyncGenerator<Uint8Array, undefined> {
+async function* checked(
+  file: StateFile,
+  tally: StreamChecksum,
+): AsyncGenerator<Uint8Array, undefined> {
   yield* chunksOf(file.path, tally, () => new Uint8Array(CHUNK_BYTES));
   const { sizeBytes, crc } = tally.summary();
   if (sizeBytes === file.sizeBytes && Buffer.compare(crc, file.crc) === 0) return;
@@ -163,7 +166,7 @@ function sizeOf(item: unknown): number {
 
 async function decode(task: DecodeTask): Promise<FileSummary> {
   const slices = new PipeWriter<unknown[]>(task.slices);
-  const tally = new Tally();
+  const tally = new StreamChecksum();
   const { source } = task;
   const reader = 'path' in source ? checked(source, tally) : new PipeReader<Uint8Array>(source);
   try {
@@ -197,8 +200,8 @@ async function perform(task: Task): Promise<FileSummary> {
   return task.kind === 'encode' ? encode(task) : decode(task);
 }
 
-/** The function that pool threads run. Never rejects: see {@link Outcome}. */
-export default async function run(task: Task): Promise<Outcome> {
+/** The function that pool threads run. Never rejects: see {@link TaskOutcome}. */
+export default async function run(task: Task): Promise<TaskOutcome> {
   try {
     return { ok: true, file: await perform(task) };
   } catch (thrown) {

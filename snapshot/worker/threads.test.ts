@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Piscina } from 'piscina';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type Job, Threads } from './threads.ts';
+import { type ThreadJob, Threads } from './threads.ts';
 
 /** Answers with the path that it is given; dies of "die", and never answers "hang". */
 const PROGRAM = `
@@ -34,7 +34,7 @@ function pool(maxThreads: number, allowed: number) {
   }, maxThreads);
   open.push(threads);
   const run = (name: string, signal?: AbortSignal) => {
-    const job: Job = { task: { kind: 'checksum', path: name }, transferList: [], signal };
+    const job: ThreadJob = { task: { kind: 'checksum', path: name }, transferList: [], signal };
     return threads.run(job).then((outcome) => !outcome.ok && outcome.message);
   };
   return { threads, started, run };

@@ -1,22 +1,22 @@
 import type { Transferable } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
 import { asError } from '../../raft/errors.ts';
-import type { Outcome, Task } from './tasks.ts';
+import type { Task, TaskOutcome } from './tasks.ts';
 
 /** An idle thread ends after this time. */
 const IDLE_MS = 2_000;
 
 /** A task, and what its thread needs. */
-export interface Job {
+export interface ThreadJob {
   readonly task: Task;
   readonly transferList: Transferable[];
   /** Aborting it ends the thread, or removes the job from the queue. */
   readonly signal?: AbortSignal | undefined;
 }
 
-interface Queued extends Job {
+interface QueuedJob extends ThreadJob {
   /** Settles the caller's promise, once. */
-  readonly settle: (outcome: Outcome | Error) => void;
+  readonly settle: (outcome: TaskOutcome | Error) => void;
 }
 
 /**
@@ -28,8 +28,8 @@ export class Threads {
   readonly #startThread: () => Piscina;
   readonly #maxThreads: number;
   readonly #idle = new Map<Piscina, NodeJS.Timeout>();
-  readonly #busy = new Map<Piscina, Queued>();
-  readonly #waiting: Queued[] = [];
+  readonly #busy = new Map<Piscina, QueuedJob>();
+  readonly #waiting: QueuedJob[] = [];
 
   constructor(startThread: () => Piscina, maxThreads: number) {
     this.#startThread = startThread;
@@ -37,11 +37,11 @@ export class Threads {
   }
 
   /** Rejects with the reason when the thread cannot start or dies, or when `signal` is aborted. */
-  run(job: Job): Promise<Outcome> {
+  run(job: ThreadJob): Promise<TaskOutcome> {
     return new Promise((resolve, reject) => {
       const { signal } = job;
       if (signal?.aborted) throw asError(signal.reason);
-      const settle = (outcome: Outcome | Error): void => {
+      const settle = (outcome: TaskOutcome | Error): void => {
         signal?.removeEventListener('abort', abort);
         if (outcome instanceof Error) reject(outcome);
         else resolve(outcome);
@@ -70,7 +70,7 @@ export class Threads {
         const thread = this.#takeIdle() ?? this.#start();
         this.#busy.set(thread, job);
         thread.run(job.task, { transferList: job.transferList }).then(
-          (outcome: Outcome) => this.#done(thread, job, outcome),
+          (outcome: TaskOutcome) => this.#done(thread, job, outcome),
           (error: unknown) => this.#end(thread, asError(error)),
         );
       } catch (thrown) {
@@ -100,7 +100,7 @@ export class Threads {
     return thread;
   }
 
-  #done(thread: Piscina, job: Queued, outcome: Outcome): void {
+  #done(thread: Piscina, job: QueuedJob, outcome: TaskOutcome): void {
     job.settle(outcome);
     if (this.#busy.get(thread) !== job) return;
     this.#busy.delete(thread);
@@ -123,7 +123,7 @@ export class Threads {
     await ended;
   }
 
-  #abort(job: Queued, error: Error): void {
+  #abort(job: QueuedJob, error: Error): void {
     const at = this.#waiting.indexOf(job);
     if (at >= 0) this.#waiting.splice(at, 1);
     job.settle(error);

@@ -13,12 +13,12 @@ import { Turns } from './slices.ts';
 const PIECE_BYTES = 256 * 1024;
 
 /** The input, and the main thread's work to provide it. */
-interface Input extends Pick<RunningTask, 'work' | 'pipes'> {
+interface RestoreInput extends Pick<RunningTask, 'work' | 'pipes'> {
   readonly source: StateFile | MessagePort;
   readonly ports: readonly MessagePort[];
 }
 
-function fromFile(file: StateFile): Input {
+function fromFile(file: StateFile): RestoreInput {
   return { source: file, ports: [], work: [], pipes: [] };
 }
 
@@ -36,7 +36,7 @@ async function sendChunks(
   writer.end();
 }
 
-function fromReader(reader: AsyncIterator<Uint8Array>): Input {
+function fromReader(reader: AsyncIterator<Uint8Array>): RestoreInput {
   const { port1, port2 } = new MessageChannel();
   const writer = new PipeWriter<Uint8Array>(port1);
   return { source: port2, ports: [port2], work: [sendChunks(writer, reader)], pipes: [writer] };
@@ -46,7 +46,7 @@ function fromReader(reader: AsyncIterator<Uint8Array>): Input {
 type Options = Omit<WorkerRestoreInit<unknown>, 'apply' | 'reader'>;
 
 async function* decoded(
-  { source, ports, work, pipes }: Input,
+  { source, ports, work, pipes }: RestoreInput,
   options: Options,
 ): AsyncGenerator<unknown[], undefined> {
   const { workers = sharedWorkers(), decode } = options;

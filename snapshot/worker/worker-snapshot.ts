@@ -10,18 +10,18 @@ import { sendSlices } from './slices.ts';
 import type { FileSummary } from './tasks.ts';
 
 /** The output, and the main thread's work for it. */
-interface Output extends Pick<RunningTask, 'work' | 'pipes'> {
+interface SnapshotOutput extends Pick<RunningTask, 'work' | 'pipes'> {
   readonly target: string | MessagePort;
   readonly ports: readonly MessagePort[];
 }
 
 /** The worker writes the file. */
-function toFile(path: string): Output {
+function toFile(path: string): SnapshotOutput {
   return { target: path, ports: [], work: [], pipes: [] };
 }
 
 /** The worker sends the bytes back, for a sink that only this thread can write to. */
-function toSink(sink: SnapshotSink): Output {
+function toSink(sink: SnapshotSink): SnapshotOutput {
   const { port1, port2 } = new MessageChannel();
   const chunks = new PipeReader<Uint8Array>(port1);
   const drained = async () => {
@@ -31,7 +31,7 @@ function toSink(sink: SnapshotSink): Output {
 }
 
 function encodeTo<Item>(
-  { target, ports, work, pipes }: Output,
+  { target, ports, work, pipes }: SnapshotOutput,
   init: WorkerSnapshotInit<Item>,
   sinkSignal?: AbortSignal,
 ): Promise<FileSummary> {

@@ -14,7 +14,7 @@
 import { checkObject } from '../../internal/checks.ts';
 import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import { Database } from './database.ts';
-import { DatabaseFileSystem } from './file-system.ts';
+import { DatabaseFileSystem } from './database-file-system.ts';
 import { IndexedDBStore, readEnds } from './indexeddb-store.ts';
 
 export { IndexedDBStore } from './indexeddb-store.ts';

@@ -85,7 +85,7 @@ export interface StoredEntry {
 }
 
 /** A frame with a valid header; its entries may be damaged. */
-export interface Frame {
+export interface SegmentFrame {
   /** The start of this frame, and of the next one. */
   readonly start: number;
   readonly end: number;
@@ -98,7 +98,7 @@ export interface Frame {
 }
 
 /** The frame that begins at `start`, `null` when none does. */
-export function frameAt(bytes: Uint8Array, start: number, seed: number): Frame | null {
+export function frameAt(bytes: Uint8Array, start: number, seed: number): SegmentFrame | null {
   if (start + SECTOR_BYTES > bytes.length) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, bytes.length - start);
   if (view.getUint32(0) !== FRAME_MARK || view.getUint32(SECTOR) !== start / SECTOR_BYTES) {
@@ -122,7 +122,7 @@ export function frameAt(bytes: Uint8Array, start: number, seed: number): Frame |
 }
 
 /** How many entries of a frame precede the first damaged one; `null` when all are intact. */
-function entriesBeforeDamage({ sizeBytes, entries }: Frame, seed: number): number | null {
+function entriesBeforeDamage({ sizeBytes, entries }: SegmentFrame, seed: number): number | null {
   let foundBytes = 0;
   for (const [at, { index, record }] of entries.entries()) {
     try {

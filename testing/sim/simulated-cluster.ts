@@ -7,7 +7,7 @@ import { asError, RaftError } from '../../raft/errors.ts';
 import type { ApplyFuture } from '../../raft/future.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
-import { LIMITS } from '../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../raft/runtime/node-limits.ts';
 import {
   checkClusterOptions,
   checkCondition,
@@ -98,7 +98,7 @@ export class SimulatedCluster<F extends FSM> {
     this.#machines = new UserMachines(fsm, randomFor, violated, options.compareResults ?? true);
     const network = new SimNetwork(this.#scheduler, randomFor('network'), this.#checker);
     const alone = { spares: 0, neighbours: 0, oldNodes: false };
-    const roomy = { limits: LIMITS, maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES };
+    const roomy = { limits: NODE_LIMITS, maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES };
     const fixed = { nodes, ...alone, ...roomy, memberChanges: false, userRestores: false };
     // Soon enough for a short run: a state machine is restored in most of them.
     const snapshots = { snapshotIntervalMs: 100, snapshotThreshold: 8 };

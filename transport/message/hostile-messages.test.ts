@@ -7,7 +7,7 @@ import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { type MessageLink, type MessageStreamLayer, newMessageStreamLayer } from './index.ts';
 import { decodeMessage, encodeCount, encodeHello, encodeMessage, Kind } from './message.ts';
 import { MESSAGE_COST_BYTES, WINDOW_BYTES } from './message-stream.ts';
-import { MAX_STREAMS } from './peer.ts';
+import { MAX_STREAMS } from './remote-layer.ts';
 
 /** The other side of a layer: it sends what it likes, in valid messages. */
 class Stranger {

@@ -15,6 +15,7 @@ import {
   sendOn,
 } from './channel-like.ts';
 import {
+  type ChannelMessage,
   decodeHello,
   decodeMessage,
   encodeHello,
@@ -23,11 +24,10 @@ import {
   type Header,
   type Hello,
   Kind,
-  type Message,
   malformed,
 } from './message.ts';
 import { connectionRefused, type MessageStream } from './message-stream.ts';
-import { Peer } from './peer.ts';
+import { RemoteLayer } from './remote-layer.ts';
 
 /** How many others are known on one `BroadcastChannel`; a new one replaces the oldest. */
 const MAX_PEERS = 256;
@@ -56,9 +56,9 @@ export interface LinkOwner {
   /** False once the layer accepts no connections any more. */
   isListening(): boolean;
   /** A peer has become reachable. */
-  opened(peer: Peer): void;
+  opened(peer: RemoteLayer): void;
   /** A peer is no longer reachable on this channel. */
-  ended(peer: Peer, reason: Error): void;
+  ended(peer: RemoteLayer, reason: Error): void;
   /** A peer opened a stream. */
   accept(stream: MessageStream): void;
 }
@@ -76,7 +76,7 @@ export class Link implements MessageLink {
   readonly #owner: LinkOwner;
   readonly #isShared: boolean;
   readonly #id = randomInteger(systemRandom, 1, 2 ** 32 - 1);
-  readonly #peers = new Map<number, Peer>();
+  readonly #peers = new Map<number, RemoteLayer>();
   readonly #opened = newDeferred<ServerAddress>();
   readonly #closed = newDeferred<Error>();
   readonly #silence: DeadlineTimer;
@@ -155,7 +155,7 @@ export class Link implements MessageLink {
     }
   }
 
-  #handle(message: Message): void {
+  #handle(message: ChannelMessage): void {
     const { kind, from, payload } = message;
     const peer = this.#peers.get(from);
     if (kind === Kind.Hello) {
@@ -177,7 +177,7 @@ export class Link implements MessageLink {
     this.#sendControl(Kind.Hello, to, encodeHello(this.#options));
   }
 
-  #meet({ from, payload }: Message): Peer {
+  #meet({ from, payload }: ChannelMessage): RemoteLayer {
     const hello = decodeHello(payload);
     const { address } = hello;
     const { expected = address, maxPayloadBytes } = this.#options;
@@ -189,7 +189,7 @@ export class Link implements MessageLink {
       const isReplaced = !this.#isShared || old.address === address;
       if (isReplaced || this.#peers.size >= MAX_PEERS) this.#forget(id, 'lose', channelClosed());
     }
-    const peer = new Peer(
+    const peer = new RemoteLayer(
       { address, maxPayloadBytes: Math.min(maxPayloadBytes, hello.maxPayloadBytes) },
       {
         localAddress: this.#options.address,

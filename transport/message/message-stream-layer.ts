@@ -16,7 +16,7 @@ import {
 import type { ChannelLike } from './channel-like.ts';
 import { Link, type MessageLink } from './link.ts';
 import { MAX_ADDRESS_BYTES, MIN_PAYLOAD_BYTES } from './message.ts';
-import type { Peer } from './peer.ts';
+import type { RemoteLayer } from './remote-layer.ts';
 
 /** Data channels of every browser carry messages of this size. */
 const DEFAULT_PAYLOAD_BYTES = 64 * 1024;
@@ -62,7 +62,7 @@ export class MessageStreamLayer implements StreamLayer {
   readonly #accepted = new AcceptQueue();
   readonly #links = new Set<Link>();
   /** The routes to peers, the newest last. */
-  readonly #peers = new Map<Peer, Link>();
+  readonly #peers = new Map<RemoteLayer, Link>();
   /** Why an address is no longer reachable. */
   readonly #ended = new Map<ServerAddress, Error>();
   #isListening = true;
@@ -177,7 +177,11 @@ export class MessageStreamLayer implements StreamLayer {
     if (supportsLogger(this.#others)) this.#others.useLogger(logger);
   }
 
-  async #open(peer: Peer, timeoutMs: number, signal?: AbortSignal): Promise<StreamConnection> {
+  async #open(
+    peer: RemoteLayer,
+    timeoutMs: number,
+    signal?: AbortSignal,
+  ): Promise<StreamConnection> {
     const stream = peer.open();
     const given = newDeferred<never>();
     const expire = (): void => given.reject(new Error('i/o timeout'));
@@ -216,14 +220,14 @@ export class MessageStreamLayer implements StreamLayer {
   }
 
   /** If the network of the peer has changed, calls over its old channel would wait for long. */
-  #remember(peer: Peer, link: Link): void {
+  #remember(peer: RemoteLayer, link: Link): void {
     for (const [{ address }, old] of this.#peers) {
       if (address === peer.address) old.check(OLD_CHANNEL_MS);
     }
     this.#peers.set(peer, link);
   }
 
-  #forget(peer: Peer, reason: Error): void {
+  #forget(peer: RemoteLayer, reason: Error): void {
     this.#peers.delete(peer);
     this.#ended.delete(peer.address);
     this.#ended.set(peer.address, reason);

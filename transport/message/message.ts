@@ -57,7 +57,7 @@ export interface Header {
 }
 
 /** A message that was received. */
-export interface Message extends Header {
+export interface ChannelMessage extends Header {
   readonly payload: Uint8Array;
 }
 
@@ -88,7 +88,7 @@ export function encodeMessage(header: Header, payload: readonly Uint8Array[]): A
 }
 
 /** Reads a message. Throws `ERR_MALFORMED_MESSAGE` if it is none, damaged or too large. */
-export function decodeMessage(data: unknown, maxBytes: number): Message {
+export function decodeMessage(data: unknown, maxBytes: number): ChannelMessage {
   const bytes = data instanceof ArrayBuffer ? new Uint8Array(data) : data;
   if (!(bytes instanceof Uint8Array)) {
     throw malformed(`expected a message of bytes, got ${typeof data}`);

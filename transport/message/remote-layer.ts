@@ -1,12 +1,12 @@
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { RaftError } from '../../raft/errors.ts';
 import {
+  type ChannelMessage,
   decodeCount,
   encodeCount,
   HEADER_BYTES,
   type Hello,
   Kind,
-  type Message,
   malformed,
 } from './message.ts';
 import { MessageStream, WINDOW_BYTES } from './message-stream.ts';
@@ -14,13 +14,16 @@ import { MessageStream, WINDOW_BYTES } from './message-stream.ts';
 /** How many streams of one peer may be open at the same time. */
 export const MAX_STREAMS = 128;
 
-/** What a {@link Peer} needs of its channel. */
-export interface PeerCarrier {
+/** What a {@link RemoteLayer} needs of its channel. */
+export interface RemoteLayerCarrier {
   readonly localAddress: ServerAddress;
   /** False once this side accepts no streams any more. */
   isListening(): boolean;
   /** Sends a message to the peer. */
-  send(header: Pick<Message, 'kind' | 'sequence' | 'stream'>, payload: readonly Uint8Array[]): void;
+  send(
+    header: Pick<ChannelMessage, 'kind' | 'sequence' | 'stream'>,
+    payload: readonly Uint8Array[],
+  ): void;
   /** Takes a stream that the peer opened. */
   accept(stream: MessageStream): void;
   /** The last stream is over. */
@@ -31,10 +34,10 @@ export interface PeerCarrier {
  * The layer at the other end of a channel, with the streams between the two. Its methods are
  * synchronous and read no clock.
  */
-export class Peer {
+export class RemoteLayer {
   /** Where the peer says it is. */
   readonly address: ServerAddress;
-  readonly #carrier: PeerCarrier;
+  readonly #carrier: RemoteLayerCarrier;
   readonly #maxDataBytes: number;
   /** By number: positive if this side opened it, else negative. */
   readonly #streams = new Map<number, MessageStream>();
@@ -44,7 +47,7 @@ export class Peer {
   #lastReceived = 0;
   #hasEnded = false;
 
-  constructor({ address, maxPayloadBytes }: Hello, carrier: PeerCarrier) {
+  constructor({ address, maxPayloadBytes }: Hello, carrier: RemoteLayerCarrier) {
     this.address = address;
     this.#carrier = carrier;
     this.#maxDataBytes = maxPayloadBytes - HEADER_BYTES;
@@ -72,7 +75,7 @@ export class Peer {
    * Handles a message of the peer. Throws a `RaftError` if messages before it are missing
    * (`ERR_CONNECTION_LOST`) or if it must not come (`ERR_MALFORMED_MESSAGE`).
    */
-  receive({ kind, sequence, stream: theirs, payload }: Message): void {
+  receive({ kind, sequence, stream: theirs, payload }: ChannelMessage): void {
     const expected = next(this.#lastReceived);
     if (sequence !== expected) {
       throw new RaftError(

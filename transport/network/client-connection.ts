@@ -7,9 +7,9 @@ import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, RaftError } from '../../raft/errors.ts';
 import { type StreamConnection, type StreamHandler, writeAll } from '../stream/stream-layer.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
-import { type Answer, type Reader, readAnswer, VALUES_PER_REPLY } from './wire.ts';
+import { type Reader, readAnswer, VALUES_PER_REPLY, type WireReply } from './wire.ts';
 
-interface Pending {
+interface PendingCall {
   readonly timeoutMs: number;
   /** Reads the reply and returns a function that passes it on; throws if it is malformed. */
   readonly answered: (decoder: Decoder) => () => void;
@@ -25,7 +25,7 @@ export class ClientConnection implements StreamHandler {
   readonly target: ServerAddress;
   readonly #stream: StreamConnection;
   readonly #buffer = new ReceiveBuffer();
-  readonly #pending = new RingBuffer<Pending>();
+  readonly #pending = new RingBuffer<PendingCall>();
   /** The deadline of the oldest request. */
   readonly #deadline: DeadlineTimer;
   #failure: Error | null = null;
@@ -62,7 +62,7 @@ export class ClientConnection implements StreamHandler {
     parts: readonly Uint8Array[],
     timeoutMs: number,
     read: Reader<T>,
-    done: (answer: Answer<T>) => void,
+    done: (answer: WireReply<T>) => void,
   ): void {
     if (this.#failure !== null) {
       done({ error: this.#failure });

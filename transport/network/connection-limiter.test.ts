@@ -11,7 +11,7 @@ import { newVirtualClock, type VirtualClock } from '../../testing/kit/virtual-cl
 import { Inbox } from '../inbox.ts';
 import type { StreamConnection } from '../stream/stream-layer.ts';
 import { TRANSPORT_LIMITS } from '../transport-limits.ts';
-import { ConnectionLimits, type Limits } from './connection-limits.ts';
+import { ConnectionLimiter, type ConnectionLimits } from './connection-limiter.ts';
 import { silentNetInstruments } from './net-telemetry.ts';
 import { ServerConnection } from './server-connection.ts';
 import { encodeRequest } from './wire.ts';
@@ -59,14 +59,14 @@ class Peer implements StreamConnection {
 
 let clock: VirtualClock;
 let inbox: Inbox;
-let limits: ConnectionLimits;
+let limits: ConnectionLimiter;
 let lines: [string, LogFields][];
 const write = (fields: LogFields, text: string): void => void lines.push([text, fields]);
 const logger = { ...silentLogger, warn: write, error: write };
 
-function limit(changes: Partial<Limits>): void {
+function limit(changes: Partial<ConnectionLimits>): void {
   const all = { maxConnections: 5, maxBytes: 1e9, silenceMs: SILENCE_MS, ...changes };
-  limits = new ConnectionLimits(all, clock, logger);
+  limits = new ConnectionLimiter(all, clock, logger);
 }
 
 beforeEach(() => {

@@ -6,7 +6,7 @@ import { RaftError } from '../../raft/errors.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 
 /** Limits for all incoming connections together. */
-export interface Limits extends Pick<TransportLimits, 'maxConnections' | 'maxBytes'> {
+export interface ConnectionLimits extends Pick<TransportLimits, 'maxConnections' | 'maxBytes'> {
   /** Longest pause within a message, in milliseconds; detected after at most twice this time. */
   readonly silenceMs: number;
 }
@@ -23,7 +23,7 @@ const WARNING_INTERVAL_MS = 10_000;
 export interface LimitedConnection {
   /** Bytes of incomplete messages. */
   readonly heldBytes: number;
-  /** When it was opened or last began a message, as a number of {@link ConnectionLimits.now}. */
+  /** When it was opened or last began a message, as a number of {@link ConnectionLimiter.now}. */
   readonly lastUse: number;
   readonly hasRequested: boolean;
   /** Called regularly while a message is incomplete; false when it is complete. */
@@ -38,8 +38,8 @@ export interface LimitedConnection {
  * the connection that has gone longest without starting a request. Members send complete requests
  * all the time, so other clients cannot push them out.
  */
-export class ConnectionLimits {
-  readonly #limits: Limits;
+export class ConnectionLimiter {
+  readonly #limits: ConnectionLimits;
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #connections = new Set<LimitedConnection>();
@@ -52,7 +52,7 @@ export class ConnectionLimits {
   #closed = 0;
   #warnedMs = Number.NEGATIVE_INFINITY;
 
-  constructor(limits: Limits, clock: Clock, logger: Logger) {
+  constructor(limits: ConnectionLimits, clock: Clock, logger: Logger) {
     this.#limits = limits;
     this.#clock = clock;
     this.#logger = logger;

@@ -50,7 +50,7 @@ import {
 } from '../stream/stream-layer.ts';
 import { TRANSPORT_LIMITS } from '../transport-limits.ts';
 import { ClientConnection } from './client-connection.ts';
-import { ConnectionLimits, DEFAULT_SILENCE_MS } from './connection-limits.ts';
+import { ConnectionLimiter, DEFAULT_SILENCE_MS } from './connection-limiter.ts';
 import { ConnectionPool, isAnswerOf } from './connection-pool.ts';
 import { netInstruments, silentNetInstruments } from './net-telemetry.ts';
 import {
@@ -60,7 +60,7 @@ import {
   wholeNumber,
 } from './network-transport-config.ts';
 import { BoundedPipeline } from './pipeline.ts';
-import { Server } from './server.ts';
+import { RPCServer } from './rpc-server.ts';
 import { sendSnapshot } from './snapshot-stream.ts';
 import {
   encodeParts,
@@ -104,7 +104,7 @@ export class NetworkTransport
   readonly #connections = new Set<ClientConnection>();
   readonly #dialling = new Set<AbortController>();
   readonly #inbox: Inbox;
-  readonly #server: Server;
+  readonly #server: RPCServer;
   #heartbeatHandler: ((rpc: RPC) => void) | null = null;
   #disconnectHandler: (peer: PeerName) => void = () => {};
   /** The last encoded address. */
@@ -136,8 +136,8 @@ export class NetworkTransport
       maxConnections: Math.min(own.maxConnections, maxConnections),
       silenceMs: this.#timeoutMs === 0 ? DEFAULT_SILENCE_MS : this.#timeoutMs,
     };
-    this.#server = new Server(this.#stream, {
-      limits: new ConnectionLimits(limits, this.#clock, this.#logger),
+    this.#server = new RPCServer(this.#stream, {
+      limits: new ConnectionLimiter(limits, this.#clock, this.#logger),
       own,
       inbox: this.#inbox,
       clock: this.#clock,

@@ -3,20 +3,20 @@ import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
 import { ServerConnection, type ServerContext } from './server-connection.ts';
 
-/** What a {@link Server} needs. */
-export interface ServerOptions extends ServerContext {
+/** What a {@link RPCServer} needs. */
+export interface RPCServerOptions extends ServerContext {
   /** Called when the last connection of a peer is closed. */
   disconnected(peer: PeerName): void;
 }
 
 /** Accepts connections of a stream layer and serves each of them. */
-export class Server {
+export class RPCServer {
   readonly #layer: StreamLayer;
-  readonly #context: ServerOptions;
+  readonly #context: RPCServerOptions;
   readonly #accepting: AcceptLoop;
   readonly #connections = new Map<StreamConnection, ServerConnection>();
 
-  constructor(layer: StreamLayer, context: ServerOptions) {
+  constructor(layer: StreamLayer, context: RPCServerOptions) {
     this.#layer = layer;
     this.#context = context;
     this.#accepting = new AcceptLoop(layer, context, (stream) => this.#serve(stream));

@@ -17,7 +17,7 @@ import type { RPC } from '../../raft/ports/transport.ts';
 import { Inbox } from '../inbox.ts';
 import type { StreamConnection } from '../stream/stream-layer.ts';
 import { TRANSPORT_LIMITS } from '../transport-limits.ts';
-import { ConnectionLimits } from './connection-limits.ts';
+import { ConnectionLimiter } from './connection-limiter.ts';
 import { silentNetInstruments } from './net-telemetry.ts';
 import { ServerConnection } from './server-connection.ts';
 import { encodeRequest, writeAnswer } from './wire.ts';
@@ -58,7 +58,7 @@ let connection: ServerConnection;
 function serve(capacity = 1000): void {
   inbox = new Inbox(capacity);
   const all = { maxConnections: 10, maxBytes: 1e9, silenceMs: 10_000 };
-  const limits = new ConnectionLimits(all, systemClock, silentLogger);
+  const limits = new ConnectionLimiter(all, systemClock, silentLogger);
   connection = new ServerConnection(stream, {
     inbox,
     limits,

@@ -10,7 +10,7 @@ import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport
 import type { Inbox } from '../inbox.ts';
 import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
-import type { ConnectionLimits, LimitedConnection } from './connection-limits.ts';
+import type { ConnectionLimiter, LimitedConnection } from './connection-limiter.ts';
 import { labelsOf, type NetInstruments } from './net-telemetry.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { IncomingSnapshot } from './snapshot-stream.ts';
@@ -25,7 +25,7 @@ export interface ServerContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly timeFormat: TimeFormat;
-  readonly limits: ConnectionLimits;
+  readonly limits: ConnectionLimiter;
   readonly own: TransportLimits;
   heartbeatHandler(): ((rpc: RPC) => void) | null;
   instruments(): NetInstruments;

@@ -165,11 +165,11 @@ export function headerDraft(): HeaderDraft {
   return { protocolVersion: 0, id: null, addr: null };
 }
 
-interface Entries {
+interface WireEntries {
   entries: readonly Log[] | null;
 }
 
-const entries: Field<Entries> = {
+const entries: Field<WireEntries> = {
   key: 'Entries',
   write: (to, from) => {
     if (from.entries === null) {

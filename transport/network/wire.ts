@@ -113,15 +113,15 @@ function encoded(request: RPCRequest, timeFormat: TimeFormat): Encoder {
   return to;
 }
 
-type Message = RPCRequest | RPCReply;
-type MessageOf<K extends Message['kind']> = Extract<Message, { readonly kind: K }>;
+type WireMessage = RPCRequest | RPCReply;
+type MessageOf<K extends WireMessage['kind']> = Extract<WireMessage, { readonly kind: K }>;
 
 const writers: {
-  readonly [K in Message['kind']]: { write(to: Encoder, message: MessageOf<K>): void };
+  readonly [K in WireMessage['kind']]: { write(to: Encoder, message: MessageOf<K>): void };
 } = structs;
 
 /** Lets the compiler see that a message is written by its own struct. */
-function write<K extends Message['kind']>(to: Encoder, kind: K, message: MessageOf<K>): void {
+function write<K extends WireMessage['kind']>(to: Encoder, kind: K, message: MessageOf<K>): void {
   writers[kind].write(to, message);
 }
 
@@ -129,11 +129,11 @@ function write<K extends Message['kind']>(to: Encoder, kind: K, message: Message
 export type Reader<T> = (from: Decoder) => T;
 
 function readerOf<Fields, T extends Fields>(
-  Message: new (fields: { readonly rpcHeader: RPCHeader }) => T,
+  WireMessage: new (fields: { readonly rpcHeader: RPCHeader }) => T,
   struct: Struct<Fields>,
 ): Reader<T> {
   return (from) => {
-    const message = new Message({ rpcHeader: headerDraft() });
+    const message = new WireMessage({ rpcHeader: headerDraft() });
     struct.read(from, message);
     return message;
   };
@@ -202,10 +202,12 @@ export const readInstallSnapshotResponse = readerOf(
 export const readTimeoutNowResponse = readerOf(TimeoutNowResponse, structs.TimeoutNowResponse);
 
 /** The reply of a peer: its error, with unchanged text, or its response. */
-export type Answer<T> = { readonly error: Error } | { readonly error: null; readonly response: T };
+export type WireReply<T> =
+  | { readonly error: Error }
+  | { readonly error: null; readonly response: T };
 
 /** Reads both values of a reply. */
-export function readAnswer<T>(from: Decoder, read: Reader<T>): Answer<T> {
+export function readAnswer<T>(from: Decoder, read: Reader<T>): WireReply<T> {
   const text = from.text();
   const response = read(from);
   if (text !== '') return { error: new RaftError('ERR_REMOTE', text) };

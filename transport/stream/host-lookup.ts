@@ -24,7 +24,7 @@ const sourcesOfNode: NameSources = {
 };
 
 /** One lookup, shared by all callers that want the same name. */
-interface Lookup {
+interface SharedLookup {
   readonly name: string;
   readonly result: Deferred<LookupAddress[]>;
   readonly direct: AbortController;
@@ -43,12 +43,12 @@ interface Lookup {
 export class HostLookup {
   readonly #sources: NameSources;
   readonly #clock: Clock;
-  readonly #lookups = new Map<string, Lookup>();
+  readonly #lookups = new Map<string, SharedLookup>();
   readonly #known = new Map<string, LookupAddress[]>();
   /** Lookups that wait for the thread. */
-  readonly #queue = new Set<Lookup>();
+  readonly #queue = new Set<SharedLookup>();
   /** The lookup that uses the thread. */
-  #running: Lookup | null = null;
+  #running: SharedLookup | null = null;
   #isRunningSlow = false;
 
   constructor(sources: NameSources = sourcesOfNode, clock: Clock = systemClock) {
@@ -86,9 +86,9 @@ export class HostLookup {
     }
   }
 
-  #begin(name: string): Lookup {
+  #begin(name: string): SharedLookup {
     const direct = new AbortController();
-    const lookup: Lookup = { name, result: newDeferred(), direct, timer: null, waiting: 0 };
+    const lookup: SharedLookup = { name, result: newDeferred(), direct, timer: null, waiting: 0 };
     this.#lookups.set(name, lookup);
     this.#queue.add(lookup);
     this.#runNext();
@@ -116,12 +116,12 @@ export class HostLookup {
       .then(ended);
   }
 
-  #isSlow(lookup: Lookup): void {
+  #isSlow(lookup: SharedLookup): void {
     if (lookup === this.#running) this.#isRunningSlow = true;
     void this.#findOtherwise(lookup);
   }
 
-  async #findOtherwise(lookup: Lookup): Promise<void> {
+  async #findOtherwise(lookup: SharedLookup): Promise<void> {
     const known = this.#known.get(lookup.name);
     if (known !== undefined) lookup.result.resolve(known);
     try {
@@ -134,7 +134,7 @@ export class HostLookup {
     if (known !== undefined && lookup !== this.#running) this.#end(lookup);
   }
 
-  #found(lookup: Lookup, found: LookupAddress[]): void {
+  #found(lookup: SharedLookup, found: LookupAddress[]): void {
     if (this.#lookups.get(lookup.name) !== lookup) return;
     this.#known.delete(lookup.name);
     this.#known.set(lookup.name, found);
@@ -144,7 +144,7 @@ export class HostLookup {
     this.#end(lookup);
   }
 
-  #failed(lookup: Lookup, error: Error): void {
+  #failed(lookup: SharedLookup, error: Error): void {
     if (this.#lookups.get(lookup.name) !== lookup) return;
     // Only "no such name" is an answer; other errors change nothing.
     const hasAnswer = codeOf(error) === 'ENOTFOUND';
@@ -155,14 +155,14 @@ export class HostLookup {
     this.#end(lookup);
   }
 
-  #giveUp(lookup: Lookup): void {
+  #giveUp(lookup: SharedLookup): void {
     lookup.result.reject(
       new RaftError('ERR_DIAL', `lookup ${lookup.name}: operation was canceled`),
     );
     this.#end(lookup);
   }
 
-  #end(lookup: Lookup): void {
+  #end(lookup: SharedLookup): void {
     if (this.#lookups.get(lookup.name) === lookup) this.#lookups.delete(lookup.name);
     this.#queue.delete(lookup);
     lookup.timer?.cancel();

@@ -4,7 +4,7 @@ import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
 import { Effects } from '../../../raft/core/effect.ts';
 import type { MainInput, PeerInput, Proposal } from '../../../raft/core/input.ts';
-import { NodeState } from '../../../raft/core/new-node.ts';
+import { NodeState } from '../../../raft/core/node-state.ts';
 import { stepMain, stepPeer } from '../../../raft/core/step.ts';
 import { TermIndex } from '../../../raft/core/term-index.ts';
 import { AppendEntriesResponse, RequestVoteResponse } from '../../../raft/ports/messages.ts';
@@ -45,7 +45,7 @@ function newNode(): NodeState {
     snapshotTerm: 0,
     clusterID: '',
     proposedClusterID: null,
-    catchUpIndex: 0,
+    campaignIndex: 0,
     confirmedSnapshot: 0,
     commitIndex: 0,
     configurations: { committed, committedIndex: 1, latest: committed, latestIndex: 1 },

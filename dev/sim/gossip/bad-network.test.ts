@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { GossipInput } from '../../../gossip/core/input.ts';
-import type { StateEntries } from '../../../gossip/member-state.ts';
 import { decodeSerf } from '../../../gossip/serf-messages.ts';
+import type { StateEntries } from '../../../gossip/state-codec.ts';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import { SimulatedGossip } from './simulated-gossip.ts';
 import type { SimulatedMember } from './simulated-member.ts';

@@ -1,5 +1,5 @@
 import { isSameEndpoint } from '../../../gossip/core/address.ts';
-import type { StateEntries } from '../../../gossip/member-state.ts';
+import type { StateEntries } from '../../../gossip/state-codec.ts';
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
 import { SimulatedGossip } from './simulated-gossip.ts';
 import { SIMULATED_CONFIG, type SimulatedMember } from './simulated-member.ts';

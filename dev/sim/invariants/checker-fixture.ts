@@ -13,7 +13,7 @@ import {
   RequestVoteRequest,
   RequestVoteResponse,
 } from '../../../raft/ports/messages.ts';
-import { LIMITS } from '../../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { InvariantChecker, type NodeView } from '../../../testing/sim/checker/invariant-checker.ts';
 import { SimDisk } from '../../../testing/sim/disk/disk.ts';
@@ -47,7 +47,7 @@ const tuning: Tuning = {
   applyMs: 0,
   readDelayMs: 0,
   retainedSnapshots: 1,
-  limits: LIMITS,
+  limits: NODE_LIMITS,
 };
 
 const snapshotSettings = { snapshotIntervalMs: 120_000, snapshotThreshold: 8192 };

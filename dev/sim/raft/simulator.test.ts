@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LIMITS } from '../../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
@@ -43,7 +43,7 @@ describe('clients that follow the leader', () => {
         proposalsPerSecond: 100,
         workEveryMs: 4000,
         memberChanges: false,
-        limits: LIMITS,
+        limits: NODE_LIMITS,
       },
       traceLines: 0,
       script: (cluster) => {

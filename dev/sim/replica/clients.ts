@@ -1,13 +1,13 @@
 import type { ServerID } from '../../../raft/configuration.ts';
 import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
-import type { ReplicaNode } from '../../../replica/runner.ts';
+import type { ReplicaRunner } from '../../../replica/runner.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 
 /** A replica with a process. */
 export interface RunningReplica {
   readonly id: ServerID;
   readonly process: SimProcess;
-  readonly node: ReplicaNode;
+  readonly node: ReplicaRunner;
   /** Its state machines by name. */
   readonly machines: Readonly<Record<string, StateMachine>>;
 }

@@ -3,13 +3,13 @@ import { asError, codeOf } from '../../../raft/errors.ts';
 import type { Raft } from '../../../raft/raft.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
-import type { ReplicaNode } from '../../../replica/runner.ts';
+import type { ReplicaRunner } from '../../../replica/runner.ts';
 import { restoreBackup, takeBackup } from './backups.ts';
 import { Register } from './register.ts';
 import { SimulatedReplicas } from './simulated-replicas.ts';
 
 /** The Raft node of a replica; throws before it has started. */
-export function raftOf({ raft }: Pick<ReplicaNode, 'raft'>): Raft {
+export function raftOf({ raft }: Pick<ReplicaRunner, 'raft'>): Raft {
   if (raft === null) throw new Error('expected a replica that has started');
   return raft;
 }

@@ -1,7 +1,7 @@
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import { LOCKS, LockTable } from '../../../replica/locks/lock-table.ts';
 import { Locks } from '../../../replica/locks/locks.ts';
-import type { ReplicaNode } from '../../../replica/runner.ts';
+import type { ReplicaRunner } from '../../../replica/runner.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { ReplicaClients, RunningReplica } from './clients.ts';
 
@@ -61,7 +61,7 @@ export class LockClients implements ReplicaClients {
     return this.#problems;
   }
 
-  async #runJob(node: ReplicaNode, process: SimProcess, locks: Locks): Promise<void> {
+  async #runJob(node: ReplicaRunner, process: SimProcess, locks: Locks): Promise<void> {
     while (node.isLive) {
       await locks.whileHeld('job', (signal, token) => {
         return this.#work({ name: 'job', process, signal, token }, 20_000);
@@ -69,7 +69,7 @@ export class LockClients implements ReplicaClients {
     }
   }
 
-  async #takeTurns(node: ReplicaNode, process: SimProcess, locks: Locks): Promise<void> {
+  async #takeTurns(node: ReplicaRunner, process: SimProcess, locks: Locks): Promise<void> {
     const name = 'turn';
     while (node.isLive) {
       await process.sleep(randomInteger(this.#random, 1, 1000));

@@ -6,11 +6,11 @@ import { asError, codeOf } from '../../../raft/errors.ts';
 import { newRaft } from '../../../raft/raft.ts';
 import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
 import type { ReplicaListeners } from '../../../replica/events/listeners.ts';
-import { REPLICA_LIMITS, type ReplicaLimits } from '../../../replica/limits.ts';
 import type { Discovery } from '../../../replica/membership/discovered-founding.ts';
 import { PROTOCOL_HEADER, RAFT_HEADER, type RequestKind } from '../../../replica/peers/frames.ts';
 import { PeerClient } from '../../../replica/peers/peer-client.ts';
-import { ReplicaNode } from '../../../replica/runner.ts';
+import { REPLICA_LIMITS, type ReplicaLimits } from '../../../replica/replica-limits.ts';
+import { ReplicaRunner } from '../../../replica/runner.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import { type CrashKind, SimDisk } from '../../../testing/sim/disk/disk.ts';
 import { AtomicDiskStore } from '../../../testing/sim/disk/disk-log-store.ts';
@@ -79,7 +79,7 @@ export class SimulatedReplica<M extends StateMachine> {
   listeners: ReplicaListeners = {};
   disk: SimDisk;
   process: SimProcess | null = null;
-  node: ReplicaNode | null = null;
+  node: ReplicaRunner | null = null;
   machine: M | null = null;
   /** The same with all its state machines, once it has opened. */
   running: RunningReplica | null = null;
@@ -230,7 +230,7 @@ export class SimulatedReplicas<M extends StateMachine> {
   }
 
   /** Calls `act` inside the process of a replica, and gives the result once there is one. */
-  call<T>(replica: SimulatedReplica<M>, act: (node: ReplicaNode) => Promise<T>): Promise<T> {
+  call<T>(replica: SimulatedReplica<M>, act: (node: ReplicaRunner) => Promise<T>): Promise<T> {
     return this.#inProcess(replica.process, () => {
       const { node } = replica;
       return node === null ? Promise.reject(new Error('it is down')) : act(node);
@@ -303,7 +303,7 @@ export class SimulatedReplicas<M extends StateMachine> {
     const discovery = replica.discover?.() ?? null;
     const transportOptions = { maxPool: 3, timeout: 400, clock: process, logger: silentLogger };
     try {
-      const node = await ReplicaNode.open({
+      const node = await ReplicaRunner.open({
         id,
         isVoter: replica.isVoter,
         peers: replica.peers,

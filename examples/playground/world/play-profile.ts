@@ -1,4 +1,4 @@
-import { LIMITS } from '../../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import type { NetworkWeather } from '../../../testing/sim/network/network.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
 import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
@@ -55,7 +55,7 @@ export const PROFILE: Profile = Object.freeze({
   oldNodes: false,
   realTransport: false,
   // A leader keeps entries for servers that are behind if they take little space: here none.
-  limits: { ...LIMITS, retainableBytes: 1, logMarkBytes: 1, recentBytes: 1 },
+  limits: { ...NODE_LIMITS, retainableBytes: 1, logMarkBytes: 1, recentBytes: 1 },
   chunkBytes: 65_536,
   buffersPerSync: 128,
   transportBytes: TRANSPORT_LIMITS.maxBytes,

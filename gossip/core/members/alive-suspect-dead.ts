@@ -16,9 +16,14 @@ const MAX_FORMER = 1000;
 /** Incarnations have 32 bits. */
 const MAX_INCARNATION = 2 ** 32 - 1;
 
-type Log = Extract<Effects[number], { readonly kind: 'log' }>;
+type LogEffect = Extract<Effects[number], { readonly kind: 'log' }>;
 
-function log(out: Effects, level: Log['level'], message: string, fields: Log['fields']): void {
+function log(
+  out: Effects,
+  level: LogEffect['level'],
+  message: string,
+  fields: LogEffect['fields'],
+): void {
   out.push({ kind: 'log', level, message, fields });
 }
 

@@ -1,12 +1,12 @@
 import { bytesEqual } from '../../../internal/bytes.ts';
+import { encodeSerf, type StateRecord } from '../../serf-messages.ts';
 import {
   changedKeys,
   decodeState,
   encodeState,
   isCurrent,
   type StateEntries,
-} from '../../member-state.ts';
-import { encodeSerf, type StateRecord } from '../../serf-messages.ts';
+} from '../../state-codec.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
 import type { GossipNode, OwnedState } from '../node.ts';

@@ -1,6 +1,6 @@
 import { messageBytes, type PacketMessage } from '../../wire/packet.ts';
 
-interface Queued {
+interface QueuedBroadcast {
   readonly key: string;
   readonly message: PacketMessage;
   readonly bytes: number;
@@ -17,7 +17,7 @@ const MAX_QUEUED = 4096;
  */
 export class BroadcastQueue {
   /** `#rounds[n]` has the messages that were sent n times, oldest first. */
-  readonly #rounds: Map<string, Queued>[] = [new Map()];
+  readonly #rounds: Map<string, QueuedBroadcast>[] = [new Map()];
   readonly #maxBytes: number;
   #size = 0;
 
@@ -56,7 +56,7 @@ export class BroadcastQueue {
    * The next messages that fit in `maxBytes`; a message is dropped when it was taken `limit` times.
    */
   take(maxBytes: number, limit: number): PacketMessage[] {
-    const taken: { readonly item: Queued; readonly round: number }[] = [];
+    const taken: { readonly item: QueuedBroadcast; readonly round: number }[] = [];
     let left = maxBytes;
     for (const [round, messages] of this.#rounds.entries()) {
       for (const item of messages.values()) {

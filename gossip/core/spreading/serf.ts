@@ -7,7 +7,7 @@ import {
   type LeaveIntent,
   type Query,
   type SerfExchange,
-  type UserEvent,
+  type UserEventMessage,
 } from '../../serf-messages.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
@@ -73,23 +73,23 @@ function onIntent(
 /** Sends an event of this node's application to all members, and delivers it here. */
 export function sendEvent(
   node: GossipNode,
-  content: Omit<UserEvent, 'kind' | 'time'>,
+  content: Omit<UserEventMessage, 'kind' | 'time'>,
   out: Effects,
 ): void {
-  const event: UserEvent = { kind: 'userEvent', time: node.events.nextTime, ...content };
+  const event: UserEventMessage = { kind: 'userEvent', time: node.events.nextTime, ...content };
   if (onUserEvent(node, event, out)) passOnEvent(node, event);
 }
 
-function passOnEvent(node: GossipNode, event: UserEvent): void {
+function passOnEvent(node: GossipNode, event: UserEventMessage): void {
   node.news.add(eventKey(event), { kind: 'user', payload: encodeSerf(event) });
 }
 
-function eventKey({ time, name, payload }: UserEvent): string {
+function eventKey({ time, name, payload }: UserEventMessage): string {
   return `event ${time} ${name} ${bytesToBase64(payload)}`;
 }
 
 /** Delivers an event, unless it was delivered before. */
-function onUserEvent(node: GossipNode, event: UserEvent, out: Effects): boolean {
+function onUserEvent(node: GossipNode, event: UserEventMessage, out: Effects): boolean {
   const { name, payload } = event;
   const bytes = utf8(name).length + payload.length;
   if (bytes > MAX_EVENT_BYTES || !node.events.add(eventKey(event), event)) return false;

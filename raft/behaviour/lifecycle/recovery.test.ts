@@ -4,7 +4,7 @@ import { voters } from '../../../dev/fixtures/core.ts';
 import { diskSnapshots, keep, stopped } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { parsePeersJSON } from '../../../store/parse-peers.ts';
+import { parsePeersJSON } from '../../../store/peers-json.ts';
 import { Configuration } from '../../configuration.ts';
 import type { BatchingFSM, ConfigurationStore } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';

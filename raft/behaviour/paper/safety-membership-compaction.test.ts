@@ -25,7 +25,7 @@ import {
 import { utf8 } from '../../../internal/bytes.ts';
 import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
 import { isDurable } from '../../core/effect.ts';
-import type { NodeState } from '../../core/new-node.ts';
+import type { NodeState } from '../../core/node-state.ts';
 import { LogType } from '../../ports/log.ts';
 import { RequestPreVoteRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';

@@ -13,7 +13,7 @@ import {
 import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { logOf, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import type { Effects } from '../../core/effect.ts';
-import { type NodeState, termOf } from '../../core/new-node.ts';
+import { type NodeState, termOf } from '../../core/node-state.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 

@@ -4,8 +4,8 @@ import type { Configuration } from '../../configuration.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
 import type { Effects } from '../effect.ts';
-import { type NodeState, setClusterID } from '../new-node.ts';
-import type { ClusterID, ProposedClusterID } from '../state.ts';
+import { type NodeState, setClusterID } from '../node-state.ts';
+import type { ClusterID, ProposedClusterID } from '../state-parts.ts';
 
 const PREFIX = 'cluster-id=';
 const NOOP_DATA = new RegExp(`^${PREFIX}([0-9a-f]{${CLUSTER_ID_LENGTH}})$`);

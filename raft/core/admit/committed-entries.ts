@@ -1,7 +1,7 @@
 import { assert } from '../../../internal/assert.ts';
 import { RaftError } from '../../errors.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
-import { type NodeState, termOf } from '../new-node.ts';
+import { type NodeState, termOf } from '../node-state.ts';
 import {
   interruptedRestoreError,
   mayBeInterruptedRestore,

@@ -27,7 +27,7 @@ import {
   TimeoutNowRequest,
 } from '../../ports/messages.ts';
 import type { MainInput } from '../input.ts';
-import { type NodeState, termOf } from '../new-node.ts';
+import { type NodeState, termOf } from '../node-state.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
 /** Mostly numbers near those of the node, sometimes the ends of the range. */

@@ -10,7 +10,7 @@ import {
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { compareEntries, entriesToCompare } from './log-comparison.ts';
 
 /** A server with 20 entries whose configuration names only itself and b. */

@@ -3,7 +3,7 @@ import { inConfiguration } from '../../configuration.ts';
 import { RaftError } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { isOfThisCluster, senderOf } from './sender-identity.ts';
 
 /**

@@ -1,8 +1,8 @@
 import type { AppendEntriesResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { returnToProbe, sendNow } from '../replication/replication.ts';
-import type { Progress } from '../state.ts';
+import type { Progress } from '../state-parts.ts';
 
 /**
  * Detects a follower that lost entries it had acknowledged: its disk was emptied or replaced by an

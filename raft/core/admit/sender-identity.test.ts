@@ -31,7 +31,7 @@ import {
 } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { MainInput } from '../input.ts';
-import { LimitedLog } from '../limited-log.ts';
+import { LimitedLogger } from '../limited-logger.ts';
 import { isSameServer } from './sender-identity.ts';
 
 /** What an old Go server says of itself. */
@@ -204,7 +204,7 @@ describe('two names mean one server', () => {
 
 it('logs one error about a subject, and remembers a bounded number of them', () => {
   const error = vi.fn();
-  const log = new LimitedLog({ ...silentLogger, error });
+  const log = new LimitedLogger({ ...silentLogger, error });
   for (let i = 0; i < 101; i += 1) log.error(`s${i}`, 0, {}, 'text');
   expect(error).toHaveBeenCalledTimes(101);
   log.error('s100', 0, {}, 'text');

@@ -10,8 +10,8 @@ import { RaftError } from '../../errors.ts';
 import type { RPCHeader, RPCRequest, WithRPCHeader } from '../../ports/messages.ts';
 import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
 import type { PeerName } from '../../ports/transport.ts';
-import type { Outcome } from '../input.ts';
-import type { NodeState, Self } from '../new-node.ts';
+import type { RPCOutcome } from '../input.ts';
+import type { NodeState, Self } from '../node-state.ts';
 import { validateTerm } from './term-limit.ts';
 
 /**
@@ -172,10 +172,10 @@ function validateReply(
 export function outcomeFrom<Reply extends WithRPCHeader>(
   node: NodeState,
   asked: ServerID,
-  outcome: Outcome<Reply>,
+  outcome: RPCOutcome<Reply>,
   nowMs: number,
   address = serverOf(node.configurations.latest, asked)?.address ?? 'unknown',
-): Outcome<Reply> {
+): RPCOutcome<Reply> {
   if (outcome.reply === undefined) return outcome;
   const error = validateReply(node, asked, address, outcome.reply, nowMs);
   return error === null ? outcome : { error };

@@ -12,7 +12,7 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 /** Sends one entry of term 3; true when the node took it. */
 function takes(node: NodeState, from: string, address = `${from}:1`): boolean {

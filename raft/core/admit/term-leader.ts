@@ -3,7 +3,7 @@ import { inConfiguration } from '../../configuration.ts';
 import { RaftError } from '../../errors.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { senderOf } from './sender-identity.ts';
 
 /**

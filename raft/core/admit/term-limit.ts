@@ -1,5 +1,5 @@
 import { RaftError } from '../../errors.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 /**
  * The most elections a server can have missed: a hundred per second for eleven days, or one per

@@ -17,7 +17,7 @@ import {
   theOnly,
 } from '../../../dev/fixtures/core.ts';
 import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 function failure(text: RegExp) {
   const message = expect.stringMatching(text);

@@ -4,10 +4,10 @@ import { isSameServer } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { reasonNotToCampaign, silenceMs } from '../follower.ts';
 import type { Now } from '../input.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { setLeader } from '../role.ts';
 import type { Rule } from '../rule.ts';
-import type { DeadLeader } from '../state.ts';
+import type { DeadLeader } from '../state-parts.ts';
 import { Candidacy } from './candidacy.ts';
 import { answerOfVoter, campaign, sendPreVotes } from './election.ts';
 

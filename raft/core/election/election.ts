@@ -9,13 +9,13 @@ import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
 import { outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
-import type { Now, Outcome, VoteAnswer } from '../input.ts';
+import type { Now, RPCOutcome, VoteAnswer } from '../input.ts';
 import { startLeadership } from '../leader.ts';
-import { describeNode, lastEntryOf, type NodeState } from '../new-node.ts';
+import { describeNode, lastEntryOf, type NodeState } from '../node-state.ts';
 import { becomeCandidate, becomeLeader } from '../role.ts';
 import type { Rule } from '../rule.ts';
 import { followNewerTerm } from '../term.ts';
-import { randomTimeoutMs } from '../timeouts.ts';
+import { randomTimeoutMs } from '../timers.ts';
 import { type Candidacy, Tally } from './candidacy.ts';
 
 /** Sets a new election timeout for a candidacy. */
@@ -125,7 +125,7 @@ export function answerOfVoter<Reply extends WithRPCHeader>(
   node: NodeState,
   { from, outcome }: VoteAnswer<Reply>,
   now: Now,
-): Outcome<Reply> {
+): RPCOutcome<Reply> {
   const answer = outcomeFrom(node, from, outcome, now.ms);
   const server = serverOf(node.configurations.latest, from);
   if (answer.error !== undefined && server !== undefined) node.addresses.failed(server);

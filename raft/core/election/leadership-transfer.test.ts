@@ -30,7 +30,7 @@ import {
   TimeoutNowResponse,
 } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { pickServer } from './leadership-transfer.ts';
 
 const REQUEST_ID = 3;

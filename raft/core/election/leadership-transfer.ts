@@ -3,10 +3,10 @@ import { ErrLeadershipTransferInProgress, ErrNotLeader, RaftError } from '../../
 import { outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendNow } from '../replication/replication.ts';
 import type { Rule } from '../rule.ts';
-import type { Leadership, Progress, Transfer } from '../state.ts';
+import type { Leadership, Progress, Transfer } from '../state-parts.ts';
 
 function noTarget(): RaftError {
   return new RaftError('ERR_NO_TRANSFER_TARGET', 'cannot find peer');

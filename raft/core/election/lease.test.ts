@@ -14,7 +14,7 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 function fire(node: NodeState, ms: number, lateMs = 0) {
   return step(node, { kind: 'timer', timer: 'lease', lateMs }, ms);

@@ -2,11 +2,11 @@ import { formatDuration } from '../../../internal/time/duration.ts';
 import { quorumSize, votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { becomeFollower } from '../role.ts';
-import type { Leadership } from '../state.ts';
-import { heartbeatIntervalMs, MIN_LEASE_CHECK_MS } from '../timeouts.ts';
+import type { Leadership } from '../state-parts.ts';
+import { heartbeatIntervalMs, MIN_LEASE_CHECK_MS } from '../timers.ts';
 
 /** A timer that fires later than this means the process was suspended. */
 const STOP_MS = 10;

@@ -21,7 +21,7 @@ import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 function ask(node: NodeState, from: string, fields: object): Effects {
   const request = new RequestPreVoteRequest({ rpcHeader: headerOf(from), ...fields });

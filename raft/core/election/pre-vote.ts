@@ -3,7 +3,7 @@ import { hasVote, inConfiguration } from '../../configuration.ts';
 import { type RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { senderOf } from '../admit/sender-identity.ts';
 import type { Now } from '../input.ts';
-import { lastEntryOf, type NodeState } from '../new-node.ts';
+import { lastEntryOf, type NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
 import { isTransferringTo } from './leadership-transfer.ts';
 import { hasAnotherLeader, isUnknownCandidate, isUpToDate } from './request-vote.ts';

@@ -20,7 +20,7 @@ import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestVoteRequest, RequestVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 const REQUEST_ID = 7;
 

@@ -6,13 +6,13 @@ import type { PeerName } from '../../ports/transport.ts';
 import { isSameServer, senderOf } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
-import { lastEntryOf, type NodeState } from '../new-node.ts';
+import { lastEntryOf, type NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
-import type { Vote } from '../state.ts';
+import type { Vote } from '../state-parts.ts';
 import { followNewerTerm } from '../term.ts';
 
 /** The last entry of a candidate. */
-type LogEnd = Pick<RequestVoteRequest, 'lastLogIndex' | 'lastLogTerm'>;
+type CandidateLogEnd = Pick<RequestVoteRequest, 'lastLogIndex' | 'lastLogTerm'>;
 
 /** The sender of a vote request. */
 interface Candidate extends PeerName {
@@ -35,7 +35,7 @@ function candidateOf(node: NodeState, request: RequestVoteRequest): Candidate {
  */
 export function isUnknownCandidate(
   node: NodeState,
-  candidate: LogEnd,
+  candidate: CandidateLogEnd,
   isMissing: boolean,
 ): boolean {
   if (!isMissing || node.configurations.latest.servers.length === 0) return false;
@@ -91,7 +91,7 @@ function isEligible(node: NodeState, candidate: Candidate): boolean {
  */
 export function isUpToDate(
   node: NodeState,
-  { lastLogIndex, lastLogTerm }: LogEnd,
+  { lastLogIndex, lastLogTerm }: CandidateLogEnd,
   candidate: ServerAddress,
   rejecting = 'rejecting vote request since',
 ): boolean {

@@ -16,7 +16,7 @@ import {
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestPreVoteResponse, type RPCHeader, TimeoutNowRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 describe('a server that receives TimeoutNow', () => {
   it('campaigns at once without pre-votes, and marks its vote requests (S95)', () => {

@@ -4,7 +4,7 @@ import { RaftState } from '../../state.ts';
 import { isSameServer, outcomeFrom, senderOf } from '../admit/sender-identity.ts';
 import { reasonNotToCampaign } from '../follower.ts';
 import type { Now } from '../input.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
 import { campaign, preVoteRequest } from './election.ts';
 

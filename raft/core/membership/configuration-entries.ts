@@ -10,7 +10,7 @@ import { type Log, LogType } from '../../ports/log.ts';
 import { noteClusterID, truncateClusterID } from '../admit/cluster-id.ts';
 import type { Effects } from '../effect.ts';
 import type { Proposal } from '../input.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 /** The configuration that an entry carries; null for an entry that carries none. */
 export function configurationOf(

@@ -32,14 +32,14 @@ import { LogType } from '../../ports/log.ts';
 import { AppendEntriesResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import {
   configurationOf,
   howVoteEnded,
   noteConfiguration,
   settleConfiguration,
   truncateLog,
-} from './configurations.ts';
+} from './configuration-entries.ts';
 import { acceptsConfigurationChange } from './membership.ts';
 
 const REQUEST_ID = 5;

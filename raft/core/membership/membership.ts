@@ -12,15 +12,15 @@ import {
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { answerConfirmed } from '../read/verify-leader.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { dispatch } from '../replication/proposal.ts';
 import { replicate, returnToProbe, stopReplication } from '../replication/replication.ts';
 import type { RequestID } from '../request-id.ts';
 import type { Rule } from '../rule.ts';
-import { type CatchUp, type Leadership, Progress } from '../state.ts';
-import { configurationProposal } from './configurations.ts';
+import { type CatchUp, type Leadership, Progress } from '../state-parts.ts';
+import { configurationProposal } from './configuration-entries.ts';
 import {
   catchUpOf,
   endCatchUp,

@@ -10,19 +10,19 @@ import { codeOf, RaftError } from '../../errors.ts';
 import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { isOfThisCluster, outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
-import type { Now, Outcome, PeerInput } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
+import type { Now, PeerInput, RPCOutcome } from '../input.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { replicate } from '../replication/replication.ts';
 import type { RequestID } from '../request-id.ts';
-import { type CatchUp, type Leadership, Progress } from '../state.ts';
+import { type CatchUp, type Leadership, Progress } from '../state-parts.ts';
 
 /** Rounds in which a new server must catch up. */
 const MAX_ROUNDS = 10;
 /** Election timeouts that a new server may stay silent, and failed log requests in a row. */
 const MAX_SILENCE = 10;
 
-type Answer = Extract<PeerInput, { readonly outcome: unknown }>;
+type NewServerReply = Extract<PeerInput, { readonly outcome: unknown }>;
 type Reply = AppendEntriesResponse | InstallSnapshotResponse;
 
 /**
@@ -138,8 +138,8 @@ const FINAL_ERRORS: ReadonlySet<string> = new Set([
 function validateNewServer(
   node: NodeState,
   catchUp: CatchUp,
-  input: Answer,
-  { reply, error }: Outcome<Reply>,
+  input: NewServerReply,
+  { reply, error }: RPCOutcome<Reply>,
 ): string | null {
   if (reply === undefined) {
     const isFinal = FINAL_ERRORS.has(codeOf(error));
@@ -182,7 +182,7 @@ function lostData(acknowledged: number, reply: Reply): string | null {
  * separately bootstrapped clusters have them too. The server is accepted if it acknowledged entries
  * to this leader before, as a removed server that comes back has.
  */
-function ofUnknownCluster({ peer }: Answer, lastLog: number): string | null {
+function ofUnknownCluster({ peer }: NewServerReply, lastLog: number): string | null {
   const held = peer.leadership.formerPeers.get(peer.server.id) ?? 0;
   if (lastLog === 0 || (held > 0 && lastLog >= held)) return null;
   return (
@@ -204,7 +204,7 @@ function foreign(what: string): string {
 export function acceptsAnswer(
   node: NodeState,
   catchUp: CatchUp,
-  input: Answer,
+  input: NewServerReply,
   out: Effects,
 ): boolean {
   const { id, address } = input.peer.server;
@@ -225,7 +225,7 @@ export function acceptsAnswer(
 export function onAnswerTaken(
   node: NodeState,
   catchUp: CatchUp,
-  input: Answer,
+  input: NewServerReply,
   out: Effects,
 ): void {
   const { peer } = input;

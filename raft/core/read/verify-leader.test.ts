@@ -21,7 +21,7 @@ import {
 import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
 import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { PendingReads } from './pending-reads.ts';
 
 /** A leader all of whose first heartbeats are answered; its commit index is 2. */

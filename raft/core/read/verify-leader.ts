@@ -1,10 +1,10 @@
 import { quorumSize, votersOf } from '../../configuration.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import type { Rule } from '../rule.ts';
-import type { Leadership, Progress } from '../state.ts';
+import type { Leadership, Progress } from '../state-parts.ts';
 import type { PendingRead } from './pending-reads.ts';
 
 /**

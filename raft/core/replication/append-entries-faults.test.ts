@@ -12,7 +12,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 const REQUEST_ID = 7;
 const all = [1, 1, 2, 2, 2];

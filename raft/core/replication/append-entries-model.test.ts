@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { appendBy, entries, newNode, step, theOnly } from '../../../dev/fixtures/core.ts';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { AppendEntriesResponse } from '../../ports/messages.ts';
-import { termOf } from '../new-node.ts';
+import { termOf } from '../node-state.ts';
 
 /** How a leader's log comes about from the log of the leader before it. */
 interface Reign {

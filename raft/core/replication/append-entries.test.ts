@@ -18,7 +18,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { AppendEntriesRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 const REQUEST_ID = 7;
 

@@ -7,9 +7,9 @@ import { comparisonStart } from '../admit/log-comparison.ts';
 import { validateLeader } from '../admit/term-leader.ts';
 import { applyCommitted } from '../apply.ts';
 import type { Effects } from '../effect.ts';
-import { noteCatchUp, noteLeaderContact, settleCatchUp } from '../follower.ts';
-import { configurationOf, noteEntries, truncateLog } from '../membership/configurations.ts';
-import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../new-node.ts';
+import { noteCampaignIndex, noteLeaderContact, settleCampaignIndex } from '../follower.ts';
+import { configurationOf, noteEntries, truncateLog } from '../membership/configuration-entries.ts';
+import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
 import { followLeader } from '../term.ts';
 
@@ -35,7 +35,7 @@ export const onAppendEntries: Rule<'appendEntries'> = (node, { request, requestI
   if (rival !== null) return out.fail(requestID, rival);
 
   followLeader(node, request, now, out);
-  noteCatchUp(node, request.leaderCommitIndex, out);
+  noteCampaignIndex(node, request.leaderCommitIndex, out);
   if (!previousMatches(node, request)) return answer(false, true);
   const goBackTo = comparisonStart(node, request);
   if (goBackTo !== null) return answer(false, true, goBackTo);
@@ -46,7 +46,7 @@ export const onAppendEntries: Rule<'appendEntries'> = (node, { request, requestI
   // Figure 2, step 5: later entries in our log may still conflict with the leader's.
   const commitIndex = Math.min(request.leaderCommitIndex, lastNew);
   applyCommitted(node, commitIndex, out);
-  settleCatchUp(node, request.leaderCommitIndex, out);
+  settleCampaignIndex(node, request.leaderCommitIndex, out);
   noteLeaderContact(node, now.ms);
   answer(true, false);
 };

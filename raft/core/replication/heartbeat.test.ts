@@ -17,8 +17,8 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { isHeartbeat } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
-import type { Progress } from '../state.ts';
+import type { NodeState } from '../node-state.ts';
+import type { Progress } from '../state-parts.ts';
 
 interface Beating {
   readonly node: NodeState;

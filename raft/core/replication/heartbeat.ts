@@ -1,7 +1,7 @@
 import { AppendEntriesRequest } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
-import type { Leadership, Progress } from '../state.ts';
+import type { NodeState } from '../node-state.ts';
+import type { Leadership, Progress } from '../state-parts.ts';
 
 /**
  * Sends a heartbeat (§5.2), or marks one as pending while another is in flight. Heartbeats do not

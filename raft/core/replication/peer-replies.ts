@@ -6,18 +6,18 @@ import { detectLostDisk } from '../admit/lost-disk.ts';
 import { outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { onPeerAnswered } from '../election/leadership-transfer.ts';
-import type { Outcome } from '../input.ts';
-import type { NodeState } from '../new-node.ts';
+import type { RPCOutcome } from '../input.ts';
+import type { NodeState } from '../node-state.ts';
 import { confirmRound } from '../read/verify-leader.ts';
 import type { InputOf, PeerRule } from '../rule.ts';
 import { replaceRestore } from '../snapshot/interrupted-restore.ts';
-import type { Progress } from '../state.ts';
+import type { Progress } from '../state-parts.ts';
 import {
   FAILURE_WAIT_MS,
   heartbeatIntervalMs,
   MAX_FAILURE_SCALE,
   randomTimeoutMs,
-} from '../timeouts.ts';
+} from '../timers.ts';
 import { sendHeartbeat } from './heartbeat.ts';
 import {
   backOff,
@@ -31,8 +31,8 @@ import {
 /** The reply to a leader, after its sender was checked. */
 function answerTo<Reply extends WithRPCHeader>(
   node: NodeState,
-  sent: { readonly peer: Progress; readonly sentAtMs: number; readonly outcome: Outcome<Reply> },
-): Outcome<Reply> {
+  sent: { readonly peer: Progress; readonly sentAtMs: number; readonly outcome: RPCOutcome<Reply> },
+): RPCOutcome<Reply> {
   const { id, address } = sent.peer.server;
   return outcomeFrom(node, id, sent.outcome, sent.sentAtMs, address);
 }

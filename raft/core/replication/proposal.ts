@@ -2,10 +2,10 @@ import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
 import type { Now, Proposal } from '../input.ts';
-import { noteEntries } from '../membership/configurations.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { noteEntries } from '../membership/configuration-entries.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
-import type { Leadership } from '../state.ts';
+import type { Leadership } from '../state-parts.ts';
 import { replicate } from './replication.ts';
 
 /** Appends proposals to the log, or rejects all of them. Go: the `applyCh` case of `leaderLoop`. */

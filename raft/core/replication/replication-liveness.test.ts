@@ -18,9 +18,9 @@ import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/mess
 import type { Effects } from '../effect.ts';
 import type { MainInput, PeerInput } from '../input.ts';
 import { acceptsConfigurationChange } from '../membership/membership.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
-import type { Progress } from '../state.ts';
-import type { PeerTimerName } from '../timeouts.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
+import type { Progress } from '../state-parts.ts';
+import type { PeerTimerName } from '../timers.ts';
 
 type Send = EffectOf<'sendAppend'> | EffectOf<'sendSnapshot'> | EffectOf<'sendHeartbeat'>;
 /** What a request came to, and how the follower feels about refusing. */

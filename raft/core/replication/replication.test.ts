@@ -20,8 +20,8 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
-import type { Progress } from '../state.ts';
+import type { NodeState } from '../node-state.ts';
+import type { Progress } from '../state-parts.ts';
 
 /** A leader of {a, b, c} whose first request to b is on its way: its no-op, behind `log`. */
 function leader(options: Parameters<typeof newNode>[0] = {}) {

@@ -1,9 +1,9 @@
 import { backoffMs } from '../../../internal/time/backoff.ts';
 import type { Effects } from '../effect.ts';
-import { lastIndexOf, type NodeState, termOf } from '../new-node.ts';
+import { lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { PeerRule } from '../rule.ts';
-import type { Leadership, Progress } from '../state.ts';
-import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timeouts.ts';
+import type { Leadership, Progress } from '../state-parts.ts';
+import { FAILURE_WAIT_MS, MAX_FAILURE_SCALE, randomTimeoutMs } from '../timers.ts';
 
 /**
  * Ends replication to a removed server after it has received its own removal and knows that this is

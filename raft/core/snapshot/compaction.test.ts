@@ -12,7 +12,7 @@ import {
   stepOfPeer,
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 /** A node with entries 1 to 10, all applied, that keeps the last two behind a snapshot. */
 function node(options: Parameters<typeof newNode>[0] = {}): NodeState {

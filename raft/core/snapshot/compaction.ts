@@ -1,5 +1,5 @@
 import type { Now } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
 import { confirmSnapshot } from './interrupted-restore.ts';
 

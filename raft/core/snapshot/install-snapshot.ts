@@ -8,11 +8,11 @@ import { validateHistory } from '../admit/committed-entries.ts';
 import { validateLeader } from '../admit/term-leader.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
-import { dropLog } from '../membership/configurations.ts';
-import type { NodeState } from '../new-node.ts';
+import { dropLog } from '../membership/configuration-entries.ts';
+import type { NodeState } from '../node-state.ts';
 import type { RequestID } from '../request-id.ts';
 import type { Rule } from '../rule.ts';
-import type { NewSnapshot } from '../state.ts';
+import type { NewSnapshot } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
 import { rejectSnapshots, validateNextSnapshot } from './refused-snapshots.ts';
 

@@ -19,7 +19,7 @@ import { encodeConfiguration } from '../../configuration-codec.ts';
 import { RaftError } from '../../errors.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 /** Server c, whose snapshot ends at entry 51 of term 2. */
 function follower(options: NodeOptions = {}): NodeState {

@@ -1,9 +1,9 @@
 import type { ServerID } from '../../configuration.ts';
 import { RaftError } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
-import { type NodeState, termOf } from '../new-node.ts';
+import { type NodeState, termOf } from '../node-state.ts';
 import { sendSnapshot } from '../replication/replication.ts';
-import type { Progress } from '../state.ts';
+import type { Progress } from '../state-parts.ts';
 
 /** Only the text of an error reaches the leader, which reads the term that follows these words. */
 function wordsBeforeTerm(id: ServerID): string {

@@ -2,8 +2,8 @@ import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { codeOf, RaftError } from '../../errors.ts';
 import type { Now } from '../input.ts';
-import type { NodeState } from '../new-node.ts';
-import { MAX_FAILURE_SCALE } from '../timeouts.ts';
+import type { NodeState } from '../node-state.ts';
+import { MAX_FAILURE_SCALE } from '../timers.ts';
 
 /** Longest pause before another snapshot of the same leader is accepted. */
 const MAX_PAUSE_MS = 60_000;

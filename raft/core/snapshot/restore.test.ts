@@ -29,7 +29,7 @@ import {
 import { LogType } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../new-node.ts';
+import type { NodeState } from '../node-state.ts';
 
 const REQUEST_ID = 7;
 const META = { version: 1, index: 50, size: 100 };

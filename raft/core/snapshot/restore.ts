@@ -9,12 +9,12 @@ import { LogType } from '../../ports/log.ts';
 import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';
 import type { Effects } from '../effect.ts';
 import type { RestoredMeta } from '../input.ts';
-import { dropLog } from '../membership/configurations.ts';
-import { lastIndexOf, type NodeState } from '../new-node.ts';
+import { dropLog } from '../membership/configuration-entries.ts';
+import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { askQuorum } from '../read/verify-leader.ts';
 import { dispatch } from '../replication/proposal.ts';
 import type { Rule } from '../rule.ts';
-import type { Leadership } from '../state.ts';
+import type { Leadership } from '../state-parts.ts';
 
 function validateRestore(node: NodeState, { version }: RestoredMeta): Error | null {
   const { leadership, configurations } = node;

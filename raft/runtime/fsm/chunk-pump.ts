@@ -3,12 +3,12 @@ import type { HeldReader } from '../../../internal/held-reader.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
-import type { NewSnapshot } from '../../core/state.ts';
+import type { NewSnapshot } from '../../core/state-parts.ts';
 import { asError, ErrRaftShutdown, RaftError } from '../../errors.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
-import { silenceLimitMs } from '../self.ts';
+import { silenceLimitMs } from '../time-limits.ts';
 
 const SENDER = 'the sender of a snapshot';
 

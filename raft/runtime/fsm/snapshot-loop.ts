@@ -1,8 +1,8 @@
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
-import { lastIndexOf } from '../../core/new-node.ts';
-import type { NewSnapshot } from '../../core/state.ts';
-import { randomTimeoutMs } from '../../core/timeouts.ts';
+import { lastIndexOf } from '../../core/node-state.ts';
+import type { NewSnapshot } from '../../core/state-parts.ts';
+import { randomTimeoutMs } from '../../core/timers.ts';
 import {
   asError,
   ErrNothingNewToSnapshot,
@@ -24,7 +24,7 @@ type SnapshotConfiguration = Pick<
 >;
 
 /** The future of a snapshot that a user requested. */
-export class TakenSnapshot extends SettableFuture<void> implements SnapshotFuture {
+export class UserSnapshotFuture extends SettableFuture<void> implements SnapshotFuture {
   #open: (() => Promise<OpenSnapshot>) | null = null;
 
   taken(open: () => Promise<OpenSnapshot>): void {
@@ -50,7 +50,7 @@ export class SnapshotLoop {
   readonly #onTaken: (index: number, term: number) => void;
   #timer: TimerHandle | null = null;
   #tail: Promise<void> = Promise.resolve();
-  readonly #asked = new Set<TakenSnapshot>();
+  readonly #asked = new Set<UserSnapshotFuture>();
   #stopped = false;
 
   /** @param onTaken called when a snapshot was written: the main lane may compact the log */
@@ -74,8 +74,8 @@ export class SnapshotLoop {
   }
 
   /** Takes a snapshot after those in progress. */
-  take(upTo?: EffectOf<'takeSnapshot'>): TakenSnapshot {
-    const future = new TakenSnapshot();
+  take(upTo?: EffectOf<'takeSnapshot'>): UserSnapshotFuture {
+    const future = new UserSnapshotFuture();
     if (this.#stopped) {
       future.fail(ErrRaftShutdown);
       return future;
@@ -90,7 +90,7 @@ export class SnapshotLoop {
     if (this.#asked.size === 0) this.take(upTo);
   }
 
-  async #answer(future: TakenSnapshot, upTo?: EffectOf<'takeSnapshot'>): Promise<void> {
+  async #answer(future: UserSnapshotFuture, upTo?: EffectOf<'takeSnapshot'>): Promise<void> {
     const { node, parts } = this.#context;
     try {
       const id = await this.#takeSnapshot(upTo);

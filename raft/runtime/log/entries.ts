@@ -1,7 +1,7 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { isRangeReading, type Log, type LogStore } from '../../ports/log.ts';
-import { LIMITS, type Limits } from '../limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
 import { LogSize } from './log-size.ts';
 import type { Watchdog } from './watchdog.ts';
 
@@ -47,7 +47,7 @@ export function firstOf(
 export class Entries {
   readonly #store: LogStore;
   readonly #watchdog: Watchdog | null;
-  readonly #limits: Limits;
+  readonly #limits: NodeLimits;
   readonly #recent = new RingBuffer<Log>(1024);
   /** The size of the whole log, not only of the part in memory. */
   readonly size: LogSize;
@@ -55,7 +55,7 @@ export class Entries {
   #bytes = 0;
 
   /** @param watchdog watches every asynchronous read */
-  constructor(store: LogStore, watchdog: Watchdog | null = null, limits = LIMITS) {
+  constructor(store: LogStore, watchdog: Watchdog | null = null, limits = NODE_LIMITS) {
     this.#store = store;
     this.#watchdog = watchdog;
     this.#limits = limits;

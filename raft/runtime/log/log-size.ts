@@ -1,4 +1,4 @@
-import { LIMITS, type Limits } from '../limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
 
 /** The end of a section of about `logMarkBytes` in the log. */
 interface Mark {
@@ -15,9 +15,9 @@ export class LogSize {
   #marks: Mark[] = [];
   /** Bytes of all entries that were appended since the process started. */
   bytes = 0;
-  readonly #limits: Limits;
+  readonly #limits: NodeLimits;
 
-  constructor(limits = LIMITS) {
+  constructor(limits = NODE_LIMITS) {
     this.#limits = limits;
   }
 

@@ -1,6 +1,6 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Log } from '../../ports/log.ts';
-import type { Limits } from '../limits.ts';
+import type { NodeLimits } from '../node-limits.ts';
 import { type Entries, firstOf } from './entries.ts';
 
 const NONE: readonly Log[] = [];
@@ -15,7 +15,7 @@ export class ReadAhead {
   #logs = NONE;
   #next = 0;
 
-  constructor(entries: Entries, { readAheadEntries }: Pick<Limits, 'readAheadEntries'>) {
+  constructor(entries: Entries, { readAheadEntries }: Pick<NodeLimits, 'readAheadEntries'>) {
     this.#entries = entries;
     this.#maxEntries = readAheadEntries;
   }

@@ -2,12 +2,12 @@ import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { ServerID } from '../../configuration.ts';
 import { combineAppends } from '../../core/effect.ts';
-import type { ClusterID, Vote } from '../../core/state.ts';
+import type { ClusterID, Vote } from '../../core/state-parts.ts';
 import { RaftError, wrapError } from '../../errors.ts';
 import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
   isAtomicStable,
-  KEY_CATCH_UP_INDEX,
+  KEY_CAMPAIGN_INDEX,
   KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
@@ -15,12 +15,12 @@ import {
   writeIdentity,
 } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
-import { diskLimitMs } from '../self.ts';
+import { diskLimitMs } from '../time-limits.ts';
 import { sizeOf } from './entries.ts';
 import { timedOut, Watchdog, type Watched } from './watchdog.ts';
 
 /** A write in the queue. */
-interface Job {
+interface WriteJob {
   /** A description, for errors about later work that had to wait for it. */
   readonly what: string;
   /** Set only for appends: later ones are combined with it while it waits. */
@@ -39,8 +39,8 @@ export class StoreWriter {
   readonly #context: NodeContext;
   /** Watches the write in progress; it may also watch reads of the same disk. */
   readonly watchdog: Watchdog;
-  readonly #queue = new RingBuffer<Job>();
-  #active: Job | null = null;
+  readonly #queue = new RingBuffer<WriteJob>();
+  #active: WriteJob | null = null;
   #watched: Watched | null = null;
   #failure: Error | null = null;
   #durableIndex: number;
@@ -143,9 +143,9 @@ export class StoreWriter {
   }
 
   /** Saves the index that this server must reach before it may campaign. */
-  persistCatchUpIndex(index: number): Promise<void> {
+  persistCampaignIndex(index: number): Promise<void> {
     const { stable } = this.#context.parts;
-    return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CATCH_UP_INDEX, index));
+    return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CAMPAIGN_INDEX, index));
   }
 
   /** Saves that a snapshot is committed. Nothing waits for it; a failure stops the node. */
@@ -237,14 +237,14 @@ export class StoreWriter {
   }
 
   /** Alternates between compaction and the queue, so that neither waits for ever. */
-  #takeTurn(): Job | undefined {
+  #takeTurn(): WriteJob | undefined {
     const compaction = this.#compactedLast ? undefined : this.#compactionJob();
     const job = compaction ?? this.#queue.shift() ?? this.#compactionJob();
     this.#compactedLast = job?.what === 'compactLog';
     return job;
   }
 
-  async #perform(job: Job, watched: Watched): Promise<void> {
+  async #perform(job: WriteJob, watched: Watched): Promise<void> {
     let error: Error | null = null;
     try {
       await job.perform();
@@ -260,7 +260,7 @@ export class StoreWriter {
     if (this.#active === null) for (const wake of this.#idleWaiters.splice(0)) wake();
   }
 
-  #finish(job: Job): void {
+  #finish(job: WriteJob): void {
     if (job.entries !== null) {
       for (const entry of job.entries) this.#pendingBytes -= sizeOf(entry);
       this.#durableIndex = job.entries.at(-1)?.index ?? this.#durableIndex;
@@ -269,7 +269,7 @@ export class StoreWriter {
   }
 
   /** The next chunk of the compaction, if any. */
-  #compactionJob(): Job | undefined {
+  #compactionJob(): WriteJob | undefined {
     const upTo = this.#compactTo;
     if (upTo === 0) return undefined;
     const { parts, telemetry } = this.#context;
@@ -289,7 +289,7 @@ export class StoreWriter {
   }
 
   /** The first failure; `job` is the write that failed. */
-  #fail(error: Error, job: Job | null): void {
+  #fail(error: Error, job: WriteJob | null): void {
     this.close(error);
     job?.done.reject(error);
     this.#context.fail(error);

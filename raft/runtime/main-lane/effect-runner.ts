@@ -137,8 +137,8 @@ export class EffectRunner {
         return writer.persistHardState(effect.term, effect.vote);
       case 'persistClusterID':
         return writer.persistClusterID(effect.clusterID, node.self.id);
-      case 'persistCatchUpIndex':
-        return writer.persistCatchUpIndex(effect.index);
+      case 'persistCampaignIndex':
+        return writer.persistCampaignIndex(effect.index);
       case 'append':
         this.#remember(effect.entries);
         return this.#stored(writer.append(effect.entries), 'failed to append to logs');

@@ -2,7 +2,7 @@ import { checkIndex } from '../../arguments.ts';
 import { ErrRaftShutdown, RaftError } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
-import { giveUpOn, limitsOf, type Timeout } from '../../timeout.ts';
+import { giveUpOn, parseTimeout, type Timeout } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import { CoalescedRequest } from './coalesced-request.ts';
@@ -96,7 +96,7 @@ export class LinearReader {
     timeout: Timeout,
     describe: (timeoutMs: number) => string,
   ): void {
-    const { timeoutMs, signal } = limitsOf(timeout);
+    const { timeoutMs, signal } = parseTimeout(timeout);
     if (timeoutMs > 0) {
       const limit = this.#context.clock.setTimer(timeoutMs, () => {
         future.fail(new RaftError('ERR_READ_TIMEOUT', describe(timeoutMs)));

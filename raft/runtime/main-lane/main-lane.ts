@@ -7,7 +7,7 @@ import { acceptsEntries } from '../../core/snapshot/restore.ts';
 import { stepMain } from '../../core/step.ts';
 import { asError } from '../../errors.ts';
 import type { NodeContext } from '../context.ts';
-import type { Limits } from '../limits.ts';
+import type { NodeLimits } from '../node-limits.ts';
 import { type EffectRunner, LazyNow } from './effect-runner.ts';
 import { EntryProposal, type Turn } from './entry-proposal.ts';
 import type { NodeTimers } from './node-timers.ts';
@@ -29,7 +29,7 @@ export class MainLane {
   readonly #effectRunner: EffectRunner;
   readonly #timers: NodeTimers;
   readonly #hasRoom: () => boolean;
-  readonly #limits: Limits;
+  readonly #limits: NodeLimits;
   readonly #inbox = new RingBuffer<MainInput>(64);
   readonly #proposals: RequestQueue<EntryProposal>;
   readonly #changes: RequestQueue<ChangeRequest>;

@@ -1,6 +1,6 @@
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { TimerRequest } from '../../core/effect.ts';
-import type { TimerName } from '../../core/timeouts.ts';
+import type { TimerName } from '../../core/timers.ts';
 import type { NodeContext } from '../context.ts';
 
 /** The timers that the core sets. Each posts its input to its own lane. */

@@ -3,7 +3,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { RequestID } from '../../core/request-id.ts';
 import { asError } from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
-import { LIMITS } from '../limits.ts';
+import { NODE_LIMITS } from '../node-limits.ts';
 
 /** Receives the answer to a request that the core knows by its ID. */
 export interface Waiter {
@@ -40,7 +40,7 @@ export class PendingReplies {
   /** Callers who share the request of another caller. */
   #others = 0;
 
-  constructor({ waiters } = LIMITS) {
+  constructor({ waiters } = NODE_LIMITS) {
     this.#maxWaiters = waiters;
   }
 

@@ -2,7 +2,7 @@ import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { ErrEnqueueTimeout } from '../../errors.ts';
-import { LIMITS, type Limits } from '../limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
 
 /** A request in the queue. */
 export interface QueuedRequest {
@@ -21,7 +21,7 @@ export interface QueuedRequest {
  */
 export class RequestQueue<T extends QueuedRequest> {
   readonly #clock: Clock;
-  readonly #limits: Limits;
+  readonly #limits: NodeLimits;
   /** With cancelled requests, which are removed later. */
   readonly #requests = new RingBuffer<T>();
   /** Requests that still wait. Read-only. */
@@ -32,7 +32,7 @@ export class RequestQueue<T extends QueuedRequest> {
   /** The earliest deadline in the queue; 0 for none. May be too early, never too late. */
   #earliestMs = 0;
 
-  constructor(clock: Clock, limits = LIMITS) {
+  constructor(clock: Clock, limits = NODE_LIMITS) {
     this.#clock = clock;
     this.#limits = limits;
     this.#timer = new DeadlineTimer(clock, () => {

@@ -30,7 +30,7 @@ import type { AddVoterOptions } from '../../node.ts';
 import { LogType } from '../../ports/log.ts';
 import type { PeerName } from '../../ports/transport.ts';
 import { RaftState } from '../../state.ts';
-import { abortedBy, giveUpOn, limitsOf, type Timeout } from '../../timeout.ts';
+import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../timeout.ts';
 import { validateCommand } from '../../validate-command.ts';
 import type { NodeContext } from '../context.ts';
 import type { UserRestores } from '../fsm/user-restore.ts';
@@ -57,7 +57,7 @@ export class Requests {
   propose<Response>({ type, data, extensions }: Proposal, timeout: Timeout): EntryFuture<Response> {
     const { instruments } = this.#context.telemetry;
     instruments[type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply'].add(1);
-    const { timeoutMs, signal } = limitsOf(timeout);
+    const { timeoutMs, signal } = parseTimeout(timeout);
     const future = new EntryFuture<Response>();
     const { fsm, config } = this.#context.parts;
     if (type === LogType.LogCommand) {
@@ -96,7 +96,7 @@ export class Requests {
     checkName('id', change.serverID);
     checkName('address', change.serverAddress);
     checkIndex('prevIndex', change.prevIndex);
-    const { timeoutMs, signal } = limitsOf(timeout);
+    const { timeoutMs, signal } = parseTimeout(timeout);
     const { node, pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>();
     this.#main.flush(); // The node may stop during this call.
@@ -206,7 +206,7 @@ export class Requests {
   /** Requests a user restore; `meta` was validated before. */
   restore(meta: RestoredMeta, reader: AsyncIterable<Uint8Array>, timeout: Timeout): Future {
     this.#context.telemetry.instruments['raft.restore'].add(1);
-    const { timeoutMs, signal } = limitsOf(timeout);
+    const { timeoutMs, signal } = parseTimeout(timeout);
     const { pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>();
     this.#main.flush(); // The node may stop during this call.

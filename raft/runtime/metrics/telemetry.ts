@@ -18,7 +18,7 @@ import {
   supportsMeter,
   type WithMeter,
 } from '../../ports/metrics.ts';
-import type { Parts } from '../self.ts';
+import type { Parts } from '../parts.ts';
 import { harmlessMeter } from './harmless-meter.ts';
 import { ProposalLog, type ProposalTimes } from './proposal-log.ts';
 import { SATURATION_INTERVAL_MS, Saturation } from './saturation.ts';

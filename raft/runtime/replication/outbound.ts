@@ -1,5 +1,5 @@
 import type { EffectOf } from '../../core/effect.ts';
-import type { Outcome } from '../../core/input.ts';
+import type { RPCOutcome } from '../../core/input.ts';
 import { codeOf, RaftError } from '../../errors.ts';
 import {
   type RequestPreVoteRequest,
@@ -23,7 +23,7 @@ const NO_PRE_VOTES = new RaftError(
 );
 
 /** True when the connection was closed instead of a reply. */
-function isHungUp({ error }: Outcome<unknown>): boolean {
+function isHungUp({ error }: RPCOutcome<unknown>): boolean {
   return codeOf(error) === 'ERR_CONNECTION_LOST';
 }
 
@@ -80,7 +80,7 @@ export class Outbound {
   #preVote(
     { id, address }: PeerName,
     request: RequestPreVoteRequest,
-  ): Promise<Outcome<RequestPreVoteResponse>> {
+  ): Promise<RPCOutcome<RequestPreVoteResponse>> {
     const trans = this.#trans;
     return outcomeOf(async () => {
       if (supportsPreVote(trans)) return trans.requestPreVote(id, address, request);

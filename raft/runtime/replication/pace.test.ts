@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
 import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
-import { LIMITS } from '../limits.ts';
+import { NODE_LIMITS } from '../node-limits.ts';
 import { Pace } from './pace.ts';
 
 /**
@@ -22,7 +22,7 @@ function setUp({
   const context = newContext({ node, clock: time.clock });
   const peer = peerOf(node, 'b');
   const pace = new Pace(context, peer);
-  const old = logOf(10, 1, LIMITS.requestBytes);
+  const old = logOf(10, 1, NODE_LIMITS.requestBytes);
   peer.sendIndex = 11;
   if (isJoining) peer.joining = 'filling';
   let went = 0;
@@ -53,7 +53,7 @@ it('pauses for 50 ms after a part of the old entries', async () => {
 });
 
 it('makes requests smaller while clients write', async () => {
-  const { requestBytes } = LIMITS;
+  const { requestBytes } = NODE_LIMITS;
   const writing = setUp();
   expect(writing.pace.requestBytes).toBe(requestBytes);
   await writing.sendPart();
@@ -77,7 +77,7 @@ it('waits for the replies to all requests of a part', async () => {
 
 it('pauses when it has sent 1.1 times what the log has grown since the last pause', async () => {
   const { sendPart, went } = setUp();
-  await sendPart(1.9 * LIMITS.requestBytes);
+  await sendPart(1.9 * NODE_LIMITS.requestBytes);
   await sendPart();
   expect(went()).toBe(2);
   await sendPart();
@@ -87,7 +87,7 @@ it('pauses when it has sent 1.1 times what the log has grown since the last paus
 it.each([
   ['nothing is committed meanwhile', { commits: 0 }],
   ['a majority needs the follower', { commitIndex: 5 }],
-  ['the log grows too fast', { growth: LIMITS.requestBytes }],
+  ['the log grows too fast', { growth: NODE_LIMITS.requestBytes }],
   ['the entries are in memory', { inMemory: true }],
   ['the server is being added', { isJoining: true }],
 ])('does not pause when %s', async (_when, options) => {

@@ -1,5 +1,5 @@
 import type { TimerHandle } from '../../../internal/time/clock.ts';
-import type { Progress } from '../../core/state.ts';
+import type { Progress } from '../../core/state-parts.ts';
 import type { Log } from '../../ports/log.ts';
 import type { NodeContext } from '../context.ts';
 import { sizeOf } from '../log/entries.ts';

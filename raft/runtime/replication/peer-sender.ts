@@ -2,8 +2,8 @@ import { isPromiseLike } from '../../../internal/deferred.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
 import type { EffectOf } from '../../core/effect.ts';
-import type { Outcome } from '../../core/input.ts';
-import type { Progress } from '../../core/state.ts';
+import type { RPCOutcome } from '../../core/input.ts';
+import type { Progress } from '../../core/state-parts.ts';
 import {
   asError,
   ErrLogNotFound,
@@ -23,7 +23,7 @@ import { Pace } from './pace.ts';
 type SendAppend = EffectOf<'sendAppend'>;
 
 /** Handles the reply to one request. */
-type TakeAnswer = (outcome: Outcome<AppendEntriesResponse>) => void;
+type TakeAnswer = (outcome: RPCOutcome<AppendEntriesResponse>) => void;
 
 /** A pipeline and the handlers of its replies, in the order of the requests. */
 interface OpenPipeline {

@@ -1,8 +1,8 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
-import type { Outcome } from '../../core/input.ts';
-import type { Progress } from '../../core/state.ts';
+import type { RPCOutcome } from '../../core/input.ts';
+import type { Progress } from '../../core/state-parts.ts';
 import { asError, DAMAGE_ADVICE, isDamage, RaftError } from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
@@ -25,7 +25,7 @@ export class SnapshotSender {
     const { parts, node, clock } = this.#context;
     const sentAtMs = clock.monotonicMs();
     let index = 0;
-    const answered = (outcome: Outcome<InstallSnapshotResponse>): void =>
+    const answered = (outcome: RPCOutcome<InstallSnapshotResponse>): void =>
       this.#context.stepPeer({
         kind: 'snapshotReply',
         peer,

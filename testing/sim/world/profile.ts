@@ -1,6 +1,6 @@
 import type { Random } from '../../../internal/random.ts';
 import { type Config, DEFAULT_MAX_COMMAND_BYTES, defaultConfig } from '../../../raft/config.ts';
-import type { Limits } from '../../../raft/runtime/limits.ts';
+import type { NodeLimits } from '../../../raft/runtime/node-limits.ts';
 import { TRANSPORT_LIMITS } from '../../../transport/transport-limits.ts';
 import type { DiskSpeed } from '../disk/disk.ts';
 import type { DelaySpread } from '../network/network.ts';
@@ -80,7 +80,7 @@ export interface Profile {
   /** Nodes talk through `NetworkTransport` over byte streams, else through whole messages. */
   readonly realTransport: boolean;
   /** How much a node holds or moves at once. */
-  readonly limits: Limits;
+  readonly limits: NodeLimits;
   /** `maxBytes` of a node's `NetworkTransport`. */
   readonly transportBytes: number;
   /** Bytes of a snapshot that are written and read at once. */

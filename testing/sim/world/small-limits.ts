@@ -1,5 +1,5 @@
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { LIMITS, type Limits } from '../../../raft/runtime/limits.ts';
+import { NODE_LIMITS, type NodeLimits } from '../../../raft/runtime/node-limits.ts';
 import { TRANSPORT_LIMITS, type TransportLimits } from '../../../transport/transport-limits.ts';
 import { oneOf } from './one-of.ts';
 
@@ -7,7 +7,7 @@ import { oneOf } from './one-of.ts';
 export type Ranges<Names extends string> = Readonly<Record<Names, readonly [number, number]>>;
 
 /** What limits are drawn from, lowest and highest: a run of two seconds reaches them. */
-const ranges: Ranges<keyof Limits> = {
+const ranges: Ranges<keyof NodeLimits> = {
   waitingRequests: [1, 12],
   waitingBytes: [1, 600],
   waiters: [1, 8],
@@ -57,8 +57,8 @@ export function drawSmall<All extends object>(
 }
 
 /** Draws the limits of a node. */
-export function drawLimits(random: Random): Limits {
-  return drawSmall(random, LIMITS, ranges);
+export function drawLimits(random: Random): NodeLimits {
+  return drawSmall(random, NODE_LIMITS, ranges);
 }
 
 /** Share of the runs in which a transport may hold its usual number of bytes. */

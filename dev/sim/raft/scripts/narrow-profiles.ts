@@ -1,5 +1,5 @@
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../../../raft/config.ts';
-import { LIMITS } from '../../../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../../../raft/runtime/node-limits.ts';
 import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';
 
@@ -262,7 +262,7 @@ export const LONG_FILES: Partial<Profile> = {
   segmentBytes: 1 << 20,
   paddingBytes: 9_000,
   maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES,
-  limits: LIMITS,
+  limits: NODE_LIMITS,
   proposalsPerSecond: 150,
   snapshotThreshold: 1_000_000,
   workEveryMs: 100_000,

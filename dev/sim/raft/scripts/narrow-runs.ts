@@ -1,5 +1,5 @@
 import { seededRandom } from '../../../../internal/random.ts';
-import { LIMITS } from '../../../../raft/runtime/limits.ts';
+import { NODE_LIMITS } from '../../../../raft/runtime/node-limits.ts';
 import type { FaultKind } from '../../../../testing/sim/faults/fault-kinds.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';
@@ -132,7 +132,7 @@ const slowMachines = scripted(
     spares: 0,
     applyMs: 10,
     workEveryMs: 100_000,
-    limits: LIMITS,
+    limits: NODE_LIMITS,
     maxAppendEntries: 64,
   },
   transferBackAndForth,
@@ -147,7 +147,7 @@ const damagedLogs = scripted(
 const largeState = scripted(
   {
     ...SNAPSHOTS,
-    limits: LIMITS,
+    limits: NODE_LIMITS,
     maxAppendEntries: 64,
     transportBytes: 3000,
     chunkBytes: 300,
