@@ -3,7 +3,7 @@
  * condition "browser", which bundlers set. What runs in a page is the same code as in Node.js; the
  * rest fails with an error that says what to use instead.
  */
-import { RaftError } from './raft/errors.ts';
+import { RaftError } from './internal/raft-error.ts';
 
 export { GossipError } from './gossip/wire/errors.ts';
 export { isLoggerLike, named } from './internal/log/logger.ts';

@@ -45,6 +45,7 @@ import { msgpackCodec } from './snapshot/msgpack-codec.ts';
 export { Channel, ChannelClosedError } from './internal/channel.ts';
 export type { LineOutput } from './internal/log/line-logger.ts';
 export { type LogFields, type Logger, type LogLevel, silentLogger } from './internal/log/logger.ts';
+export { RaftError, type RaftErrorCode } from './internal/raft-error.ts';
 export { type Random, seededRandom, systemRandom } from './internal/random.ts';
 export { type Clock, systemClock, type TimerHandle } from './internal/time/clock.ts';
 export { Timestamp } from './internal/time/timestamp.ts';
@@ -85,7 +86,6 @@ export {
   ErrRaftShutdown,
   ErrTransportShutdown,
   ErrUnsupportedProtocol,
-  RaftError,
 } from './raft/errors.ts';
 export type {
   ApplyFuture,

@@ -1,6 +1,7 @@
 import { checkMethods } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { checkParts } from '../raft/arguments.ts';
 import {
@@ -10,7 +11,7 @@ import {
   serverOf,
   votersOf,
 } from '../raft/configuration.ts';
-import { ErrNotLeader, RaftError } from '../raft/errors.ts';
+import { ErrNotLeader } from '../raft/errors.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { ObservationSink } from '../raft/observation.ts';
 import { RaftState } from '../raft/state.ts';

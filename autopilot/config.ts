@@ -1,4 +1,4 @@
-import { RaftError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
 
 /** What autopilot may do, and when a server counts as healthy. Go: `Config`. */
 export interface AutopilotConfig {

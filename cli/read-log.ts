@@ -1,8 +1,9 @@
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { decodeConfiguration } from '../raft/configuration-codec.ts';
-import { asError, codeOf, RaftError } from '../raft/errors.ts';
+import { asError, codeOf } from '../raft/errors.ts';
 import { LogType } from '../raft/ports/log.ts';
 import { checkNothingLost, STORE_FORMATS } from '../store/data-files.ts';
 import {

@@ -1,6 +1,7 @@
 import { crc32 } from '../internal/checksum/crc32.ts';
 import type { Logger } from '../internal/log/logger.ts';
-import { asError, RaftError, wrapError } from './errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { asError, wrapError } from './errors.ts';
 import { type Log, logTypeToString } from './ports/log.ts';
 
 /** The format of {@link nameOfEntry}. */

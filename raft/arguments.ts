@@ -1,7 +1,7 @@
 import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { checkMethods, describe, throwInvalid } from '../internal/checks.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { Configuration, MAX_SERVERS, type Server, ServerSuffrage } from './configuration.ts';
-import { RaftError } from './errors.ts';
 
 /** The error for a user's store that returned something impossible. */
 export function invalidAnswer(call: string, expected: string, answer: unknown): RaftError {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { silentLogger } from '../internal/log/logger.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { systemRandom } from '../internal/random.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { type Config, clockOf, defaultConfig, randomOf, validateConfig } from './config.ts';
-import { RaftError } from './errors.ts';
 import { silentMeter } from './ports/metrics.ts';
 
 function config(changes: Partial<Config> = {}): Config {

@@ -6,13 +6,13 @@ import type { LineOutput } from '../internal/log/line-logger.ts';
 import { type Logger, type LogLevel, logLevels, silentLogger } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { type Random, systemRandom } from '../internal/random.ts';
 import { type Clock, hasFakeTimers, systemClock } from '../internal/time/clock.ts';
 import { formatDuration } from '../internal/time/duration.ts';
 import { isEntryName } from './apply-failure.ts';
 import { nameFault } from './arguments.ts';
 import type { ServerID } from './configuration.ts';
-import { RaftError } from './errors.ts';
 import { type ProtocolVersion, ProtocolVersionMax } from './ports/messages.ts';
 import { isMeter, type Meter } from './ports/metrics.ts';
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { RaftError } from '../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from './configuration.ts';
 import {
   decodeConfiguration,
@@ -6,7 +7,6 @@ import {
   encodeConfiguration,
   encodePeers,
 } from './configuration-codec.ts';
-import { RaftError } from './errors.ts';
 
 const peers = {
   encodePeer: (_id: string, address: string) => new TextEncoder().encode(address),

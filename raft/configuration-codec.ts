@@ -3,6 +3,7 @@ import { Decoder } from '../internal/msgpack/decode.ts';
 import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
 import { type Draft, type Field, name, Struct } from '../internal/msgpack/struct.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { serversOf } from './arguments.ts';
 import {
   Configuration,
@@ -11,7 +12,6 @@ import {
   type ServerID,
   ServerSuffrage,
 } from './configuration.ts';
-import { RaftError } from './errors.ts';
 
 /** A configuration with more servers counts as damaged. */
 const MAX_SERVERS = 65_536;

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../dev/fixtures/fast-check.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import {
   ConfigurationChangeCommand as Command,
   Configuration,
@@ -18,7 +19,6 @@ import {
   serverSuffrageToString,
   votersOf,
 } from './configuration.ts';
-import { RaftError } from './errors.ts';
 
 const { Voter, Nonvoter, Staging } = ServerSuffrage;
 

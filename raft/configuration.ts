@@ -1,4 +1,4 @@
-import { RaftError } from './errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
 
 /** Maximum number of servers in a new configuration. */
 export const MAX_SERVERS = 1000;

@@ -1,6 +1,4 @@
-import { RaftError } from '../internal/raft-error.ts';
-
-export { RaftError };
+import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 
 /** The last copy thrown of each constant. An `Error` formats its stack only when it is read. */
 const lastThrown = new WeakMap<Error, Error>();
@@ -9,7 +7,7 @@ const lastThrown = new WeakMap<Error, Error>();
  * A frozen error that is created once, so returning it is cheap. Its stack is that of the last
  * caller to which it was thrown, which helps to find an uncaught error.
  */
-function singleton(code: string, message: string): RaftError {
+function singleton(code: RaftErrorCode, message: string): RaftError {
   const error = new RaftError(code, message);
   const stack = (): string => {
     const frames = lastThrown.get(error)?.stack?.split('\n') ?? [];
@@ -114,7 +112,7 @@ export function isKeyNotFound(error: unknown): boolean {
   return error === ErrKeyNotFound || (error instanceof Error && error.message === 'not found');
 }
 
-const DAMAGE: ReadonlySet<string> = new Set([
+const DAMAGE: ReadonlySet<string> = new Set<RaftErrorCode>([
   'ERR_STORE_CORRUPT',
   'ERR_STORE_VERSION',
   'ERR_SNAPSHOT_CORRUPT',
@@ -139,15 +137,23 @@ export function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : '';
 }
 
+/** The codes of Node.js that the library tells apart. */
+type SystemErrorCode = 'ENOENT' | 'ENOTFOUND' | 'ETIMEOUT';
+
+/** True if an error has this code. Unlike with {@link codeOf}, the compiler checks the spelling. */
+export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): boolean {
+  return codeOf(error) === code;
+}
+
 /** An error with a code, whose text is that of `thrown` after what failed. */
-export function wrapError(code: string, failure: string, thrown: unknown): RaftError {
+export function wrapError(code: RaftErrorCode, failure: string, thrown: unknown): RaftError {
   const cause = asError(thrown);
   return new RaftError(code, `${failure}: ${cause.message}`, { cause });
 }
 
 /** Performs one step of a longer operation; its error is that of {@link wrapError}. */
 export async function performStep<T>(
-  code: string,
+  code: RaftErrorCode,
   failure: string,
   work: () => T | PromiseLike<T>,
 ): Promise<T> {

@@ -1,3 +1,4 @@
+import { RaftError } from '../internal/raft-error.ts';
 import { SkippedEntries } from './apply-failure.ts';
 import { checkParts, serversOf } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
@@ -5,7 +6,7 @@ import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state-parts.ts';
-import { codeOf, performStep, RaftError, wrapError } from './errors.ts';
+import { hasCode, performStep, wrapError } from './errors.ts';
 import { checkSnapshot, type FSM } from './ports/fsm.ts';
 import { type Log, type LogStore, LogType, type MaybePromise } from './ports/log.ts';
 import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './ports/snapshot.ts';
@@ -63,7 +64,7 @@ async function replay(
   const last = await step('failed to find last log', () => logs.lastIndex());
   const stored = await readTermIndex(logs, from.index);
   const terms = await logAfter(snapshot, stored, snaps).catch((thrown: unknown) => {
-    if (codeOf(thrown) === 'ERR_STATE_DAMAGED') throw thrown;
+    if (hasCode(thrown, 'ERR_STATE_DAMAGED')) throw thrown;
     throw wrapError('ERR_RECOVER', 'failed to list snapshots', thrown);
   });
   // The log conflicts with the snapshot, which was about to replace it when the node crashed.

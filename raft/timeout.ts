@@ -1,7 +1,7 @@
 import { onAbort } from '../internal/abort.ts';
 import { describe } from '../internal/checks.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { checkTimeout } from './arguments.ts';
-import { RaftError } from './errors.ts';
 
 /**
  * How long a call may wait, and a signal that ends the wait early. A command may still take effect

@@ -1,5 +1,6 @@
+import { RaftError } from '../internal/raft-error.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from './config.ts';
-import { RaftError, wrapError } from './errors.ts';
+import { wrapError } from './errors.ts';
 import { type FSM, isCheckingFSM } from './ports/fsm.ts';
 import type { Log } from './ports/log.ts';
 

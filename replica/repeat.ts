@@ -1,7 +1,8 @@
 import { onAbort } from '../internal/abort.ts';
 import { newDeferred } from '../internal/deferred.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../internal/time/clock.ts';
-import { asError, RaftError } from '../raft/errors.ts';
+import { asError } from '../raft/errors.ts';
 import { abortedBy, parseTimeout, type Timeout } from '../raft/timeout.ts';
 
 /** How long {@link repeat} goes on. */

@@ -2,6 +2,7 @@ import { onAbort } from '../internal/abort.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { isWithin } from '../internal/time/wait.ts';
@@ -13,7 +14,7 @@ import {
   type ServerID,
   serverOf,
 } from '../raft/configuration.ts';
-import { asError, ErrLeadershipTransferInProgress, RaftError } from '../raft/errors.ts';
+import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';

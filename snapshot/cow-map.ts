@@ -1,4 +1,4 @@
-import { RaftError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
 
 /** Old values are spread over this many maps, so that growing one does not block the event loop. */
 const PAGES = 512;

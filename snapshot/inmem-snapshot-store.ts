@@ -1,6 +1,6 @@
+import { RaftError } from '../internal/raft-error.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import type { Configuration } from '../raft/configuration.ts';
-import { RaftError } from '../raft/errors.ts';
 import type {
   OpenSnapshot,
   ReadableSnapshotSink,

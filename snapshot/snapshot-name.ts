@@ -1,5 +1,5 @@
+import { RaftError } from '../internal/raft-error.ts';
 import { encodePeers } from '../raft/configuration-codec.ts';
-import { RaftError } from '../raft/errors.ts';
 import { type SnapshotMeta, SnapshotVersionMax } from '../raft/ports/snapshot.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 

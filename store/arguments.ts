@@ -1,4 +1,4 @@
-import { RaftError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import type { Log } from '../raft/ports/log.ts';
 
 /** Throws for an invalid argument. */

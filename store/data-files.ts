@@ -1,7 +1,8 @@
 import { access, constants, open, readdir, stat, statfs, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncDirectory as syncNames } from '../internal/files/sync-directory.ts';
-import { codeOf, RaftError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
 import { checkPages } from './lmdb/lmdb-check.ts';
 import { readMeta } from './lmdb/lmdb-pages.ts';
@@ -24,7 +25,7 @@ function foreign(file: string, detail: string): RaftError {
 
 /** Null for a file that does not exist. Any other error says nothing about what is there. */
 function nullIfMissing(error: unknown): null {
-  if (codeOf(error) === 'ENOENT') return null;
+  if (hasCode(error, 'ENOENT')) return null;
   throw error;
 }
 

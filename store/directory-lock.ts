@@ -6,7 +6,7 @@ import { type FileHandle, open, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pid } from 'node:process';
-import { RaftError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
 
 /** The lock file, which also identifies the owner. */
 export const OWNER_FILE = 'owner';

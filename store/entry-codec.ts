@@ -1,7 +1,8 @@
 import { copyBytes } from '../internal/bytes.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
-import { DAMAGE_ADVICE, RaftError } from '../raft/errors.ts';
+import { DAMAGE_ADVICE } from '../raft/errors.ts';
 import { isLogType, type Log, logTypeToString } from '../raft/ports/log.ts';
 
 /** Version of the layout below; `docs/formats.md` has the table. */

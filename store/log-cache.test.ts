@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
-import { ErrLogNotFound, RaftError } from '../raft/errors.ts';
+import { ErrLogNotFound } from '../raft/errors.ts';
 import {
   isMonotonicStore,
   isRangeReading,

@@ -1,5 +1,6 @@
+import { RaftError } from '../internal/raft-error.ts';
 import { checkParts } from '../raft/arguments.ts';
-import { asError, RaftError } from '../raft/errors.ts';
+import { asError } from '../raft/errors.ts';
 import {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,

@@ -1,11 +1,12 @@
 import { readFile } from 'node:fs/promises';
+import { RaftError } from '../internal/raft-error.ts';
 import {
   Configuration,
   checkConfiguration,
   type Server,
   ServerSuffrage,
 } from '../raft/configuration.ts';
-import { RaftError, wrapError } from '../raft/errors.ts';
+import { wrapError } from '../raft/errors.ts';
 
 function malformed(what: string, expected: string, got: unknown): RaftError {
   const shown = typeof got === 'string' ? got : (JSON.stringify(got) ?? String(got));

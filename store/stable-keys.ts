@@ -1,5 +1,6 @@
 import { utf8ToString } from '../internal/bytes.ts';
-import { asError, codeOf, ErrKeyNotFound, RaftError, wrapError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { asError, ErrKeyNotFound, hasCode, wrapError } from '../raft/errors.ts';
 import type { Log } from '../raft/ports/log.ts';
 import { type Meter, silentMeter, type WithMeter } from '../raft/ports/metrics.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
@@ -118,7 +119,7 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
       throw wrapError('ERR_STORE_FAILED', failure, this.#failure);
     });
     this.#lastWrite = write.catch((thrown: unknown) => {
-      if (codeOf(thrown) !== 'ERR_INVALID_ARGUMENT') this.#failure ??= asError(thrown);
+      if (!hasCode(thrown, 'ERR_INVALID_ARGUMENT')) this.#failure ??= asError(thrown);
     });
     return write;
   }

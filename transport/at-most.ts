@@ -1,4 +1,4 @@
-import { RaftError } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
 
 /**
  * The chunks of `data`; fails with a `RaftError` (`ERR_SNAPSHOT_SIZE`) before a chunk that would

@@ -1,11 +1,12 @@
 import { copyBytes, utf8, utf8ToString } from '../internal/bytes.ts';
 import type { Channel } from '../internal/channel.ts';
 import { checkMethods, checkString } from '../internal/checks.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock, type TimerHandle } from '../internal/time/clock.ts';
 import { checkTimeout } from '../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import { ErrPipelineShutdown, ErrTransportShutdown, RaftError } from '../raft/errors.ts';
+import { ErrPipelineShutdown, ErrTransportShutdown } from '../raft/errors.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,

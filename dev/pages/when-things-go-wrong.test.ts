@@ -10,11 +10,10 @@ const product = sources.filter(({ path }) =>
 );
 
 it('every error code has an entry, and every entry is of a code', () => {
-  const codes = product.flatMap(({ text }) => text.match(/(?<=')ERR_[A-Z0-9_]+(?=')/g) ?? []);
-  // The beginning of several codes, by which the source tells the errors of stores.
-  const known = new Set(codes.filter((code) => code !== 'ERR_STORE'));
+  const ofRaftError = readText('internal/raft-error.ts').match(/(?<=\| ')ERR_\w+/g) ?? [];
+  const known = [...ofRaftError, 'ERR_ASSERTION', 'ERR_CHANNEL_CLOSED', 'ERR_MSGPACK'];
   const entries = [...page.matchAll(/^\| `(ERR_[A-Z0-9_]+)` \|/gm)].map(([, code]) => code);
-  expect(entries.toSorted()).toEqual([...known].toSorted());
+  expect(entries.toSorted()).toEqual(known.toSorted());
 });
 
 it('every row of a table has as many cells as its heading', () => {

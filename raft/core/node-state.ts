@@ -1,9 +1,9 @@
 import { AssertionError } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import type { RaftError } from '../../internal/raft-error.ts';
 import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID } from '../configuration.ts';
-import type { RaftError } from '../errors.ts';
 import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import type { Candidacy } from './election/candidacy.ts';

@@ -1,3 +1,4 @@
+import type { RaftError } from '../../internal/raft-error.ts';
 import type {
   Configuration,
   ConfigurationChange,
@@ -5,7 +6,6 @@ import type {
   ServerAddress,
   ServerID,
 } from '../configuration.ts';
-import type { RaftError } from '../errors.ts';
 import type { PeerName } from '../ports/transport.ts';
 import type { Candidacy } from './election/candidacy.ts';
 import { PendingReads } from './read/pending-reads.ts';

@@ -1,7 +1,7 @@
 import { describe } from '../../internal/checks.ts';
 import { hasMethod } from '../../internal/has-method.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Configuration } from '../configuration.ts';
-import { RaftError } from '../errors.ts';
 import type { Log, MaybePromise } from './log.ts';
 import type { SnapshotSink } from './snapshot.ts';
 

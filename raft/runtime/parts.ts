@@ -1,7 +1,7 @@
 import { utf8 } from '../../internal/bytes.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Config } from '../config.ts';
 import type { CoreConfig, Self } from '../core/node-state.ts';
-import { RaftError } from '../errors.ts';
 import type { FSM } from '../ports/fsm.ts';
 import type { LogStore } from '../ports/log.ts';
 import type { SnapshotStore } from '../ports/snapshot.ts';

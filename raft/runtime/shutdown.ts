@@ -1,6 +1,6 @@
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
-import { RaftError } from '../errors.ts';
 import type { Parts } from './parts.ts';
 
 /** Stores and state machines that a stopped node still uses. */

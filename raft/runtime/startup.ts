@@ -1,3 +1,4 @@
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Config } from '../config.ts';
 import { inConfiguration } from '../configuration.ts';
 import { decodePeers } from '../configuration-codec.ts';
@@ -11,13 +12,7 @@ import {
 } from '../core/node-state.ts';
 import type { ClusterID, ProposedClusterID, Vote } from '../core/state-parts.ts';
 import { TermIndex } from '../core/term-index.ts';
-import {
-  ErrIncompatibleLogStore,
-  ErrLogNotFound,
-  performStep,
-  RaftError,
-  wrapError,
-} from '../errors.ts';
+import { ErrIncompatibleLogStore, ErrLogNotFound, performStep, wrapError } from '../errors.ts';
 import {
   type CommitTrackingLogStore,
   isCommitTracking,

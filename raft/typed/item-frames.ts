@@ -1,5 +1,6 @@
 import { concatBytes } from '../../internal/bytes.ts';
-import { asError, RaftError } from '../errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError } from '../errors.ts';
 import type { SnapshotSink } from '../ports/snapshot.ts';
 
 /** Encodes values to bytes and decodes them to equal values, on every node. */

@@ -1,7 +1,8 @@
 import { checkMethods } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../arguments.ts';
 import type { Configuration } from '../configuration.ts';
-import { asError, RaftError, throwIfError, wrapError } from '../errors.ts';
+import { asError, throwIfError, wrapError } from '../errors.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
 import type { RaftNode } from '../node.ts';
 import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from '../ports/fsm.ts';

@@ -1,9 +1,9 @@
 import { bytesEqual } from '../../internal/bytes.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Random, randomInteger } from '../../internal/random.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { cappedBackoffMs } from '../../internal/time/backoff.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
 import type { Entry, Nothing, SessionCommand } from './entry.ts';
 import type { Session } from './session-table.ts';

@@ -1,5 +1,6 @@
+import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 
 /**

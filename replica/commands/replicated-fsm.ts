@@ -1,7 +1,7 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Configuration, ServerID } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import { framesOf } from '../../raft/typed/item-frames.ts';

@@ -1,9 +1,10 @@
 import { onAbort } from '../../internal/abort.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { abortedBy, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommandSize } from '../../raft/validate-command.ts';
 import type {

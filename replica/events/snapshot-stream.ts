@@ -1,6 +1,7 @@
 import { HeldReader } from '../../internal/held-reader.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { decodeConfiguration, encodeConfiguration } from '../../raft/configuration-codec.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import {
   type OpenSnapshot,
   type SnapshotStore,

@@ -1,8 +1,9 @@
 import { onAbort } from '../../internal/abort.ts';
 import { newDeferred } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { abortedBy, type Timeout } from '../../raft/timeout.ts';
 import type { LockCommand, LockTable } from './lock-table.ts';
 

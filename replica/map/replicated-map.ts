@@ -1,5 +1,5 @@
 import { bytesEqual } from '../../internal/bytes.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { SnapshotItems, TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';

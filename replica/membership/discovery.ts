@@ -1,6 +1,6 @@
 import { createGossip, type Gossip, type GossipOptions, type Tags } from '../../gossip/index.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { Discovery } from './discovered-founding.ts';
 
 /**

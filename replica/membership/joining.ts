@@ -1,7 +1,8 @@
 import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { type ServerAddress, type ServerID, votersOf } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type { StableStore } from '../../raft/ports/stable.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { repeat } from '../repeat.ts';

@@ -1,3 +1,4 @@
+import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import {
   type Server,
   type ServerAddress,
@@ -5,7 +6,7 @@ import {
   ServerSuffrage,
   serverOf,
 } from '../../raft/configuration.ts';
-import { ErrNotLeader, RaftError } from '../../raft/errors.ts';
+import { ErrNotLeader } from '../../raft/errors.ts';
 import { type ApplyFuture, type IndexFuture, SettableFuture } from '../../raft/future.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
@@ -29,7 +30,11 @@ export interface Applicant {
 }
 
 /** Commands that no leader would take, so trying again is of no use. */
-const PERMANENT = new Set(['ERR_COMMAND_TOO_LARGE', 'ERR_INVALID_COMMAND', 'ERR_INVALID_ARGUMENT']);
+const PERMANENT = new Set<RaftErrorCode>([
+  'ERR_COMMAND_TOO_LARGE',
+  'ERR_INVALID_COMMAND',
+  'ERR_INVALID_ARGUMENT',
+]);
 /** Servers that are added at the same time: the leader opens connections to each of them. */
 export const MAX_ADDING = 8;
 /** Limits in milliseconds. */

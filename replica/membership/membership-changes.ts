@@ -1,6 +1,7 @@
+import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { inConfiguration, type ServerAddress, votersOf } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
@@ -11,7 +12,11 @@ import type { Joining } from './joining.ts';
 const ROUND_MS = 100;
 
 /** Errors after which trying again is of no use. */
-const PERMANENT = new Set(['ERR_INVALID_CONFIG', 'ERR_INVALID_CONFIGURATION', 'ERR_NOT_MEMBER']);
+const PERMANENT = new Set<RaftErrorCode>([
+  'ERR_INVALID_CONFIG',
+  'ERR_INVALID_CONFIGURATION',
+  'ERR_NOT_MEMBER',
+]);
 
 /** What {@link MembershipChanges} need. */
 export interface MembershipChangesOptions {

@@ -1,5 +1,5 @@
 import { Decoder } from '../../internal/msgpack/decode.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 

@@ -1,8 +1,9 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type {
   StreamConnection,
   StreamHandler,
@@ -110,7 +111,7 @@ class PeerConnection implements StreamHandler {
     if (kind === AnswerKind.Result) pending.answer.resolve(body);
     else {
       const { code = 'ERR_REMOTE', message = 'unknown error' } = Object(body);
-      pending.answer.reject(new RaftError(String(code), `${this.#address}: ${String(message)}`));
+      pending.answer.reject(receivedError(String(code), `${this.#address}: ${String(message)}`));
     }
   }
 

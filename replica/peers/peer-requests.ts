@@ -1,8 +1,8 @@
 import { type ServerStats, serverStats } from '../../autopilot/index.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';

@@ -1,6 +1,7 @@
 import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { AcceptLoop } from '../../transport/network/accept-loop.ts';
 import {
   ConnectionLimiter,

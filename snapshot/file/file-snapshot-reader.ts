@@ -1,8 +1,8 @@
 import { bytesEqual } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { ReadableFile } from '../../internal/files/file-system.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { fillYoungHeap } from '../../internal/young-heap.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { StateFile } from './state-file.ts';
 
 /** Small enough that checksumming a chunk (about 4 GB/s) does not hold the event loop up. */

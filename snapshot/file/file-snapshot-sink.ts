@@ -2,7 +2,8 @@ import { utf8 } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import { asError, RaftError, wrapError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError, wrapError } from '../../raft/errors.ts';
 import type {
   OpenSnapshot,
   ReadableSnapshotSink,

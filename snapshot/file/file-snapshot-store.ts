@@ -2,9 +2,10 @@ import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
 import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { PartLogger, type WithLogger } from '../../internal/log/part-logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { Configuration } from '../../raft/configuration.ts';
-import { asError, performStep, RaftError } from '../../raft/errors.ts';
+import { asError, performStep } from '../../raft/errors.ts';
 import {
   type OpenSnapshot,
   type SnapshotMeta,

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import { decodeMetaOf, decodeSnapshotMeta, encodeSnapshotMeta } from './snapshot-meta-codec.ts';
 
 // Written by hashicorp/raft v1.7.3, for the 13 bytes of STATE.

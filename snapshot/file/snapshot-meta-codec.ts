@@ -1,8 +1,9 @@
 import { base64ToBytes, bytesToBase64 } from '../../internal/base64.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration, type Server, ServerSuffrage } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { ageOf } from '../snapshot-name.ts';
 

@@ -1,6 +1,6 @@
 import { checkObject, describe } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { SnapshotWorkers } from './pool.ts';
 import type { SliceBudget, Source } from './slices.ts';
 

@@ -3,7 +3,8 @@ import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
 import { Piscina } from 'piscina';
 import { checkObject, describe } from '../../internal/checks.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { RaftError, receivedError } from '../../internal/raft-error.ts';
+import { asError } from '../../raft/errors.ts';
 import type { FileWorkers, StateFile } from '../file/state-file.ts';
 import type { FileSummary, Task, TaskOutcome } from './tasks.ts';
 import { Threads } from './threads.ts';
@@ -55,7 +56,7 @@ function failed(cause: Error): RaftError {
 /** Errors of this package keep their codes; other errors become the cause. */
 function errorOf({ code, message }: Extract<TaskOutcome, { ok: false }>): RaftError {
   if (code?.startsWith('ERR_SNAPSHOT') || code === 'ERR_MALFORMED_SNAPSHOT') {
-    return new RaftError(code, message);
+    return receivedError(code, message);
   }
   if (code === 'ERR_INVALID_ARGUMENT') return new RaftError(code, message);
   return failed(Object.assign(new Error(message), code === null ? {} : { code }));

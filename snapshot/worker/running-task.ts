@@ -1,4 +1,5 @@
-import { asError, RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError } from '../../raft/errors.ts';
 import { PipeClosedError } from './pipe.ts';
 import type { FileSummary } from './tasks.ts';
 

@@ -1,6 +1,6 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { checkStream } from '../../internal/checks.ts';
-import { asError, codeOf } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import type { StateFile } from '../file/state-file.ts';
 import { stateFileOf } from './opened-file.ts';
 import { moduleOf, paceOf, RESTORE_SHARE, type WorkerRestoreInit } from './options.ts';
@@ -74,7 +74,7 @@ async function* decoded(
 
 /** The file may have been deleted between its opening here and in the worker. */
 function isGone(thrown: unknown): boolean {
-  return codeOf(asError(thrown).cause) === 'ENOENT';
+  return hasCode(asError(thrown).cause, 'ENOENT');
 }
 
 /** Reads the items of a snapshot, slice by slice. */

@@ -4,7 +4,7 @@ import type {
   ReadableFile,
   WritableFile,
 } from '../../internal/files/file-system.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Database } from './database.ts';
 
 /** A file, as it is in the object store `files`. */

@@ -1,4 +1,5 @@
-import { asError, RaftError } from '../../raft/errors.ts';
+import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
+import { asError } from '../../raft/errors.ts';
 import type { Pair } from '../entry-codec.ts';
 import { checkKeys, type KeyRecords } from '../stable-keys.ts';
 import { lockStore } from './tab-lock.ts';
@@ -26,9 +27,9 @@ function answerTo<T>(request: IDBRequest<T>): Promise<T> {
 }
 
 /** The error for `failure`; `code` is for what has no code of its own. */
-function storeError(code: string, failure: string, thrown: unknown): RaftError {
+function storeError(code: RaftErrorCode, failure: string, thrown: unknown): RaftError {
   const cause = asError(thrown);
-  const make = (known: string, reason: string) =>
+  const make = (known: RaftErrorCode, reason: string) =>
     new RaftError(known, `${failure}: ${reason}`, { cause });
   if (cause instanceof RaftError) return make(cause.code, cause.message);
   switch (cause.name) {

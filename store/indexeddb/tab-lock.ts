@@ -1,4 +1,4 @@
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 
 /** After a reload, the browser may need a moment to end the old page and its workers. */
 const LOCK_TIMEOUT_MS = 3000;

@@ -2,7 +2,8 @@ import { readSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { utf8ToString } from '../../internal/bytes.ts';
-import { DAMAGE_ADVICE, RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { DAMAGE_ADVICE } from '../../raft/errors.ts';
 import {
   damaged,
   HEADER_BYTES,

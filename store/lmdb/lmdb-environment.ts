@@ -2,7 +2,7 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { throwInvalid } from '../arguments.ts';
 import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';

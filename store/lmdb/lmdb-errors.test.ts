@@ -1,7 +1,7 @@
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { openError, readError, writeError } from './lmdb-errors.ts';
 
 /** What lmdb-js rejects with: the reason hangs on it as a promise that rejects. */

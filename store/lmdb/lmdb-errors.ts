@@ -1,5 +1,6 @@
 import { constants } from 'node:os';
-import { asError, RaftError, wrapError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError, wrapError } from '../../raft/errors.ts';
 import { freeBytes } from '../data-files.ts';
 
 const MDB_MAP_FULL = -30_792;

@@ -1,6 +1,6 @@
 import type { FileHandle } from 'node:fs/promises';
 import { endianness } from 'node:os';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 
 /** The page format of LMDB's data file, in the release that lmdb-js includes. */
 const MAGIC = 0xbeef_c0de;

@@ -4,8 +4,9 @@ import type {
   EditableFileSystem,
   ReadableFile,
 } from '../../internal/files/file-system.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { sliceOf } from '../../internal/slab.ts';
-import { RaftError, wrapError } from '../../raft/errors.ts';
+import { wrapError } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { corrupt, decodeRecord, KEY_BYTES, RECORD_HEAD_BYTES, TWO_TO_32 } from '../entry-codec.ts';
 import { FileWindow } from './file-window.ts';

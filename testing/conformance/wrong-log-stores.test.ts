@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { logOf } from '../../dev/fixtures/runtime.ts';
-import { ErrLogNotFound, RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { ErrLogNotFound } from '../../raft/errors.ts';
 import type { Log, LogStore, MaybePromise } from '../../raft/ports/log.ts';
 import { InmemCommitTrackingStore, InmemStore } from '../../store/inmem-store.ts';
 import type { StoreFactory } from './conformance.ts';

@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin, sleep } from '../../internal/time/wait.ts';
 import { type Config, clockOf } from '../../raft/config.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { FilterFn, ObservationSink } from '../../raft/observation.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { LogStore } from '../../raft/ports/log.ts';

@@ -1,5 +1,5 @@
 import { bytesEqual } from '../../internal/bytes.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { getMockFSM, type MockFSM } from './mock-fsm.ts';
 

@@ -1,6 +1,6 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../../raft/arguments.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { Log, LogStore, MaybePromise, MonotonicLogStore } from '../../raft/ports/log.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { describe } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { faultKinds } from './faults/fault-kinds.ts';
 import type { DelaySpread } from './network/network.ts';

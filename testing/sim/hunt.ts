@@ -1,8 +1,9 @@
 import { copyBytes } from '../../internal/bytes.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { checkHuntOptions, checkStateMachine } from './check-options.ts';
 import type { FaultKind } from './faults/fault-kinds.ts';

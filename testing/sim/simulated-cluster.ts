@@ -1,9 +1,10 @@
 import { copyBytes } from '../../internal/bytes.ts';
 import { checkBytes } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type { ApplyFuture } from '../../raft/future.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';

@@ -1,4 +1,4 @@
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 
 /** The events and properties of channels that are used where they exist. */
 interface ChannelEvents {

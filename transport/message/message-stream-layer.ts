@@ -4,9 +4,10 @@ import { checkObject } from '../../internal/checks.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { supportsLogger } from '../../internal/log/part-logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { asError, codeOf, RaftError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import { AcceptQueue } from '../stream/accept-queue.ts';
 import {
   checkConnection,
@@ -167,7 +168,7 @@ export class MessageStreamLayer implements StreamLayer {
     if (this.#others === undefined) throw failure;
     return this.#others.dial(address, timeout, signal).catch((thrown: unknown) => {
       // The name of a page is not a network address: the real error is its missing channel.
-      const isName = codeOf(thrown) === 'ERR_INVALID_ADDRESS';
+      const isName = hasCode(thrown, 'ERR_INVALID_ADDRESS');
       throw isName ? failure : thrown;
     });
   }

@@ -1,8 +1,8 @@
 import { newDeferred } from '../../internal/deferred.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import { decodeCount, encodeCount, Kind, malformed } from './message.ts';
 

@@ -1,5 +1,5 @@
+import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import {
   type ChannelMessage,
   decodeCount,

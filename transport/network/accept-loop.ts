@@ -1,6 +1,6 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { codeOf } from '../../raft/errors.ts';
+import { hasCode } from '../../raft/errors.ts';
 import {
   checkConnection,
   type StreamConnection,
@@ -51,7 +51,7 @@ export class AcceptLoop {
         retryMs = 0;
       } catch (error) {
         // A closed layer accepts no connection any more.
-        if (this.#isClosed || codeOf(error) === 'ERR_LISTENER_CLOSED') return;
+        if (this.#isClosed || hasCode(error, 'ERR_LISTENER_CLOSED')) return;
         this.#logger.error({ error }, 'failed to accept connection');
         retryMs = retryMs === 0 ? FIRST_RETRY_MS : Math.min(retryMs * 2, LAST_RETRY_MS);
         await this.#wait(retryMs);

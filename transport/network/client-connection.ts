@@ -1,10 +1,11 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { type StreamConnection, type StreamHandler, writeAll } from '../stream/stream-layer.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { type Reader, readAnswer, VALUES_PER_REPLY, type WireReply } from './wire.ts';

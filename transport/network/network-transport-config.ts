@@ -1,6 +1,6 @@
 import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { ServerAddressProvider } from '../../raft/ports/transport.ts';
 import type { StreamLayer } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';

@@ -5,6 +5,7 @@ import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { type PartLogger, supportsLogger } from '../../internal/log/part-logger.ts';
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
@@ -12,7 +13,6 @@ import {
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
   ErrTransportShutdown,
-  RaftError,
 } from '../../raft/errors.ts';
 import type {
   AppendEntriesRequest,

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 
 /** Files that a server needs for itself: those of Node, its data, and connections to others. */
 const OWN_FILES = 52;

@@ -1,8 +1,9 @@
 import { Channel } from '../../internal/channel.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
-import { asError, ErrPipelineShutdown, RaftError } from '../../raft/errors.ts';
+import { asError, ErrPipelineShutdown } from '../../raft/errors.ts';
 import type { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
 import type { AppendFuture, AppendPipeline } from '../../raft/ports/transport.ts';
 

@@ -1,7 +1,8 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { fillYoungHeap } from '../../internal/young-heap.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type { InstallSnapshotResponse } from '../../raft/ports/messages.ts';
 import { atMost } from '../at-most.ts';
 import type { ClientConnection } from './client-connection.ts';

@@ -2,7 +2,7 @@ import type { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder, type TimeFormat } from '../../internal/msgpack/encode.ts';
 import { hexByte, MsgpackError } from '../../internal/msgpack/error.ts';
 import type { Struct } from '../../internal/msgpack/struct.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import {
   AppendEntriesRequest,

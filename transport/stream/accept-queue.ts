@@ -1,5 +1,5 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { StreamConnection } from './stream-layer.ts';
 
 /** Incoming connections that wait to be accepted. */

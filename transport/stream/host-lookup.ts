@@ -1,8 +1,9 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
-import { asError, codeOf, RaftError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import { askNameServers } from './name-servers.ts';
 
 /** After this time a lookup is slow, and a second way is tried in parallel. */
@@ -147,7 +148,7 @@ export class HostLookup {
   #failed(lookup: SharedLookup, error: Error): void {
     if (this.#lookups.get(lookup.name) !== lookup) return;
     // Only "no such name" is an answer; other errors change nothing.
-    const hasAnswer = codeOf(error) === 'ENOTFOUND';
+    const hasAnswer = hasCode(error, 'ENOTFOUND');
     const known = this.#known.get(lookup.name);
     if (hasAnswer) this.#known.delete(lookup.name);
     if (known !== undefined && !hasAnswer) lookup.result.resolve(known);

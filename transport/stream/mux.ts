@@ -1,8 +1,9 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import { supportsLogger } from '../../internal/log/part-logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { asError, RaftError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { PeekedConnection } from './peeked-connection.ts';
 import { checkConnection, type StreamConnection, type StreamLayer } from './stream-layer.ts';

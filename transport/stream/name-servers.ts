@@ -1,7 +1,7 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
-import { codeOf } from '../../raft/errors.ts';
+import { hasCode } from '../../raft/errors.ts';
 
 /** Time limit in milliseconds for one query to one server, and number of attempts. */
 const QUERY_OPTIONS = { timeout: 1000, tries: 2 };
@@ -69,9 +69,7 @@ export async function askNameServers(name: string, signal: AbortSignal): Promise
         answer.status === 'fulfilled' ? answer.value : [],
       );
       if (found.length > 0) return found.map((address) => ({ address, family: isIP(address) }));
-      const silence = answers.find(
-        (a) => a.status === 'rejected' && codeOf(a.reason) === 'ETIMEOUT',
-      );
+      const silence = answers.find((a) => a.status === 'rejected' && hasCode(a.reason, 'ETIMEOUT'));
       if (silence?.status === 'rejected') throw silence.reason;
     }
     return [];

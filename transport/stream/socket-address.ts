@@ -1,6 +1,6 @@
 import type net from 'node:net';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import { checkOpenFiles } from '../network/open-files.ts';
 
 /** The error for a bound address that peers cannot use. Go: `errNotAdvertisable`. */

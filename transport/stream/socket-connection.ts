@@ -1,8 +1,8 @@
 import net from 'node:net';
 import type { Duplex } from 'node:stream';
 import { checkObject } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { RaftError } from '../../raft/errors.ts';
 import type { HostLookup } from './host-lookup.ts';
 import { joinHostPort, splitHostPort } from './socket-address.ts';
 import type { StreamConnection, StreamHandler } from './stream-layer.ts';

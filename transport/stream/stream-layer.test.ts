@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RaftError } from '../../raft/errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { isRefusal } from './stream-layer.ts';
 
 const failed = (code: string): Error => Object.assign(new Error('connect failed'), { code });

@@ -1,5 +1,6 @@
+import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { codeOf, RaftError } from '../../raft/errors.ts';
+import { hasCode } from '../../raft/errors.ts';
 
 /** Receives the events of a {@link StreamConnection}. */
 export interface StreamHandler {
@@ -93,7 +94,7 @@ export function checkConnection(from: 'accept' | 'dial', given: StreamConnection
 export function isRefusal(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.every(isRefusal);
   if (!(error instanceof Error)) return false;
-  return codeOf(error) === 'ECONNREFUSED' || isRefusal(error.cause);
+  return hasCode(error, 'ECONNREFUSED') || isRefusal(error.cause);
 }
 
 /** Sends chunks, which must not change any more; false asks to wait for `drained`. */

@@ -12,6 +12,7 @@ import { headerOf } from '../../../dev/fixtures/core.ts';
 import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import type { RaftError } from '../../../internal/raft-error.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import {
@@ -19,7 +20,6 @@ import {
   ErrLeadershipLost,
   ErrNotLeader,
   ErrRaftShutdown,
-  type RaftError,
 } from '../../errors.ts';
 import { RequestPreVoteRequest, RequestVoteRequest } from '../../ports/messages.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';

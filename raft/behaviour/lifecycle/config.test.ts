@@ -6,8 +6,8 @@ import { newRaft } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { newLineLogger } from '../../../internal/log/line-logger.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { type Config, type ReloadableConfig, reloadableOf } from '../../config.ts';
-import { RaftError } from '../../errors.ts';
 import { LeadershipNotifier } from '../../runtime/leadership-notifier.ts';
 import { RaftState } from '../../state.ts';
 

@@ -8,11 +8,12 @@ import {
 } from '../../../dev/fixtures/fault.ts';
 import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
 import { bootstrapCluster } from '../../bootstrap.ts';
 import { Configuration } from '../../configuration.ts';
-import { ErrRaftShutdown, RaftError } from '../../errors.ts';
+import { ErrRaftShutdown } from '../../errors.ts';
 import { RaftState } from '../../state.ts';
 
 const DISK_TIMEOUT_MS = 300;

@@ -1,5 +1,5 @@
 import { assert } from '../../../internal/assert.ts';
-import { RaftError } from '../../errors.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { type NodeState, termOf } from '../node-state.ts';
 import {

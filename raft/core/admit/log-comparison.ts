@@ -1,6 +1,6 @@
 import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { inConfiguration } from '../../configuration.ts';
-import { RaftError } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import type { AppendEntriesRequest } from '../../ports/messages.ts';
 import type { NodeState } from '../node-state.ts';

@@ -1,4 +1,5 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { MAX_NAME_BYTES } from '../../arguments.ts';
 import {
   inConfiguration,
@@ -6,7 +7,6 @@ import {
   type ServerID,
   serverOf,
 } from '../../configuration.ts';
-import { RaftError } from '../../errors.ts';
 import type { RPCHeader, RPCRequest, WithRPCHeader } from '../../ports/messages.ts';
 import { CLUSTER_ID_LENGTH } from '../../ports/stable.ts';
 import type { PeerName } from '../../ports/transport.ts';

@@ -1,6 +1,6 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { inConfiguration } from '../../configuration.ts';
-import { RaftError } from '../../errors.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { NodeState } from '../node-state.ts';

@@ -1,4 +1,4 @@
-import { RaftError } from '../../errors.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { NodeState } from '../node-state.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { formatMember, hasVote, type ServerID, serverOf, votersOf } from '../../configuration.ts';
-import { codeOf } from '../../errors.ts';
+import { hasCode } from '../../errors.ts';
 import {
   RequestPreVoteRequest,
   RequestVoteRequest,
@@ -116,7 +116,7 @@ export function asksForPreVotes(node: NodeState, attempt: Candidacy): boolean {
 
 /** True for the error of an old server that does not know pre-votes: it counts as granted. */
 function doesNotKnowPreVote(error: Error): boolean {
-  const isUnknown = codeOf(error) === 'ERR_PRE_VOTE_UNKNOWN';
+  const isUnknown = hasCode(error, 'ERR_PRE_VOTE_UNKNOWN');
   return isUnknown || error.message.includes('unexpected command');
 }
 

@@ -1,5 +1,6 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import { hasVote, type ServerID, votersOf } from '../../configuration.ts';
-import { ErrLeadershipTransferInProgress, ErrNotLeader, RaftError } from '../../errors.ts';
+import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';

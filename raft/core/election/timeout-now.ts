@@ -1,4 +1,5 @@
-import { codeOf, RaftError } from '../../errors.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { hasCode } from '../../errors.ts';
 import { type TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import { isSameServer, outcomeFrom, senderOf } from '../admit/sender-identity.ts';
@@ -70,7 +71,7 @@ export const onTransferConfirmed: Rule<'transferConfirmed'> = (node, input, now,
   if (node.transferOffer !== transferOffer) return;
   node.transferOffer = null;
   if (node.currentTerm !== transferOffer.term || node.role === RaftState.Leader) return;
-  const cannotAsk = codeOf(error) === 'ERR_NO_PRE_VOTE';
+  const cannotAsk = hasCode(error, 'ERR_NO_PRE_VOTE');
   const isWanted = reply?.granted === true || cannotAsk;
   if (isWanted && now.ms - transferOffer.askedAtMs <= node.config.electionTimeoutMs) {
     return campaign(node, now, out, { fromTransfer: true });

@@ -27,13 +27,14 @@ import {
   theOnly,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import {
   ConfigurationChangeCommand as Command,
   Configuration,
   hasVote,
   ServerSuffrage,
 } from '../../configuration.ts';
-import { ErrNotLeader, RaftError } from '../../errors.ts';
+import { ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 

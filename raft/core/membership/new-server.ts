@@ -1,3 +1,4 @@
+import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import {
   type ConfigurationChange,
@@ -6,7 +7,7 @@ import {
   ServerSuffrage,
   serverOf,
 } from '../../configuration.ts';
-import { codeOf, RaftError } from '../../errors.ts';
+import { codeOf, hasCode } from '../../errors.ts';
 import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { isOfThisCluster, outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
@@ -124,7 +125,7 @@ function report(catchUp: CatchUp, out: Effects): void {
 }
 
 /** Errors that a retry cannot fix: an invalid address, or a server that rejects this leader. */
-const FINAL_ERRORS: ReadonlySet<string> = new Set([
+const FINAL_ERRORS: ReadonlySet<string> = new Set<RaftErrorCode>([
   'ERR_INVALID_ADDRESS',
   'ERR_WRONG_SERVER',
   'ERR_OWN_ID',
@@ -245,7 +246,7 @@ export function onAnswerTaken(
 
 /** What the user can do about a server that never answered. */
 function adviceAfterSilence({ lastError }: CatchUp): string {
-  const isOpen = codeOf(lastError) === 'ERR_CONNECTION_LOST';
+  const isOpen = hasCode(lastError, 'ERR_CONNECTION_LOST');
   return isOpen ? 'Its log says why it closes the connection' : 'Start the server first';
 }
 

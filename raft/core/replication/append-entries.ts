@@ -1,5 +1,6 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import { checkConfiguration } from '../../configuration.ts';
-import { asError, RaftError } from '../../errors.ts';
+import { asError } from '../../errors.ts';
 import { isLogType } from '../../ports/log.ts';
 import { type AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
 import { assertMayCut, validateHistory } from '../admit/committed-entries.ts';

@@ -15,8 +15,8 @@ import {
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
-import { RaftError } from '../../errors.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { Effects } from '../effect.ts';

@@ -1,6 +1,7 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { decodeConfiguration, decodePeers } from '../../configuration-codec.ts';
-import { asError, RaftError } from '../../errors.ts';
+import { asError } from '../../errors.ts';
 import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { adoptClusterID, settleClusterID } from '../admit/cluster-id.ts';

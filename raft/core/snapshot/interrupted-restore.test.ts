@@ -15,8 +15,8 @@ import {
   theOnly,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
-import { RaftError } from '../../errors.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';

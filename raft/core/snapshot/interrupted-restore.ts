@@ -1,5 +1,5 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { ServerID } from '../../configuration.ts';
-import { RaftError } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
 import { type NodeState, termOf } from '../node-state.ts';
 import { sendSnapshot } from '../replication/replication.ts';

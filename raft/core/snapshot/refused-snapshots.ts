@@ -1,6 +1,7 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import { cappedBackoffMs } from '../../../internal/time/backoff.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
-import { codeOf, RaftError } from '../../errors.ts';
+import { hasCode } from '../../errors.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { MAX_FAILURE_SCALE } from '../timers.ts';
@@ -14,7 +15,7 @@ const MAX_PAUSE_MS = 60_000;
  * restores: so the pause before the next attempt starts at one election timeout and doubles.
  */
 export function rejectSnapshots(node: NodeState, cause: Error, now: Now): Error {
-  if (codeOf(cause) !== 'ERR_FSM_RESTORE') return cause;
+  if (!hasCode(cause, 'ERR_FSM_RESTORE')) return cause;
   const { self, config, leaderID, leaderAddress } = node;
   const count = (node.refusedSnapshots?.count ?? 0) + 1;
   const { electionTimeoutMs } = config;

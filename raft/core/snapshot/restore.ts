@@ -1,9 +1,9 @@
 import { assert } from '../../../internal/assert.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import {
   ErrAbortedByRestore,
   ErrLeadershipTransferInProgress,
   ErrNotLeader,
-  RaftError,
 } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import { SnapshotVersionMax, SnapshotVersionMin } from '../../ports/snapshot.ts';

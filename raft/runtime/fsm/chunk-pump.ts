@@ -1,10 +1,11 @@
 import { checkBytes } from '../../../internal/checks.ts';
 import type { HeldReader } from '../../../internal/held-reader.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { NewSnapshot } from '../../core/state-parts.ts';
-import { asError, ErrRaftShutdown, RaftError } from '../../errors.ts';
+import { asError, ErrRaftShutdown } from '../../errors.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';

@@ -2,16 +2,11 @@ import { assert } from '../../../internal/assert.ts';
 import { describe } from '../../../internal/checks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { applyFailure, SkippedEntries } from '../../apply-failure.ts';
 import { decodeConfiguration } from '../../configuration-codec.ts';
-import {
-  asError,
-  ErrNothingNewToSnapshot,
-  ErrRaftShutdown,
-  RaftError,
-  wrapError,
-} from '../../errors.ts';
+import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, wrapError } from '../../errors.ts';
 import {
   type BatchingFSM,
   checkSnapshot,

@@ -1,4 +1,5 @@
-import { RaftError, throwIfError } from '../../errors.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { throwIfError } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 

@@ -1,4 +1,5 @@
-import { asError, codeOf, performStep, RaftError, wrapError } from '../../errors.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { asError, hasCode, performStep, wrapError } from '../../errors.ts';
 import { checkSnapshot } from '../../ports/fsm.ts';
 import {
   isReadableSnapshotSink,
@@ -110,7 +111,7 @@ export async function replaceState(
 
 /** True if a restart may find the failed snapshot: it would drop the entries stored until then. */
 function mayComeBack(error: Error): boolean {
-  return codeOf(error) === 'ERR_STORE_FAILED';
+  return hasCode(error, 'ERR_STORE_FAILED');
 }
 
 /** How to restore the FSM's old state. */

@@ -1,15 +1,10 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import { lastIndexOf } from '../../core/node-state.ts';
 import type { NewSnapshot } from '../../core/state-parts.ts';
 import { randomTimeoutMs } from '../../core/timers.ts';
-import {
-  asError,
-  ErrNothingNewToSnapshot,
-  ErrRaftShutdown,
-  performStep,
-  RaftError,
-} from '../../errors.ts';
+import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';

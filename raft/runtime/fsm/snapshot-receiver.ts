@@ -1,7 +1,8 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
-import { asError, codeOf, RaftError, wrapError } from '../../errors.ts';
+import { asError, hasCode, wrapError } from '../../errors.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
@@ -68,7 +69,7 @@ export class SnapshotReceiver {
     }
     const error = await this.restore(sink, effect);
     // The core logs a failed restore, as it knows which leader sent the snapshot.
-    if (error !== null && codeOf(error) !== 'ERR_FSM_RESTORE') {
+    if (error !== null && !hasCode(error, 'ERR_FSM_RESTORE')) {
       this.#context.node.log.error({ error }, 'failed to finalize snapshot');
     }
     return error;
@@ -130,7 +131,7 @@ export class SnapshotReceiver {
     } catch (thrown) {
       const error = asError(thrown);
       const { readBytes } = progress;
-      const isShort = codeOf(error) === 'ERR_SNAPSHOT_SIZE' && readBytes < size;
+      const isShort = hasCode(error, 'ERR_SNAPSHOT_SIZE') && readBytes < size;
       const failure = isShort ? 'failed to receive whole snapshot' : 'failed to copy snapshot';
       log.error({ received: `${readBytes} / ${size}`, error }, failure);
       await this.#cancel(sink);

@@ -2,7 +2,7 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
-import { asError, codeOf, ErrEnqueueTimeout, ErrLeadershipLost, wrapError } from '../../errors.ts';
+import { asError, ErrEnqueueTimeout, ErrLeadershipLost, hasCode, wrapError } from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
@@ -79,7 +79,7 @@ export class UserRestores {
     if (requested === undefined || sink === null) return ErrLeadershipLost;
     requested.sink = null;
     const error = await this.#receiver.restore(sink, effect);
-    if (error === null || codeOf(error) === 'ERR_FSM_RESTORE') return error;
+    if (error === null || hasCode(error, 'ERR_FSM_RESTORE')) return error;
     return wrapError('ERR_SNAPSHOT', 'failed to close snapshot', error);
   }
 
@@ -118,7 +118,7 @@ export class UserRestores {
       this.#context.node.log.info({ bytes: effect.size }, 'copied to local snapshot');
     } catch (error) {
       this.#discard(requested);
-      if (codeOf(error) === 'ERR_SNAPSHOT_SIZE') throw error;
+      if (hasCode(error, 'ERR_SNAPSHOT_SIZE')) throw error;
       throw wrapError('ERR_SNAPSHOT', 'failed to write snapshot', error);
     }
   }

@@ -1,5 +1,6 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import { TermIndex, type TermRun } from '../../core/term-index.ts';
-import { ErrLogNotFound, RaftError } from '../../errors.ts';
+import { ErrLogNotFound } from '../../errors.ts';
 import type { LogStore } from '../../ports/log.ts';
 
 /** The term of a stored entry, undefined when there is none. */

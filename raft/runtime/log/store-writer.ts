@@ -1,9 +1,10 @@
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { ServerID } from '../../configuration.ts';
 import { combineAppends } from '../../core/effect.ts';
 import type { ClusterID, Vote } from '../../core/state-parts.ts';
-import { RaftError, wrapError } from '../../errors.ts';
+import { wrapError } from '../../errors.ts';
 import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
   isAtomicStable,

@@ -1,6 +1,6 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
-import { RaftError } from '../../errors.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 
 /** A timer this late means the process was suspended. */

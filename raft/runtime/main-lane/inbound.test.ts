@@ -13,8 +13,9 @@ import {
 import { utf8 } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
-import { ErrUnsupportedProtocol, RaftError } from '../../errors.ts';
+import { ErrUnsupportedProtocol } from '../../errors.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,

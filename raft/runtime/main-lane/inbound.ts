@@ -1,18 +1,13 @@
 import type { Channel } from '../../../internal/channel.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { compareEntries, entriesToCompare } from '../../core/admit/log-comparison.ts';
 import { isSameServer, senderOf, validateRequest } from '../../core/admit/sender-identity.ts';
 import { noteLeaderContact } from '../../core/follower.ts';
 import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/request-id.ts';
-import {
-  asError,
-  ErrLogNotFound,
-  ErrUnsupportedProtocol,
-  isDamage,
-  RaftError,
-} from '../../errors.ts';
+import { asError, ErrLogNotFound, ErrUnsupportedProtocol, isDamage } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import {
   AppendEntriesRequest,

@@ -1,5 +1,6 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import { checkIndex } from '../../arguments.ts';
-import { ErrRaftShutdown, RaftError } from '../../errors.ts';
+import { ErrRaftShutdown } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import { giveUpOn, parseTimeout, type Timeout } from '../../timeout.ts';

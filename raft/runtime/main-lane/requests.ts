@@ -1,4 +1,5 @@
 import { checkString } from '../../../internal/checks.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { sliceOf } from '../../../internal/slab.ts';
 import { isWithin } from '../../../internal/time/wait.ts';
 import { checkIndex, checkName, isUnchecked } from '../../arguments.ts';
@@ -17,7 +18,6 @@ import {
   ErrLeadershipTransferInProgress,
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
-  RaftError,
 } from '../../errors.ts';
 import {
   EntryFuture,

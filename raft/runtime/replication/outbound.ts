@@ -1,6 +1,7 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
-import { codeOf, RaftError } from '../../errors.ts';
+import { hasCode } from '../../errors.ts';
 import {
   type RequestPreVoteRequest,
   type RequestPreVoteResponse,
@@ -24,7 +25,7 @@ const NO_PRE_VOTES = new RaftError(
 
 /** True when the connection was closed instead of a reply. */
 function isHungUp({ error }: RPCOutcome<unknown>): boolean {
-  return codeOf(error) === 'ERR_CONNECTION_LOST';
+  return hasCode(error, 'ERR_CONNECTION_LOST');
 }
 
 /** Sends the requests of elections and transfers. The replies become inputs of the main lane. */

@@ -5,13 +5,10 @@ import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store
 import { Gate, logOf, turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import type { PeerInput } from '../../core/input.ts';
-import {
-  ErrPipelineReplicationNotSupported,
-  ErrPipelineShutdown,
-  RaftError,
-} from '../../errors.ts';
+import { ErrPipelineReplicationNotSupported, ErrPipelineShutdown } from '../../errors.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
 import type { AppendFuture, AppendPipeline, Transport } from '../../ports/transport.ts';
 import { PeerSenders } from './peer-sender.ts';

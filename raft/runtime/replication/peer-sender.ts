@@ -1,4 +1,5 @@
 import { isPromiseLike } from '../../../internal/deferred.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { formatPeer, type ServerAddress } from '../../configuration.ts';
 import type { EffectOf } from '../../core/effect.ts';
@@ -10,7 +11,6 @@ import {
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
   isDamage,
-  RaftError,
 } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
 import { AppendEntriesRequest, type AppendEntriesResponse } from '../../ports/messages.ts';

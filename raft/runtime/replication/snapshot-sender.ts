@@ -1,9 +1,10 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
 import type { Progress } from '../../core/state-parts.ts';
-import { asError, DAMAGE_ADVICE, isDamage, RaftError } from '../../errors.ts';
+import { asError, DAMAGE_ADVICE, isDamage } from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';

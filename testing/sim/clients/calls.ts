@@ -1,5 +1,5 @@
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
-import { RaftError } from '../../../raft/errors.ts';
 import type { Future } from '../../../raft/future.ts';
 import type { InvariantChecker, Question } from '../checker/invariant-checker.ts';
 import type { SimProcess } from '../world/scheduler.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { utf8 } from '../../../internal/bytes.ts';
-import { RaftError } from '../../../raft/errors.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
 import { DeliveryCheck, RequestSequence } from './delivery-check.ts';
 

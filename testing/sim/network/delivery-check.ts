@@ -1,7 +1,7 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { MsgpackError } from '../../../internal/msgpack/error.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
-import { RaftError } from '../../../raft/errors.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
 import { hashOfLog } from '../checker/facts.ts';
 import { hashBytes, hashText } from '../world/trace.ts';

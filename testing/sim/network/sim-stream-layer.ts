@@ -1,7 +1,7 @@
 import { newDeferred } from '../../../internal/deferred.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
-import { RaftError } from '../../../raft/errors.ts';
 import { AcceptQueue } from '../../../transport/stream/accept-queue.ts';
 import type { StreamConnection, StreamLayer } from '../../../transport/stream/stream-layer.ts';
 import type { SimProcess } from '../world/scheduler.ts';
