@@ -6,9 +6,9 @@
 import { RaftError } from './internal/raft-error.ts';
 
 export { GossipError } from './gossip/wire/errors.ts';
-export { isLoggerLike, named } from './internal/log/logger.ts';
 export { newObserver, Observer } from './observer/observer.ts';
 export { openTelemetryMeter } from './observer/open-telemetry.ts';
+export { METRICS, silentMeter } from './raft/ports/metrics.ts';
 export { CowMap, CowMapSnapshot, newCowMap } from './snapshot/cow-map.ts';
 export {
   DiscardSnapshotSink,

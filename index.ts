@@ -157,23 +157,12 @@ export {
   type WithRPCHeader,
 } from './raft/ports/messages.ts';
 export {
-  type Counter,
-  type InstrumentAdvice,
-  type InstrumentOptions,
-  METRICS,
-  type Meter,
-  type MetricLabels,
-  type MetricName,
-  type MetricSpec,
-  type Recorder,
-  silentMeter,
-  type WithMeter,
-} from './raft/ports/metrics.ts';
-export {
   type CountingReader,
+  type DamageAwareSnapshotStore,
   type OpenSnapshot,
   type ReadableSnapshotSink,
   type ReadCloserWrapper,
+  type SnapshotIdentity,
   type SnapshotMeta,
   type SnapshotSink,
   type SnapshotStore,

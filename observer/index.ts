@@ -1,5 +1,6 @@
 /**
- * Watching a node: observers that receive what it does, and the logger that writes hclog's lines.
+ * Watching a node: observers that receive what it does, its metrics, and the logger that writes
+ * hclog's lines.
  *
  * @example
  * ```ts
@@ -10,7 +11,19 @@
  *
  * @packageDocumentation
  */
-export { isLoggerLike, named } from '../internal/log/logger.ts';
+export {
+  type Counter,
+  type InstrumentAdvice,
+  type InstrumentOptions,
+  METRICS,
+  type Meter,
+  type MetricLabels,
+  type MetricName,
+  type MetricSpec,
+  type Recorder,
+  silentMeter,
+  type WithMeter,
+} from '../raft/ports/metrics.ts';
 export { type LoggerOptions, type LogOutput, newLogger } from './logger.ts';
 export { newObserver, Observer } from './observer.ts';
 export { openTelemetryMeter } from './open-telemetry.ts';

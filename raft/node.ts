@@ -97,6 +97,17 @@ export interface RaftNode {
   readIndex(timeout?: Timeout): Future<number>;
 
   /**
+   * Waits until the FSM of this node has applied the entry at `index`. With an index that
+   * `readIndex()` gave on the leader, the next read of the FSM here is linearizable. After a
+   * restart this also waits until a leader has confirmed the restored state. Beyond Go.
+   *
+   * @param timeout limit for the whole call, in milliseconds; 0 for none
+   * @returns fails with `ERR_READ_TIMEOUT`, `ERR_ABORTED` or `ErrRaftShutdown`. Throws
+   *   `ERR_INVALID_ARGUMENT`
+   */
+  untilApplied(index: number, timeout?: Timeout): Future;
+
+  /**
    * The latest configuration, committed or not, and the index at which it was written. Never waits.
    * Go: `Raft.GetConfiguration`.
    */
@@ -294,6 +305,22 @@ export interface RaftNode {
 
   /** The node's state as strings, under hashicorp's keys. Go: `Raft.Stats`. */
   stats(): Record<string, string>;
+
+  /**
+   * The ID that tells this cluster from all others; '' until this node knows it, and in a cluster
+   * that has none because only Go has led it. Never waits or throws. Beyond Go.
+   *
+   * @example
+   * ```ts
+   * import { makeCluster } from 'quorate/testing';
+   *
+   * await using cluster = await makeCluster(1);
+   * const raft = await cluster.leader();
+   * await raft.barrier();
+   * console.log(raft.clusterID() !== ''); // true
+   * ```
+   */
+  clusterID(): string;
 
   /** Time of the last contact with the leader; `null` if there was none. Go: `Raft.LastContact`. */
   lastContact(): Date | null;

@@ -81,15 +81,6 @@ export class Raft implements RaftNode {
     return this.#runner.reader.readIndex(timeout);
   }
 
-  /**
-   * Waits until the FSM of this node has applied the entry at `index`. With an index that
-   * `readIndex()` gave on the leader, the next read of the FSM here is linearizable. After a
-   * restart this also waits until a leader has confirmed the restored state. Beyond Go.
-   *
-   * @param timeout limit for the whole call, in milliseconds; 0 for none
-   * @returns fails with `ERR_READ_TIMEOUT`, `ERR_ABORTED` or `ErrRaftShutdown`. Throws
-   *   `ERR_INVALID_ARGUMENT`
-   */
   untilApplied(index: number, timeout: Timeout = 0): Future {
     return this.#runner.reader.untilApplied(index, timeout);
   }
@@ -237,6 +228,10 @@ export class Raft implements RaftNode {
 
   stats(): Record<string, string> {
     return statsOf(this.#runner, this.#runner.fsm.pendingBatches);
+  }
+
+  clusterID(): string {
+    return this.#runner.node.clusterID;
   }
 
   lastContact(): Date | null {

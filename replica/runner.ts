@@ -156,7 +156,7 @@ export class ReplicaRunner {
 
   /** The ID of the cluster; '' until that is known. */
   get clusterID(): string {
-    return this.#raft?.stats()['cluster_id'] ?? '';
+    return this.#raft?.clusterID() ?? '';
   }
 
   /** Where the others reach it. */

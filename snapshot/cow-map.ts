@@ -59,7 +59,7 @@ export class CowMapSnapshot<K, V> implements Iterable<[K, V]> {
   readonly #state: SnapshotState<K, V>;
   #onRelease: (() => void) | null;
 
-  /** Only {@link CowMap.snapshot} makes these. */
+  /** @internal Only {@link CowMap.snapshot} makes these. */
   constructor(state: SnapshotState<K, V>, size: number, onRelease: () => void) {
     this.#state = state;
     this.size = size;

@@ -25,18 +25,13 @@ export {
   DiscardSnapshotStore,
   newDiscardSnapshotStore,
 } from './discard-snapshot-store.ts';
-export { FileSnapshotSink, type FileSnapshotSinkInit } from './file/file-snapshot-sink.ts';
+export { FileSnapshotSink } from './file/file-snapshot-sink.ts';
 export { FileSnapshotStore, type FileSnapshotStoreInit } from './file/file-snapshot-store.ts';
 export {
   newFileSnapshotStore,
   newFileSnapshotStoreWithLogger,
 } from './file/new-file-snapshot-store.ts';
-export type {
-  FileWorkers,
-  StateFile,
-  WorkerSnapshotSink,
-  WriteStateFile,
-} from './file/state-file.ts';
+export type { WorkerSnapshotSink } from './file/state-file.ts';
 export {
   InmemSnapshotSink,
   InmemSnapshotStore,

@@ -86,7 +86,7 @@ export class InmemSnapshotSink implements ReadableSnapshotSink {
   #sizeBytes = 0;
   #ended = false;
 
-  /** Only a store makes sinks; `keep` receives the snapshot when it is closed. */
+  /** @internal Only a store makes sinks; `keep` receives the snapshot when it is closed. */
   constructor(meta: SnapshotMeta, keep: (closed: HeldSnapshot) => void) {
     this.#meta = meta;
     this.#keep = keep;

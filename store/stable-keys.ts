@@ -54,6 +54,7 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
   #closing: Promise<void> | null = null;
   #telemetry: StoreTelemetry | null = null;
 
+  /** @internal */
   constructor(database: KeyRecords) {
     this.#database = database;
   }
@@ -101,7 +102,7 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
     return this.#closing;
   }
 
-  /** Closes what the log has open beside the environment. */
+  /** @internal Closes what the log has open beside the environment. */
   protected closeLog(): Promise<void> {
     return Promise.resolve();
   }
@@ -110,6 +111,8 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
    * Performs a write after all earlier ones. After the first failure every write is rejected with
    * `ERR_STORE_FAILED`, because it may depend on lost data. A write with invalid arguments changes
    * nothing, so it does not count as a failure. Callers limit the number of queued writes.
+   *
+   * @internal
    */
   protected write(perform: () => Promise<void>): Promise<void> {
     this.assertOpen();
@@ -124,7 +127,7 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
     return write;
   }
 
-  /** Like {@link write}, but for entries, and measured. */
+  /** @internal Like {@link write}, but for entries, and measured. */
   protected writeLogs(logs: readonly Log[], perform: () => Promise<void>): Promise<void> {
     const telemetry = this.#telemetry;
     if (telemetry === null) return this.write(perform);
@@ -132,12 +135,12 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
     return this.write(perform).then(() => telemetry.stored(logs, performance.now() - startMs));
   }
 
-  /** Measures how long a read took that began at `startMs`. */
+  /** @internal Measures how long a read took that began at `startMs`. */
   protected tookRead(startMs: number): void {
     this.#telemetry?.read(performance.now() - startMs);
   }
 
-  /** Throws `ERR_STORE_CLOSED` after `close()`. */
+  /** @internal Throws `ERR_STORE_CLOSED` after `close()`. */
   protected assertOpen(): void {
     if (this.#closing === null) return;
     throw new RaftError('ERR_STORE_CLOSED', `the store at ${this.#database.path} is closed`);

@@ -19,7 +19,7 @@ import { recoverCluster } from '../recover-cluster.ts';
 
 /** The ID that a node shows of its cluster. */
 function clusterOf({ raft }: TestNode): string | undefined {
-  const { cluster_id: clusterID } = raft.stats();
+  const clusterID = raft.clusterID();
   return clusterID;
 }
 

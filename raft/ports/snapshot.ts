@@ -137,12 +137,33 @@ export interface SnapshotStore {
 }
 
 /** The identity of a snapshot: its name and its last entry. */
-export type SnapshotAge = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
+export type SnapshotIdentity = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
 
-function knowsNames<S extends object>(
-  snaps: S,
-): snaps is S & { newestByName(): MaybePromise<SnapshotAge | null> } {
-  return 'newestByName' in snaps && typeof snaps.newestByName === 'function';
+/**
+ * Optional ability of a snapshot store: it knows of a snapshot even if its metadata is damaged. A
+ * store whose `list` leaves such snapshots out needs it: otherwise a node takes an older snapshot
+ * for its newest, and may forget entries that it has acknowledged. Beyond Go.
+ *
+ * @example
+ * ```ts
+ * import type { DamageAwareSnapshotStore } from 'quorate';
+ *
+ * async function isNewestDamaged(snaps: DamageAwareSnapshotStore): Promise<boolean> {
+ *   const [listed] = await snaps.list();
+ *   return (await snaps.newestByName())?.id !== listed?.id;
+ * }
+ * ```
+ */
+export interface DamageAwareSnapshotStore extends SnapshotStore {
+  /**
+   * The newest complete snapshot, whether `list` has it or not; `null` if there is none. Throws or
+   * rejects if the store cannot be read.
+   */
+  newestByName(): MaybePromise<SnapshotIdentity | null>;
+}
+
+function knowsNames(snaps: object): snaps is Pick<DamageAwareSnapshotStore, 'newestByName'> {
+  return hasMethod(snaps, 'newestByName');
 }
 
 /**
@@ -151,7 +172,7 @@ function knowsNames<S extends object>(
  */
 export async function newestSnapshot(
   snaps: Pick<SnapshotStore, 'list'>,
-): Promise<SnapshotAge | null> {
+): Promise<SnapshotIdentity | null> {
   if (knowsNames(snaps)) return snaps.newestByName();
   return (await snaps.list())[0] ?? null;
 }

@@ -23,7 +23,7 @@ import {
   type LogStore,
   type MaybePromise,
 } from '../ports/log.ts';
-import { newestSnapshot, type SnapshotAge, type SnapshotMeta } from '../ports/snapshot.ts';
+import { newestSnapshot, type SnapshotIdentity, type SnapshotMeta } from '../ports/snapshot.ts';
 import {
   type Identity,
   KEY_CAMPAIGN_INDEX,
@@ -235,7 +235,7 @@ export async function logAfter(
 async function skippedSnapshots(
   snaps: ReadableSnapshots,
   used: SnapshotMeta | null,
-): Promise<SnapshotAge[]> {
+): Promise<SnapshotIdentity[]> {
   const newest = await newestSnapshot(snaps);
   if (newest === null || newest.id === used?.id) return [];
   const listed = await snaps.list();

@@ -6,7 +6,6 @@ import { newCowMap } from '../../snapshot/cow-map.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ReplicaLimits } from '../replica-limits.ts';
 import { type ClockItem, ClusterClock, type Tick } from '../time/cluster-clock.ts';
-import type { TimedMachine } from '../time/ticker.ts';
 import { Deadlines } from './deadlines.ts';
 import { type MapChange, MapHistory, type WatchOptions } from './map-history.ts';
 
@@ -45,9 +44,9 @@ type MapItem<K, V> =
  * values in place. Made by {@link replicatedMap}.
  */
 export class ReplicatedMap<K extends string | number, V>
-  implements TypedStateMachine<MapCommand<K, V> | Tick, unknown, MapItem<K, V>>, TimedMachine
+  implements TypedStateMachine<MapCommand<K, V> | Tick, unknown, MapItem<K, V>>
 {
-  /** @internal */
+  /** @internal With `hasDeadlines`, this makes the map a `TimedMachine`. */
   readonly time = new ClusterClock();
   #entries = newCowMap<K, V>();
   #deadlines = new Deadlines<K>();

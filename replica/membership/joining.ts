@@ -105,7 +105,7 @@ export class Joining {
   introduce(asker: Asker): Introduction {
     const raft = this.#options.raft();
     const configuration = raft?.getConfiguration().configuration();
-    const { cluster_id: clusterID = '' } = raft?.stats() ?? {};
+    const clusterID = raft?.clusterID() ?? '';
     const hasStarted = raft !== null && (raft.lastIndex() > 0 || raft.currentTerm() > 0);
     return {
       id: this.#options.id,
@@ -230,7 +230,7 @@ export class Joining {
     }
     const answers = await Promise.all([...addresses].map((address) => this.#identify(address)));
     const leaders = new Map<string, ServerAddress>();
-    const { cluster_id: own = '' } = raft?.stats() ?? {};
+    const own = raft?.clusterID() ?? '';
     for (const answer of answers) {
       if (answer instanceof Error || answer.leader === '') continue;
       // Another cluster may have the address of a former member, or a server with the same id.

@@ -76,7 +76,7 @@ export class MembershipChanges {
     const other = await peerRequests.invite(address);
     const node = raft();
     const members = node?.getConfiguration().configuration();
-    const own = node?.stats()['cluster_id'];
+    const own = node?.clusterID();
     // A member may run elsewhere, and this one only have its id.
     const isSame = other.clusterID === own;
     if (isSame && members !== undefined && inConfiguration(members, other.id)) return;

@@ -242,7 +242,7 @@ export class PeerRequests {
 
   /** The ID of this cluster, which never changes; '' while it has none. */
   #ownCluster(): string {
-    this.#clusterID ||= this.#raft?.stats()['cluster_id'] ?? '';
+    this.#clusterID ||= this.#raft?.clusterID() ?? '';
     return this.#clusterID;
   }
 

@@ -17,7 +17,7 @@ import type { StateFile, WorkerSnapshotSink, WriteStateFile } from './state-file
 const BUFFERS_PER_SYNC = 128;
 
 /** The parts of a {@link FileSnapshotSink}. */
-export interface FileSnapshotSinkInit {
+interface FileSnapshotSinkInit {
   /** The disk. */
   readonly fileSystem: FileSystem;
   /** Logs failures. */
@@ -36,9 +36,9 @@ export interface FileSnapshotSinkInit {
   readonly parentDirectory: string;
   /** Called once the snapshot is durable; must not reject. */
   readonly afterwards: () => Promise<void>;
-  /** @internal Small writes are collected up to this size before they are written to the file. */
+  /** Small writes are collected up to this size before they are written to the file. */
   readonly chunkBytes?: number;
-  /** @internal The disk begins to sync after so many buffers. */
+  /** The disk begins to sync after so many buffers. */
   readonly buffersPerSync?: number | undefined;
 }
 
@@ -68,7 +68,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   #outcome: Promise<void> | null = null;
   #lastTask: Promise<unknown> = Promise.resolve();
 
-  /** Created by the store. */
+  /** @internal Created by the store. */
   constructor(init: FileSnapshotSinkInit) {
     this.#init = init;
     const { chunkBytes = CHUNK_BYTES, buffersPerSync = BUFFERS_PER_SYNC } = init;
@@ -100,7 +100,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
    * snapshot can only be cancelled, or after `close()` or `cancel()` with a `RaftError`
    * (`ERR_SNAPSHOT_CLOSED`). Beyond Go.
    */
-  writeInWorker(write: WriteStateFile): Promise<boolean> {
+  writeInWorker(
+    write: (path: string, signal: AbortSignal) => Promise<{ sizeBytes: number; crc: Uint8Array }>,
+  ): Promise<boolean> {
     if (this.#outcome !== null) return Promise.reject(this.#closedError());
     return this.#inOrder(() => this.#haveWritten(write));
   }

@@ -7,9 +7,10 @@ import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import { asError, performStep } from '../../raft/errors.ts';
 import {
+  type DamageAwareSnapshotStore,
   type OpenSnapshot,
+  type SnapshotIdentity,
   type SnapshotMeta,
-  type SnapshotStore,
   type SnapshotVersion,
   SnapshotVersionMax,
   SnapshotVersionMin,
@@ -44,6 +45,8 @@ export interface FileSnapshotStoreInit {
   /**
    * Threads that reach the files of `fileSystem` under its paths: large files are verified there,
    * and `workerSnapshot` has them written there. Default: none.
+   *
+   * @internal
    */
   readonly workers?: FileWorkers;
   /** @internal Bytes that are written and read at once. */
@@ -56,7 +59,7 @@ export interface FileSnapshotStoreInit {
  * Keeps snapshots in a directory, in Go's format: either implementation reads what the other wrote.
  * A snapshot appears all at once, on the disk, or not at all. Go: `FileSnapshotStore`.
  */
-export class FileSnapshotStore implements SnapshotStore, WithLogger {
+export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
   readonly #fileSystem: FileSystem;
   readonly #logger: PartLogger;
   readonly #clock: Pick<Clock, 'wallTime'>;
@@ -171,7 +174,7 @@ export class FileSnapshotStore implements SnapshotStore, WithLogger {
    * The newest snapshot by its name, even if `list` leaves it out because its metadata is damaged;
    * `null` if there is none. Rejects with the disk's error. Beyond Go.
    */
-  async newestByName(): Promise<Pick<SnapshotMeta, 'id' | 'index' | 'term'> | null> {
+  async newestByName(): Promise<SnapshotIdentity | null> {
     return (await this.#allByName())[0] ?? null;
   }
 

@@ -17,24 +17,23 @@ export interface FileWorkers {
   checksumOf(path: string): Promise<Omit<StateFile, 'path'>>;
 }
 
-/**
- * Writes a whole file, which exists and is empty, and makes it durable. Stops and rejects when
- * `signal` is aborted.
- */
-export type WriteStateFile = (
-  path: string,
-  signal: AbortSignal,
-) => Promise<Omit<StateFile, 'path'>>;
-
 /** Optional ability of a sink: a worker thread can write its file. */
 export interface WorkerSnapshotSink extends SnapshotSink {
   /**
    * Calls `write` to write the whole state, instead of {@link SnapshotSink.write}. Resolves with
    * false, without doing anything, if the sink does not support this. Rejects with the error of
    * `write`; then the snapshot can only be cancelled.
+   *
+   * @param write fills the file at `path`, which exists and is empty, and makes it durable.
+   *   Resolves with its length and CRC-64 (8 bytes); stops and rejects when `signal` is aborted
    */
-  writeInWorker(write: WriteStateFile): Promise<boolean>;
+  writeInWorker(
+    write: (path: string, signal: AbortSignal) => Promise<{ sizeBytes: number; crc: Uint8Array }>,
+  ): Promise<boolean>;
 }
+
+/** What writes the file of a {@link WorkerSnapshotSink}. */
+export type WriteStateFile = Parameters<WorkerSnapshotSink['writeInWorker']>[0];
 
 /** True when a worker thread can write the file of `sink`. */
 export function isWorkerSnapshotSink(sink: SnapshotSink): sink is WorkerSnapshotSink {

@@ -5,7 +5,7 @@ import { Piscina } from 'piscina';
 import { checkObject, describe } from '../../internal/checks.ts';
 import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import { asError } from '../../raft/errors.ts';
-import type { FileWorkers, StateFile } from '../file/state-file.ts';
+import type { StateFile } from '../file/state-file.ts';
 import type { FileSummary, Task, TaskOutcome } from './tasks.ts';
 import { Threads } from './threads.ts';
 
@@ -66,7 +66,7 @@ function errorOf({ code, message }: Extract<TaskOutcome, { ok: false }>): RaftEr
  * A thread pool that encodes, decodes, writes and verifies snapshots. Idle threads end by
  * themselves and do not keep the process alive.
  */
-export class SnapshotWorkers implements FileWorkers {
+export class SnapshotWorkers {
   readonly #threads: Threads;
   #closed = false;
 
@@ -78,7 +78,7 @@ export class SnapshotWorkers implements FileWorkers {
     this.#threads = new Threads(() => startThread(init), init.maxThreads ?? MAX_THREADS);
   }
 
-  /** See {@link FileWorkers.checksumOf}. Rejects with a `RaftError` (`ERR_SNAPSHOT_WORKER`). */
+  /** @internal Length and CRC-64 of a whole file. Rejects with `ERR_SNAPSHOT_WORKER`. */
   checksumOf(path: string): Promise<Omit<StateFile, 'path'>> {
     return this.run({ kind: 'checksum', path });
   }

@@ -69,7 +69,7 @@ export class IndexedDBStore
   readonly #staged: StagedCommitIndex;
   #ends: Ends;
 
-  /** Use `newIndexedDBStore`. */
+  /** @internal Use `newIndexedDBStore`. */
   constructor(database: Database, ends: Ends, snapshots: FileSnapshotStore) {
     super(database);
     this.#database = database;

@@ -45,7 +45,7 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
   #first = 0;
   #last = 0;
 
-  /** Use {@link newLMDBStore}. */
+  /** @internal Use {@link newLMDBStore}. */
   constructor(environment: LMDBEnvironment) {
     super(environment);
     this.#environment = environment;

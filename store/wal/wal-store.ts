@@ -41,7 +41,7 @@ export class WALStore
   readonly #log: SegmentLog;
   readonly #staged: StagedCommitIndex;
 
-  /** Use `newWALStore`. */
+  /** @internal Use `newWALStore`. */
   constructor(database: KeyDatabase, log: SegmentLog) {
     super(database);
     this.#database = database;
@@ -131,6 +131,7 @@ export class WALStore
     await this.writeLogs(taken, () => this.#owned(taken, replace));
   }
 
+  /** @internal */
   protected override closeLog(): Promise<void> {
     return this.#log.close();
   }

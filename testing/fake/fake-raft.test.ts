@@ -33,6 +33,21 @@ describe('FakeRaft', () => {
     expect(await raft.readIndex()).toBe(3);
   });
 
+  it('waits for an index until it is applied, or timeout, signal or shutdown end that', async () => {
+    const raft = new FakeRaft(new MockFSM());
+    raft.loseLeadership();
+    await raft.untilApplied(1);
+    const [next, never] = [raft.untilApplied(3), raft.untilApplied(4)];
+    const signal = AbortSignal.abort();
+    expect(await raft.untilApplied(3, 1).error()).toMatchObject({ code: 'ERR_READ_TIMEOUT' });
+    expect(await raft.untilApplied(3, { signal }).error()).toMatchObject({ code: 'ERR_ABORTED' });
+    raft.gainLeadership();
+    await raft.apply(utf8('a'));
+    await raft.shutdown();
+    expect([await next.error(), await never.error()]).toEqual([null, ErrRaftShutdown]);
+    expect(await raft.untilApplied(4).error()).toBe(ErrRaftShutdown);
+  });
+
   it('gives a slow state machine one command at a time', async () => {
     const seen: string[] = [];
     const gates = [newDeferred<void>(), newDeferred<void>()];

@@ -37,19 +37,14 @@ import { type FSM, isBatchingFSM, isConfigurationStore } from '../../raft/ports/
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
+import type { Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
+import { AppliedIndex } from './applied-index.ts';
 import { FakeSnapshot, persisted } from './fake-snapshot.ts';
 import { InOrder } from './in-order.ts';
+import type { FakeRaftOptions } from './options.ts';
 
 const NOBODY: LeaderInfo = { id: '', address: '' };
-
-/** Options of a {@link FakeRaft}. */
-export interface FakeRaftOptions {
-  /** Its id and address. Default: `fake` for both. */
-  readonly self?: LeaderInfo;
-  /** Whether it starts as leader. Default: true. */
-  readonly leads?: boolean;
-}
 
 /**
  * A node without a cluster, for tests of code that uses a `RaftNode`. It passes every command to
@@ -84,7 +79,7 @@ export class FakeRaft implements RaftNode {
   #leader: LeaderInfo;
   #term = 1;
   #lastIndex = 1;
-  #appliedIndex = 1;
+  readonly #applied = new AppliedIndex();
   #snapshotIndex = 0;
   #configuration: Configuration;
   #configurationIndex = 1;
@@ -124,7 +119,7 @@ export class FakeRaft implements RaftNode {
     this.#term += 1;
     // A new leader appends an entry of its own.
     this.#lastIndex += 1;
-    if (this.#work.isIdle) this.#appliedIndex = this.#lastIndex;
+    if (this.#work.isIdle) this.#applied.advance(this.#lastIndex);
     this.#become(RaftState.Leader, this.#self);
     overrideNotify(this.#leaderCh, true);
   }
@@ -155,6 +150,10 @@ export class FakeRaft implements RaftNode {
   readIndex(): Future<number> {
     const index = this.#lastIndex;
     return this.#answer(() => index);
+  }
+
+  untilApplied(index: number, timeout: Timeout = 0): Future {
+    return this.#applied.until(index, timeout);
   }
 
   getConfiguration(): ConfigurationFuture {
@@ -220,7 +219,9 @@ export class FakeRaft implements RaftNode {
       async () => persisted(await this.#fsm.snapshot()),
       (bytes) => {
         this.#snapshotIndex = index;
-        future.taken(this.#metaOf(index, bytes.length), bytes);
+        const configuration = this.#configuration.clone();
+        const configurationIndex = this.#configurationIndex;
+        future.taken({ index, term: this.#term, configuration, configurationIndex }, bytes);
       },
       (error) => future.fail(asError(error)),
     );
@@ -240,6 +241,7 @@ export class FakeRaft implements RaftNode {
       this.#inFlight.clear();
       this.#become(RaftState.Shutdown, NOBODY);
       this.#leaderCh.close();
+      this.#applied.close();
     }
     this.#work.run(() => {
       this.#ended.resolve(null);
@@ -270,9 +272,14 @@ export class FakeRaft implements RaftNode {
       term: String(this.#term),
       last_log_index: String(this.#lastIndex),
       commit_index: String(this.#lastIndex),
-      applied_index: String(this.#appliedIndex),
+      applied_index: String(this.#applied.index),
       last_snapshot_index: String(this.#snapshotIndex),
     };
+  }
+
+  /** Always `fake`. */
+  clusterID(): string {
+    return 'fake';
   }
 
   lastContact(): Date | null {
@@ -288,7 +295,7 @@ export class FakeRaft implements RaftNode {
   }
 
   appliedIndex(): number {
-    return this.#appliedIndex;
+    return this.#applied.index;
   }
 
   currentTerm(): number {
@@ -322,7 +329,7 @@ export class FakeRaft implements RaftNode {
     future.setIndex(index);
     this.#inFlight.add(future);
     const finish = (response: Response): void => {
-      this.#appliedIndex = index;
+      this.#applied.advance(index);
       this.#inFlight.delete(future);
       future.applied(response);
     };
@@ -363,19 +370,6 @@ export class FakeRaft implements RaftNode {
     if (problem !== null) future.fail(problem);
     else this.#work.run(() => void future.succeed(act()));
     return future;
-  }
-
-  #metaOf(index: number, size: number): SnapshotMeta {
-    return {
-      version: 1,
-      id: `${this.#term}-${index}`,
-      index,
-      term: this.#term,
-      peers: null,
-      configuration: this.#configuration.clone(),
-      configurationIndex: this.#configurationIndex,
-      size,
-    };
   }
 
   #become(state: RaftState, leader: LeaderInfo): void {

@@ -29,9 +29,12 @@ export class FakeSnapshot extends SettableFuture<void> implements SnapshotFuture
   #taken: OpenSnapshot | null = null;
 
   /** It is complete. */
-  taken(meta: SnapshotMeta, bytes: Uint8Array): void {
+  taken(
+    at: Pick<SnapshotMeta, 'index' | 'term' | 'configuration' | 'configurationIndex'>,
+    bytes: Uint8Array,
+  ): void {
     this.#taken = {
-      meta,
+      meta: { version: 1, id: `${at.term}-${at.index}`, ...at, peers: null, size: bytes.length },
       reader: (async function* () {
         yield bytes;
       })(),
