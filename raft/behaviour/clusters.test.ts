@@ -18,9 +18,8 @@ import {
 import { recoverCluster } from '../recover-cluster.ts';
 
 /** The ID that a node shows of its cluster. */
-function clusterOf({ raft }: TestNode): string | undefined {
-  const clusterID = raft.clusterID();
-  return clusterID;
+function clusterOf({ raft }: TestNode): string {
+  return raft.clusterID();
 }
 
 async function write(cluster: TestCluster, node: TestNode, text: string): Promise<void> {

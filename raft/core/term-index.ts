@@ -18,8 +18,7 @@ export interface TermRun {
  */
 export class TermIndex {
   readonly #runs: TermRun[];
-  /** Index of the last entry, 0 when there is none. Read-only. */
-  lastIndex = 0;
+  #lastIndex = 0;
   /** The entry before the first one, if it is known. */
   #before = { index: 0, term: 0 };
 
@@ -34,6 +33,11 @@ export class TermIndex {
       );
       this.#extend(run.first, run.last, run.term);
     }
+  }
+
+  /** Index of the last entry, 0 when there is none. */
+  get lastIndex(): number {
+    return this.#lastIndex;
   }
 
   /** Index of the first entry, 0 when there is none. */
@@ -96,7 +100,7 @@ export class TermIndex {
       if (run.first < from) run.last = from - 1;
       else this.#runs.pop();
     }
-    this.lastIndex = this.#runs.at(-1)?.last ?? 0;
+    this.#lastIndex = this.#runs.at(-1)?.last ?? 0;
   }
 
   /** Forgets the entries up to `upTo`, that one included. */
@@ -109,12 +113,12 @@ export class TermIndex {
     }
     this.#runs.splice(0, dropped);
     const oldest = this.#runs[0];
-    if (oldest === undefined) this.lastIndex = 0;
+    if (oldest === undefined) this.#lastIndex = 0;
     else oldest.first = Math.max(oldest.first, upTo + 1);
   }
 
   #extend(first: number, last: number, term: number): void {
-    this.lastIndex = last;
+    this.#lastIndex = last;
     const newest = this.#runs.at(-1);
     if (newest !== undefined && newest.last + 1 === first && newest.term === term) {
       newest.last = last;

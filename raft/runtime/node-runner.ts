@@ -72,8 +72,7 @@ export class NodeRunner implements NodeContext {
   readonly #owner: () => unknown;
   #published: Published;
   readonly #publishWaiters: (() => void)[] = [];
-  /** True once the node has stopped or is about to. */
-  isStopped = false;
+  #isStopped = false;
   #fatal: Error | null = null;
   #stopping: Promise<void> | null = null;
   readonly #ended = newDeferred<Error | null>();
@@ -123,6 +122,11 @@ export class NodeRunner implements NodeContext {
       const retainableFrom = this.entries.size.retainableFrom(snapshotSender.sentBytes);
       this.post({ kind: 'snapshotTaken', index, term, durableIndex, retainableFrom });
     });
+  }
+
+  /** True once the node has stopped or is about to. */
+  get isStopped(): boolean {
+    return this.#isStopped;
   }
 
   /** Reads the stores, builds the node and starts its lanes. Go: `NewRaft`. */
@@ -191,7 +195,7 @@ export class NodeRunner implements NodeContext {
 
   /** Adds an input to the main lane. */
   readonly post = (input: MainInput): void => {
-    if (!this.isStopped) this.#main.post(input);
+    if (!this.#isStopped) this.#main.post(input);
   };
 
   /**
@@ -199,7 +203,7 @@ export class NodeRunner implements NodeContext {
    * requests fail, the state is Shutdown and `fatal` has the error. The process keeps running.
    */
   readonly fail = (error: Error): void => {
-    if (this.isStopped) return;
+    if (this.#isStopped) return;
     this.#fatal = error;
     this.#stopSoon();
     this.#attempt(() => this.node.log.error({ error }, 'node has failed and stops'));
@@ -223,7 +227,7 @@ export class NodeRunner implements NodeContext {
    * safe because it changes neither term, vote nor log, which is asserted here.
    */
   readonly stepPeer = (input: PeerInput): void => {
-    if (this.isStopped) return;
+    if (this.#isStopped) return;
     try {
       const { node } = this;
       const { currentTerm, vote } = node;
@@ -306,7 +310,7 @@ export class NodeRunner implements NodeContext {
 
   async #stop(): Promise<void> {
     const { trans, fsm, logs, stable } = this.#given;
-    this.isStopped = true;
+    this.#isStopped = true;
     const reason = this.#fatal ?? ErrRaftShutdown;
     this.#writer.close(reason);
     this.#timers.close();

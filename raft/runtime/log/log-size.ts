@@ -13,12 +13,16 @@ interface Mark {
  */
 export class LogSize {
   #marks: Mark[] = [];
-  /** Bytes of all entries that were appended since the process started. */
-  bytes = 0;
+  #bytes = 0;
   readonly #limits: NodeLimits;
 
   constructor(limits = NODE_LIMITS) {
     this.#limits = limits;
+  }
+
+  /** Bytes of all entries that were appended since the process started. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Entries `first` to `last` were appended and replace those that were there before. */
@@ -28,16 +32,16 @@ export class LogSize {
       this.#marks.pop();
       newest = this.#marks.at(-1);
     }
-    this.bytes += bytes;
-    if (this.bytes - (newest?.bytes ?? 0) >= this.#limits.logMarkBytes) {
-      this.#marks.push({ index: last, bytes: this.bytes });
+    this.#bytes += bytes;
+    if (this.#bytes - (newest?.bytes ?? 0) >= this.#limits.logMarkBytes) {
+      this.#marks.push({ index: last, bytes: this.#bytes });
     }
   }
 
   /** The lowest index from which the log takes no more space than a snapshot of `bytes`. */
   retainableFrom(snapshotBytes: number): number {
     const maxBytes = Math.max(snapshotBytes, this.#limits.retainableBytes);
-    const tooOld = this.#marks.findLastIndex(({ bytes }) => this.bytes - bytes > maxBytes);
+    const tooOld = this.#marks.findLastIndex(({ bytes }) => this.#bytes - bytes > maxBytes);
     const mark = this.#marks[tooOld];
     // The log is about to delete the entries before it, too.
     if (tooOld > 0) this.#marks = this.#marks.slice(tooOld);

@@ -24,8 +24,7 @@ export class RequestQueue<T extends QueuedRequest> {
   readonly #limits: NodeLimits;
   /** With cancelled requests, which are removed later. */
   readonly #requests = new RingBuffer<T>();
-  /** Requests that still wait. Read-only. */
-  length = 0;
+  #length = 0;
   #bytes = 0;
   /** Expires at the earliest deadline, or before it. */
   readonly #timer: DeadlineTimer;
@@ -41,6 +40,11 @@ export class RequestQueue<T extends QueuedRequest> {
     });
   }
 
+  /** Requests that still wait. */
+  get length(): number {
+    return this.#length;
+  }
+
   /** Adds `request`, or rejects it at once if the queue is full. */
   enqueue(request: T): boolean {
     if (this.#isFull()) {
@@ -52,7 +56,7 @@ export class RequestQueue<T extends QueuedRequest> {
   }
 
   #isFull(): boolean {
-    if (this.length >= this.#limits.waitingRequests) return true; // Limit: requests in the queue
+    if (this.#length >= this.#limits.waitingRequests) return true; // Limit: requests in the queue
     if (this.#bytes > this.#limits.waitingBytes) return true; // Limit: bytes in the queue
     return false;
   }
@@ -60,9 +64,9 @@ export class RequestQueue<T extends QueuedRequest> {
   /** The caller of a queued request has given up. */
   cancel(request: T): void {
     this.#bytes -= request.sizeBytes;
-    this.length -= 1;
+    this.#length -= 1;
     // Removes cancelled requests in bulk, because thousands may be cancelled at once.
-    if (this.#requests.length > 2 * this.length) this.#keep(() => true);
+    if (this.#requests.length > 2 * this.#length) this.#keep(() => true);
   }
 
   /** Removes and returns the next request. Rejects those whose deadline has passed. */
@@ -73,7 +77,7 @@ export class RequestQueue<T extends QueuedRequest> {
       request = this.#requests.shift()
     ) {
       if (request.isCancelled) continue;
-      this.length -= 1;
+      this.#length -= 1;
       this.#bytes -= request.sizeBytes;
       if (request.deadlineMs === 0 || this.#clock.monotonicMs() <= request.deadlineMs)
         return request;
@@ -85,7 +89,7 @@ export class RequestQueue<T extends QueuedRequest> {
 
   /** Starts a timer for the earliest deadline. Call it when requests stay in the queue. */
   watchDeadlines(): void {
-    if (this.#earliestMs === 0 || this.length === 0) return;
+    if (this.#earliestMs === 0 || this.#length === 0) return;
     this.#timer.set(this.#earliestMs - this.#clock.monotonicMs());
   }
 
@@ -94,13 +98,13 @@ export class RequestQueue<T extends QueuedRequest> {
     this.#timer.cancel();
     for (const request of this.#requests.drain()) if (!request.isCancelled) request.reject(error);
     this.#bytes = 0;
-    this.length = 0;
+    this.#length = 0;
   }
 
   #add(request: T): void {
     const { deadlineMs, sizeBytes } = request;
     this.#requests.push(request);
-    this.length += 1;
+    this.#length += 1;
     this.#bytes += sizeBytes;
     if (deadlineMs === 0) return;
     if (this.#earliestMs === 0 || deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs;
@@ -120,7 +124,7 @@ export class RequestQueue<T extends QueuedRequest> {
   /** Keeps the requests for which `stays` is true, in order, and drops cancelled ones. */
   #keep(stays: (request: T) => boolean): void {
     const requests = [...this.#requests.drain()];
-    this.length = 0;
+    this.#length = 0;
     this.#bytes = 0;
     this.#earliestMs = 0;
     for (const request of requests) if (!request.isCancelled && stays(request)) this.#add(request);
