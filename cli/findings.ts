@@ -1,4 +1,4 @@
-import { codeOf } from '../raft/errors.ts';
+import { codeOf, hasCode } from '../raft/errors.ts';
 
 /** A file is missing, or the disk cannot read it. */
 const DAMAGE_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
@@ -31,9 +31,9 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     `Otherwise ${REPLACE}.`,
 };
 
-/** The remedy for an error code: some errors need another release, usually a newer one. */
-export function remedyFor(code: string): Remedy {
-  return code === 'ERR_STORE_VERSION' || code === 'ERR_UNSUPPORTED_SNAPSHOT'
+/** The remedy for an error: some errors need another release, usually a newer one. */
+export function remedyFor(error: unknown): Remedy {
+  return hasCode(error, 'ERR_STORE_VERSION') || hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT')
     ? 'newer-release'
     : 'replace-node';
 }

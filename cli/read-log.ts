@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { decodeConfiguration } from '../raft/configuration-codec.ts';
-import { asError, codeOf } from '../raft/errors.ts';
+import { asError } from '../raft/errors.ts';
 import { LogType } from '../raft/ports/log.ts';
 import { checkNothingLost, STORE_FORMATS } from '../store/data-files.ts';
 import {
@@ -205,7 +205,7 @@ export async function readLog(
     throwUnlessDamage(thrown);
     isWhole = false;
     const error = asError(thrown);
-    const remedy = remedyFor(codeOf(error));
+    const remedy = remedyFor(error);
     found({ where: where === '' ? path : `${path}, ${where}`, what: error.message, remedy });
   };
   let file: LMDBFile;

@@ -1,4 +1,3 @@
-import { codeOf } from '../raft/errors.ts';
 import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory } from './places.ts';
 import { readLog, type StoredLog } from './read-log.ts';
@@ -73,7 +72,7 @@ function checkFit(path: string, log: StoredLog, snapshots: StoredSnapshots): Fin
 
 /** Whether the node can start from an older snapshot without the damaged ones. */
 function remedyOfSnapshot(error: Error, log: StoredLog | null, { good }: StoredSnapshots) {
-  if (remedyFor(codeOf(error)) === 'newer-release') {
+  if (remedyFor(error) === 'newer-release') {
     return 'newer-release' as const;
   }
   const first = log?.runs[0]?.first ?? Number.POSITIVE_INFINITY;

@@ -138,7 +138,14 @@ export type RaftErrorCode =
   | 'ERR_TIMEOUT'
   | 'ERR_TOO_MANY_COMMANDS'
   | 'ERR_TOO_MANY_SERVERS'
-  | 'ERR_UNKNOWN_MACHINE';
+  | 'ERR_UNKNOWN_MACHINE'
+  // Autopilot
+  | 'ERR_ADDRESS_IN_USE'
+  | 'ERR_QUORUM_AT_RISK'
+  // Tools for tests
+  | 'ERR_LOG_NOT_MONOTONIC'
+  | 'ERR_SIMULATION'
+  | 'ERR_TEST_CLUSTER';
 
 /**
  * An error of this library. Compare the exported constants by identity, as in Go, or match the

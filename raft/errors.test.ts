@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import { RaftError } from '../internal/raft-error.ts';
 import * as errors from './errors.ts';
 
-const { asError, isKeyNotFound, RaftError } = errors;
+const { asError, isKeyNotFound } = errors;
 
 /** What hashicorp's errors say (S165). */
 const texts: Record<string, string> = {
@@ -25,7 +26,7 @@ const texts: Record<string, string> = {
 };
 
 const singletons = Object.entries(errors).filter(
-  (named): named is [string, errors.RaftError] => named[1] instanceof RaftError,
+  (named): named is [string, RaftError] => named[1] instanceof RaftError,
 );
 
 describe('the errors that are compared by identity', () => {

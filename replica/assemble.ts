@@ -1,111 +1,26 @@
 import { newRaft } from '../index.ts';
 import { checkObject } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
-import { type Logger, named } from '../internal/log/logger.ts';
+import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { checkParts } from '../raft/arguments.ts';
 import { type Config, defaultConfig, validateConfig } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import type { LogStore } from '../raft/ports/log.ts';
-import type { SnapshotStore } from '../raft/ports/snapshot.ts';
-import type { StableStore } from '../raft/ports/stable.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
-import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
-import type { ReplicaListeners } from './events/listeners.ts';
 import { LOCKS, LockTable } from './locks/lock-table.ts';
 import { Locks } from './locks/locks.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
+import type { ReplicaOptions, ReplicaStore } from './options.ts';
 import { PROTOCOL_HEADER, RAFT_HEADER } from './peers/frames.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
 import { ReplicaRunner } from './runner.ts';
-
-/**
- * Where a replica keeps its data, if not in files: log, term, vote and snapshots. An
- * `IndexedDBStore` is one.
- */
-export interface ReplicaStore extends LogStore, StableStore {
-  /** Keeps the snapshots. */
-  readonly snapshots: SnapshotStore;
-  /** Called when the replica has stopped. */
-  close?(): Promise<void>;
-}
-
-/** How to start a {@link Replica}. */
-export interface ReplicaOptions<
-  M extends StateMachine,
-  Others extends Record<string, StateMachine> = Record<never, StateMachine>,
-> {
-  /** The name of this replica, which no other one has. It never changes. */
-  readonly id: string | undefined;
-  /**
-   * The addresses of all replicas by their names, `{ a: 'host:port', ... }`, with this one; the
-   * same on all of them. Three replicas go on when one fails, five when two do. Not needed with
-   * `address`.
-   */
-  readonly peers?: Readonly<Record<string, string>>;
-  /**
-   * Where the others reach this replica, `host:port`, if it has no `peers`, but finds them by
-   * `discover` or `join`. Default: the address of `stream`.
-   */
-  readonly address?: string;
-  /**
-   * Finds the other replicas by gossip: one address is enough, and there is no list of them. Needs
-   * `secretKeys` or `tls`.
-   */
-  readonly discover?: DiscoverOptions;
-  /**
-   * Addresses of replicas that run: this one becomes a member of their cluster, and never founds
-   * one. If the list is empty, it waits until a member calls {@link Replica.join}. Default: it may
-   * found a cluster.
-   */
-  readonly join?: readonly string[];
-  /** A directory of this replica only, which outlives the process. Needed without `store`. */
-  readonly data?: string;
-  /**
-   * In place of `data`, such as in a browser: keeps the data of this replica. The replica closes it
-   * at the end.
-   */
-  readonly store?: ReplicaStore;
-  /**
-   * Your data, and how a command changes them. All replicas apply the same commands in the same
-   * order, so `apply` must depend on nothing else: not on the time, nor on random numbers. Return
-   * errors from it; if it throws, the replica stops. Must be empty at the start.
-   */
-  readonly machine: M;
-  /**
-   * Listeners from the start on, see {@link Replica.on}. Give `apply` here: a replica may apply
-   * again what it has on its disk before `startReplica` resolves.
-   */
-  readonly on?: ReplicaListeners;
-  /** More state machines, by name. */
-  readonly machines?: Others;
-  /** The address to listen on, such as `0.0.0.0:7000`. Default: the one for the others. */
-  readonly listen?: string;
-  /** Certificates; without them, let only the replicas reach the port. */
-  readonly tls?: TLSOptions;
-  /**
-   * In place of `listen` and `tls`, such as in a browser: connects the replicas. The replica closes
-   * it.
-   */
-  readonly stream?: StreamLayer;
-  /**
-   * False for a replica that follows the others and takes writes, but counts for no majority. It
-   * cannot found a cluster, so it needs `join` or `discover`. Decides at each start, also after
-   * `demoteVoter`. Default: true; in a browser false, as browsers may delete data.
-   */
-  readonly voter?: boolean;
-  /** A pino logger or one like it. Default: lines on standard error. */
-  readonly logger?: Logger;
-  /** Other settings of Raft. Default: those of `defaultConfig()`, with `logLevel` "WARN". */
-  readonly config?: Partial<Config>;
-}
 
 /** What is different in Node and in a browser. */
 export interface Platform {

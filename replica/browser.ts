@@ -4,8 +4,9 @@
  * @packageDocumentation
  */
 import { isCommitTracking } from '../raft/ports/log.ts';
-import { assembleReplica, invalid, type Platform, type ReplicaOptions } from './assemble.ts';
+import { assembleReplica, invalid, type Platform } from './assemble.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';
 
 export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';

@@ -29,7 +29,6 @@
  * @packageDocumentation
  */
 
-export type { ReplicaOptions, ReplicaStore } from './assemble.ts';
 export type { StateMachine } from './commands/replicated-fsm.ts';
 export type {
   AppliedCommand,
@@ -42,6 +41,7 @@ export type { Lock, LockOptions, OnceOptions } from './locks/locks.ts';
 export type { MapChange, WatchOptions } from './map/map-history.ts';
 export { type MapCommand, ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export type { DiscoverOptions } from './membership/discovery.ts';
+export type { ReplicaOptions, ReplicaStore } from './options.ts';
 export {
   type Applier,
   type CommandOf,

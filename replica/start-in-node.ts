@@ -3,9 +3,10 @@ import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.t
 import { newWALStore } from '../store/wal/index.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
-import { assembleReplica, invalid, type Platform, type ReplicaOptions } from './assemble.ts';
+import { assembleReplica, invalid, type Platform } from './assemble.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
+import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';
 
 const RETAINED_SNAPSHOTS = 2;

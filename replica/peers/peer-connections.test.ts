@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { newDeferred } from '../../internal/deferred.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { receivedError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
 import { DEFAULT_SILENCE_MS } from '../../transport/network/connection-limiter.ts';
@@ -103,7 +103,7 @@ describe('requests between replicas', () => {
 
   it('fail with the code and the text of the other replica, and the next succeeds', async () => {
     const { call, layer } = await open(async (_kind, body) => {
-      if (body === 'bad') throw new RaftError('ERR_SOMETHING', 'it went wrong');
+      if (body === 'bad') throw receivedError('ERR_SOMETHING', 'it went wrong');
       return null;
     });
     await expect(call('bad')).rejects.toMatchObject({

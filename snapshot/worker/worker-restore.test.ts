@@ -6,7 +6,7 @@ import { typedFSM } from '../../index.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import type { SnapshotStore } from '../../raft/ports/snapshot.ts';
 import { restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
@@ -149,7 +149,7 @@ describe('a restore', () => {
       }
     };
     const apply = () => {
-      throw new RaftError('ERR_OF_THE_STATE', 'no');
+      throw receivedError('ERR_OF_THE_STATE', 'no');
     };
     expect(await codeOf(workerRestore({ reader: reader(), workers, apply }))).toBe(
       'ERR_OF_THE_STATE',
@@ -157,7 +157,7 @@ describe('a restore', () => {
     expect(isReturned).toBe(true);
     const failing = async function* () {
       yield Uint8Array.of(1);
-      throw new RaftError('ERR_OF_THE_READER', 'no');
+      throw receivedError('ERR_OF_THE_READER', 'no');
     };
     expect(await codeOf(restored(failing()))).toBe('ERR_OF_THE_READER');
   });

@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { concatBytes } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import type { SnapshotSink, SnapshotStore } from '../../raft/ports/snapshot.ts';
 import { writeItems } from '../../raft/typed/item-frames.ts';
@@ -174,7 +174,7 @@ describe.each([
     };
     const failing = function* () {
       yield 1;
-      throw new RaftError('ERR_OF_THE_SOURCE', 'no more');
+      throw receivedError('ERR_OF_THE_SOURCE', 'no more');
     };
     expect(await attempt(failing())).toBe('ERR_OF_THE_SOURCE');
     expect(await attempt([() => 1])).toBe('ERR_INVALID_ARGUMENT');
