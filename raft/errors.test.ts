@@ -62,9 +62,9 @@ describe('isKeyNotFound', () => {
 
 describe('asError', () => {
   it('leaves errors alone and wraps what else was thrown', () => {
-    const error = new RaftError('ERR_X', 'x', { cause: 'y' });
+    const error = new RaftError('ERR_STORE_READ', 'x', { cause: 'y' });
     expect(asError(error)).toBe(error);
-    expect(error).toMatchObject({ name: 'RaftError', code: 'ERR_X', cause: 'y' });
+    expect(error).toMatchObject({ name: 'RaftError', code: 'ERR_STORE_READ', cause: 'y' });
     expect(asError('text')).toEqual(new Error('text'));
     expect(asError(undefined).message).toBe('undefined');
   });

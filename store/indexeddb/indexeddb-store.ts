@@ -33,7 +33,11 @@ interface Ends {
 
 const EMPTY: Ends = { first: 0, last: 0 };
 
-/** Reads the ends of the log in `database`. */
+/**
+ * Reads the ends of the log in `database`.
+ *
+ * @internal
+ */
 export async function readEnds(database: Database): Promise<Ends> {
   const first = await database.read('logs', (store) => store.openCursor(null, 'next'));
   const last = await database.read('logs', (store) => store.openCursor(null, 'prev'));

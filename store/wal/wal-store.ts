@@ -164,7 +164,11 @@ export interface SegmentsOptions {
   readonly segmentBytes: number;
 }
 
-/** Opens the log of a {@link WALStore}: its entries in files, the list of files in the database. */
+/**
+ * Opens the log of a {@link WALStore}: its entries in files, the list of files in the database.
+ *
+ * @internal
+ */
 export function openSegments(options: SegmentsOptions): Promise<SegmentLog> {
   const { files, database, owner, segmentBytes } = options;
   return SegmentLog.open({
