@@ -1,51 +1,137 @@
-import { writeFile } from 'node:fs/promises';
+/**
+ * Plants each bug, or those that are named, and reports after how many seeds the ordinary search
+ * finds it. A bug that is missed must fail its unit test. `--seeds 0` runs only these tests.
+ * @module
+ */
+import { randomInt } from 'node:crypto';
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import process from 'node:process';
 import { parseArgs } from 'node:util';
 import { Piscina } from 'piscina';
-import { mutants } from './index.ts';
-import { CAUGHT_AT, caughtAt, type Hunt, type Hunted } from './run.ts';
+import { asError } from '../../raft/errors.ts';
+import { ROOT } from '../root.ts';
+import { bundleSearches } from './bundle.ts';
+import { plantedBugs } from './list/index.ts';
+import { type PlantedBug, plant } from './planted-bug.ts';
+import { type SearchResult, searchFor } from './search.ts';
+import { failingTest } from './unit-test.ts';
 
-/** Writes down which seeds caught the bugs. */
-async function remember(seeds: ReadonlyMap<string, number>): Promise<void> {
-  const known = new Map([...Object.entries(caughtAt), ...seeds]);
-  const rows = mutants
-    .filter(({ name }) => known.has(name))
-    .map(({ name }) => [name, known.get(name)]);
-  await writeFile(CAUGHT_AT, `${JSON.stringify(Object.fromEntries(rows), null, 2)}\n`);
+const USAGE = 'usage: npm run planted-bugs -- [NAME...] [--seed N] [--seeds N] [--minutes N]';
+/** How many seeds a bug gets. The searches differ in what a seed costs. */
+const MAX_SEEDS = { raft: 100, replicas: 10, discovery: 10, gossip: 100 } as const;
+/** The searches end after this share of `--minutes`; the rest is for the tests of missed bugs. */
+const SEARCH_SHARE = 0.85;
+/** A bug may make a run spin. */
+const SEED_LIMIT_MS = 60_000;
+const MAX_TEXT_LENGTH = 120;
+
+type Verdict = 'found' | 'missed, but caught by its test' | 'NOT CAUGHT' | 'no longer fitting';
+
+/** What all bugs of a run share. */
+interface Run {
+  readonly firstSeed: number;
+  readonly maxSeeds: number | undefined;
+  readonly signal: AbortSignal;
+  /** Has the bundles. */
+  readonly folder: string;
 }
 
-/** Hunts every planted bug, or those that are named, and says how many runs each took. */
-async function main(): Promise<number> {
-  const options = { fresh: { type: 'boolean', default: false } } as const;
+function readArguments() {
+  const text = { type: 'string' } as const;
+  const options = { seed: text, seeds: text, minutes: text };
   const { values, positionals: names } = parseArgs({ options, allowPositionals: true });
-  const chosen = mutants.filter(({ name }) => names.length === 0 || names.includes(name));
-  const unknown = names.filter((name) => !chosen.some((mutant) => mutant.name === name));
-  if (unknown.length > 0) {
-    console.error(`expected names of bugs in dev/planted-bugs/, got ${unknown.join(', ')}`);
-    return 2;
-  }
-  const counts: number[] = [];
-  const seeds = new Map<string, number>();
-  const threads = new Piscina<Hunt, Hunted>({
-    filename: new URL('./run.js', import.meta.url).href,
-    name: 'huntByName',
-    maxThreads: availableParallelism(),
-  });
-  const hunts = chosen.map(async (mutant) => {
-    const { name } = mutant;
-    const { runs, seed, found, unplanted } = await threads.run({ name, isFresh: values.fresh });
-    const end = runs === null ? `NOT CAUGHT in ${mutant.seeds}` : `${runs}`;
-    console.log(`${name.padEnd(34)} ${end.padStart(5)}  ${unplanted ?? found}`);
-    if (runs !== null) counts.push(runs);
-    if (seed !== null) seeds.set(name, seed);
-  });
-  await Promise.all(hunts).finally(() => threads.destroy());
-  if (values.fresh) await remember(seeds);
-  counts.sort((a, b) => a - b);
-  const median = counts[Math.floor(counts.length / 2)] ?? 0;
-  console.log(`${counts.length} of ${chosen.length} caught, median ${median} runs`);
-  return counts.length === chosen.length && counts.length > 0 && median < 500 ? 0 : 1;
+  const numberOf = (name: keyof typeof options): number | undefined => {
+    const given = values[name];
+    if (given === undefined) return undefined;
+    if (/^\d+$/.test(given)) return Number(given);
+    throw new Error(`expected a whole number for --${name}, got ${given}`);
+  };
+  const unknown = names.find((name) => !plantedBugs.some((bug) => bug.name === name));
+  if (unknown !== undefined)
+    throw new Error(`no bug in dev/planted-bugs/list is called ${unknown}`);
+  return {
+    bugs: plantedBugs.filter(({ name }) => names.length === 0 || names.includes(name)),
+    firstSeed: numberOf('seed') ?? randomInt(2 ** 30),
+    maxSeeds: numberOf('seeds'),
+    minutes: numberOf('minutes') ?? 10,
+  };
 }
 
-process.exitCode = await main();
+/** Searches in a thread of its own, so that one bug leaves nothing behind for the next. */
+async function searchInThread(bug: PlantedBug, source: string, run: Run): Promise<SearchResult> {
+  const { firstSeed, maxSeeds = MAX_SEEDS[bug.search], signal, folder } = run;
+  const bundle = join(folder, `${bug.name}.mjs`);
+  await bundleSearches(bundle, { [bug.file]: source });
+  const thread = new Piscina<number, string | null>({ maxThreads: 1, idleTimeout: SEED_LIMIT_MS });
+  // An error between two seeds ends the thread; the next seed gets a new one.
+  thread.on('error', () => {});
+  const runIn = (filename: string) => (seed: number) =>
+    thread.run(seed, { filename, name: bug.search, signal: AbortSignal.timeout(SEED_LIMIT_MS) });
+  const [planted, unplanted] = [runIn(bundle), runIn(join(folder, 'unplanted.mjs'))];
+  try {
+    return await searchFor({ planted, unplanted, firstSeed, maxSeeds, signal });
+  } finally {
+    await thread.destroy();
+  }
+}
+
+/** Plants one bug, and prints what became of it. */
+async function tryBug(bug: PlantedBug, run: Run): Promise<Verdict> {
+  const print = (text: string): void => console.log(`${bug.name.padEnd(31)} ${text}`);
+  const short = (text: string): string => text.replace(/\s+/g, ' ').slice(0, MAX_TEXT_LENGTH);
+  const source = plant(await readFile(join(ROOT, bug.file), 'utf8').catch(() => ''), bug);
+  if (source === null) {
+    print(`warning: ${bug.file} does not have the text to replace exactly once`);
+    return 'no longer fitting';
+  }
+  const { seeds, broken, warnings } = await searchInThread(bug, source, run);
+  const [warning] = warnings;
+  if (warning !== undefined) print(`warning (1 of ${warnings.length}): ${short(warning)}`);
+  const after = `after ${seeds} ${seeds === 1 ? 'seed' : 'seeds'}`;
+  if (broken !== null) {
+    print(`found ${after}: ${short(broken)}`);
+    return 'found';
+  }
+  const missed = `MISSED ${after}${run.signal.aborted ? ', out of time' : ''}`;
+  const failing = await failingTest(bug);
+  if (failing === null) {
+    print(`${missed}, and NOT CAUGHT by ${bug.test}: ${bug.title}`);
+    return 'NOT CAUGHT';
+  }
+  print(`${missed}; ${bug.test} fails: ${short(failing)}`);
+  return 'missed, but caught by its test';
+}
+
+async function main(): Promise<number> {
+  const { bugs, firstSeed, maxSeeds, minutes } = readArguments();
+  console.log(`${bugs.length} planted bugs; to repeat: --seed ${firstSeed}`);
+  const cache = join(ROOT, 'node_modules/.cache');
+  await mkdir(cache, { recursive: true });
+  const folder = await mkdtemp(join(cache, 'planted-bugs-'));
+  const signal = AbortSignal.timeout(Math.floor(minutes * 60_000 * SEARCH_SHARE));
+  const counts = new Map<Verdict, number>();
+  const waiting = bugs.values();
+  const work = async (): Promise<void> => {
+    for (const bug of waiting) {
+      const verdict = await tryBug(bug, { firstSeed, maxSeeds, signal, folder });
+      counts.set(verdict, (counts.get(verdict) ?? 0) + 1);
+    }
+  };
+  try {
+    await bundleSearches(join(folder, 'unplanted.mjs'));
+    await Promise.all(Array.from({ length: availableParallelism() }, work));
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+  console.log(Array.from(counts, ([verdict, count]) => `${count} ${verdict}`).join('; '));
+  return counts.has('NOT CAUGHT') ? 1 : 0;
+}
+
+try {
+  process.exitCode = await main();
+} catch (error) {
+  console.error(`${asError(error).message}\n${USAGE}`);
+  process.exitCode = 2;
+}

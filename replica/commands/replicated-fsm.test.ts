@@ -29,6 +29,21 @@ const logOf = (data: Uint8Array, index = 1): Log => {
 };
 const own = { server: 'a', session: 'one' };
 
+async function snapshotOf(fsm: ReplicatedFSM): Promise<Uint8Array> {
+  const bytes: number[] = [];
+  const write = async (chunk: Uint8Array) => {
+    for (const byte of chunk) bytes.push(byte);
+    return chunk.length;
+  };
+  const snapshot = await fsm.snapshot();
+  await snapshot.persist({ id: () => 'one', write, close: async () => {}, cancel: async () => {} });
+  return Uint8Array.from(bytes);
+}
+
+async function* chunkOf(bytes: Uint8Array) {
+  yield bytes;
+}
+
 describe('an entry that is no command of a replica', () => {
   it('is refused before it is written, and ignored in a log', () => {
     const machine = new Register();
@@ -59,6 +74,36 @@ describe('an entry that is no command of a replica', () => {
   });
 });
 
+describe('the commands of a session', () => {
+  function opened() {
+    const machine = new Register();
+    const { fsm } = newFSM(machine);
+    fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [''] })));
+    return { fsm, machine };
+  }
+
+  function send(fsm: ReplicatedFSM, numbers: readonly number[]): void {
+    for (const number of numbers) {
+      const data = fsm.encode('', number);
+      fsm.apply(logOf(encodeEntry({ kind: 'command', ...own, number, machine: '', data })));
+    }
+  }
+
+  it('are applied once each, and in order', () => {
+    const { fsm, machine } = opened();
+    send(fsm, [1, 1, 3, 2, 1, 3]);
+    expect(machine.commands).toEqual(['1', '2', '3']);
+  });
+
+  it('go on after a snapshot where they were', async () => {
+    const [from, to] = [opened(), opened()];
+    send(from.fsm, [1, 2]);
+    await to.fsm.restore(chunkOf(await snapshotOf(from.fsm)));
+    send(to.fsm, [1, 2, 3]);
+    expect(to.machine.commands).toEqual(['1', '2', '3']);
+  });
+});
+
 it('an answer can be anything, as it is in no snapshot and leaves no process', async () => {
   const answers = [() => 1, new Error('no'), 10n ** 30n, 'x'.repeat(1024 * 1024)];
   const { fsm, told } = newFSM({
@@ -74,14 +119,7 @@ it('an answer can be anything, as it is in no snapshot and leaves no process', a
   }
   const outcomes = told.flatMap((input) => (input.kind === 'accepted' ? [input.outcome] : []));
   expect(outcomes).toEqual(answers.map((response) => ({ kind: 'applied', response })));
-  const snapshot = await fsm.snapshot();
-  let size = 0;
-  const write = async ({ length }: Uint8Array) => {
-    size += length;
-    return length;
-  };
-  await snapshot.persist({ id: () => 'one', write, close: async () => {}, cancel: async () => {} });
-  expect(size).toBeLessThan(200);
+  expect((await snapshotOf(fsm)).length).toBeLessThan(200);
 });
 
 const returnError: () => void = () => new Error('not mine');
@@ -99,15 +137,6 @@ it.each<[string, StateMachine['restore'], RegExp]>([
   ],
 ])('a restore fails if a state machine %s', async (_name, restore, reason) => {
   const { fsm } = newFSM({ apply: () => {}, snapshot: () => [1, 2, 3], restore });
-  const bytes: number[] = [];
-  const write = async (chunk: Uint8Array) => {
-    bytes.push(...chunk);
-    return chunk.length;
-  };
-  const snapshot = await fsm.snapshot();
-  await snapshot.persist({ id: () => 'one', write, close: async () => {}, cancel: async () => {} });
-  async function* withoutItsEnd() {
-    yield Uint8Array.from(bytes.slice(0, -5));
-  }
-  await expect(fsm.restore(withoutItsEnd())).rejects.toThrow(reason);
+  const withoutItsEnd = (await snapshotOf(fsm)).subarray(0, -5);
+  await expect(fsm.restore(chunkOf(withoutItsEnd))).rejects.toThrow(reason);
 });

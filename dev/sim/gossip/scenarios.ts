@@ -216,10 +216,7 @@ function hourOfCut(): void {
   converges(sim, 2 * SIMULATED_CONFIG.pushPullInterval);
 }
 
-/**
- * One scenario for each rule that is easy to get wrong. Each throws if the rule is broken, so that
- * tests can run them with planted bugs, too.
- */
+/** One scenario for each rule that is easy to get wrong. Each throws if the rule is broken. */
 export const scenarios = {
   'who is alive does not depend on the order of messages (G1)': orderOfMessages,
   'a process may restart after its predecessor refuted ten accusations (G1)':
@@ -233,6 +230,3 @@ export const scenarios = {
   'a member with other versions is rejected, and nobody learns of it (G8)': otherVersions,
   'two halves that were cut apart for an hour find each other (G12)': hourOfCut,
 } as const satisfies Readonly<Record<string, () => void>>;
-
-/** The title of a scenario. */
-export type Scenario = keyof typeof scenarios;

@@ -1,0 +1,50 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in reads, and in the answers to commands. */
+export const clientBugs: readonly PlantedBug[] = [
+  {
+    name: 'read-before-own-commit',
+    title: 'a new leader serves reads before it has committed an entry (rule 11)',
+    file: 'raft/core/read/verify-leader.ts',
+    find: 'if (!mayRead(node, leadership)) leadership.reads.hold',
+    replace: 'if (false) leadership.reads.hold',
+    search: 'raft',
+    test: 'raft/core/read/verify-leader.test.ts',
+  },
+  {
+    name: 'read-before-applied',
+    title: 'a read waits until its index is queued, not until it is applied (rule 11)',
+    file: 'raft/runtime/fsm/fsm-loop.ts',
+    find: 'index <= this.#finished &&',
+    replace: 'index <= this.#enqueued &&',
+    search: 'raft',
+    test: 'raft/runtime/main-lane/linear-reader.test.ts',
+  },
+  {
+    name: 'lost-command-denied',
+    title: 'a command that may yet be committed is said to have had no effect',
+    file: 'raft/runtime/main-lane/pending-replies.ts',
+    find: 'future?.lost(error)',
+    replace: 'future?.rejected(error)',
+    search: 'raft',
+    test: 'raft/runtime/main-lane/pending-replies.test.ts',
+  },
+  {
+    name: 'lost-entries-stay-in-flight',
+    title: 'entries of an earlier leadership count against the limit for ever (rule 14)',
+    file: 'raft/runtime/main-lane/pending-replies.ts',
+    find: 'this.#bytes -= this.#sizes.pop() ?? 0',
+    replace: 'this.#sizes.pop()',
+    search: 'raft',
+    test: 'raft/runtime/main-lane/pending-replies.test.ts',
+  },
+  {
+    name: 'command-not-copied',
+    title: 'a command stays in the buffer of its caller, who reuses it',
+    file: 'raft/runtime/main-lane/requests.ts',
+    find: 'data && sliceOf(data)',
+    replace: 'data',
+    search: 'raft',
+    test: 'raft/behaviour/replication/apply.test.ts',
+  },
+];

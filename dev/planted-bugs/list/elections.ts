@@ -1,0 +1,59 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in how leaders are elected and stay. */
+export const electionBugs: readonly PlantedBug[] = [
+  {
+    name: 'two-votes-in-a-term',
+    title: 'a voter votes for every candidate',
+    file: 'raft/core/election/request-vote.ts',
+    find: 'if (!isRepeated(node.vote, candidate)) return false;',
+    replace: '',
+    search: 'raft',
+    test: 'raft/core/election/request-vote.test.ts',
+  },
+  {
+    name: 'vote-before-all-keys',
+    title: 'a vote is given before all of its keys are written (rule 9)',
+    file: 'raft/runtime/log/store-writer.ts',
+    find: 'await stable.setUint64(KEY_LAST_VOTE_TERM,',
+    replace: 'void stable.setUint64(KEY_LAST_VOTE_TERM,',
+    search: 'raft',
+    test: 'raft/runtime/log/store-writer.test.ts',
+  },
+  {
+    name: 'vote-forgotten-at-restart',
+    title: 'a restarted server has forgotten its vote',
+    file: 'raft/runtime/startup.ts',
+    find: 'term > 0 && candidate !== null ?',
+    replace: 'false ?',
+    search: 'raft',
+    test: 'raft/runtime/startup.test.ts',
+  },
+  {
+    name: 'snapshot-ignored-in-vote',
+    title: 'a voter whose entries are all in its snapshot votes as if it had none',
+    file: 'raft/core/election/request-vote.ts',
+    find: '{ index, term } = lastEntryOf(node)',
+    replace: '{ lastIndex: index, lastTerm: term } = node.terms',
+    search: 'raft',
+    test: 'raft/core/election/request-vote.test.ts',
+  },
+  {
+    name: 'half-elects-a-leader',
+    title: 'half of an even number of voters is a quorum',
+    file: 'raft/configuration.ts',
+    find: 'Math.floor(votersOf(configuration).length / 2) + 1',
+    replace: 'Math.ceil(votersOf(configuration).length / 2)',
+    search: 'raft',
+    test: 'raft/configuration.test.ts',
+  },
+  {
+    name: 'lease-from-the-answer',
+    title: 'an answer renews the lease, however old its request is (rule 13)',
+    file: 'raft/runtime/replication/peer-sender.ts',
+    find: 'round, sentAtMs, outcome }',
+    replace: 'round, sentAtMs: this.#context.clock.monotonicMs(), outcome }',
+    search: 'raft',
+    test: 'raft/runtime/replication/peer-sender.test.ts',
+  },
+];

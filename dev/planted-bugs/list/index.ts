@@ -1,0 +1,27 @@
+import type { PlantedBug } from '../planted-bug.ts';
+import { clientBugs } from './clients.ts';
+import { electionBugs } from './elections.ts';
+import { gossipBugs } from './gossip.ts';
+import { membershipBugs } from './membership.ts';
+import { replicaCommandBugs } from './replica-commands.ts';
+import { replicaMachineBugs } from './replica-machines.ts';
+import { replicaMembershipBugs } from './replica-membership.ts';
+import { replicationBugs } from './replication.ts';
+import { snapshotBugs } from './snapshots.ts';
+import { storeBugs } from './store.ts';
+import { transportBugs } from './transport.ts';
+
+/** Every planted bug. */
+export const plantedBugs: readonly PlantedBug[] = [
+  ...electionBugs,
+  ...replicationBugs,
+  ...membershipBugs,
+  ...snapshotBugs,
+  ...clientBugs,
+  ...storeBugs,
+  ...transportBugs,
+  ...replicaCommandBugs,
+  ...replicaMachineBugs,
+  ...replicaMembershipBugs,
+  ...gossipBugs,
+];

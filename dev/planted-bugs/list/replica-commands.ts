@@ -1,0 +1,41 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in how replicas apply each command once, and read. */
+export const replicaCommandBugs: readonly PlantedBug[] = [
+  {
+    name: 'sessions-not-in-snapshots',
+    title: 'a snapshot forgets which commands were applied',
+    file: 'replica/commands/replicated-fsm.ts',
+    find: 'sessions: this.#sessions.entries()',
+    replace: 'sessions: []',
+    search: 'replicas',
+    test: 'replica/commands/replicated-fsm.test.ts',
+  },
+  {
+    name: 'command-applied-twice',
+    title: 'a command that is sent again is applied again',
+    file: 'replica/commands/session-table.ts',
+    find: 'session.next !== number',
+    replace: 'session.next < number',
+    search: 'replicas',
+    test: 'replica/commands/replicated-fsm.test.ts',
+  },
+  {
+    name: 'command-overtakes-another',
+    title: 'a command is applied although the one before it was lost',
+    file: 'replica/commands/session-table.ts',
+    find: 'session.next !== number',
+    replace: 'session.next > number',
+    search: 'replicas',
+    test: 'replica/commands/replicated-fsm.test.ts',
+  },
+  {
+    name: 'read-at-an-old-leader',
+    title: 'a leader answers reads without asking whether it still leads',
+    file: 'replica/membership/leader-duties.ts',
+    find: 'this.#raft.readIndex(READ_TIMEOUT_MS)',
+    replace: 'this.#raft.commitIndex()',
+    search: 'replicas',
+    test: 'replica/membership/leader-duties.test.ts',
+  },
+];

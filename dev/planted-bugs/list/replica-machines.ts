@@ -1,0 +1,50 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in the locks and the map of replicas. */
+export const replicaMachineBugs: readonly PlantedBug[] = [
+  {
+    name: 'locks-not-in-snapshots',
+    title: 'a lock is free on a replica that has restored a snapshot',
+    file: 'replica/locks/lock-table.ts',
+    find: '[whole, ...locks,',
+    replace: '[whole,',
+    search: 'replicas',
+    test: 'replica/locks/lock-table.test.ts',
+  },
+  {
+    name: 'former-holder-releases-lock',
+    title: 'an old token renews or releases the lock of the next holder',
+    file: 'replica/locks/lock-table.ts',
+    find: 'this.#locks.get(name)?.token === command.token',
+    replace: 'this.#locks.has(name)',
+    search: 'replicas',
+    test: 'replica/locks/lock-table.test.ts',
+  },
+  {
+    name: 'time-counted-twice',
+    title: 'locks and values end early when two leaders count the same time',
+    file: 'replica/time/cluster-clock.ts',
+    find: 'if (tick !== this.nextTick) return false;',
+    replace: '',
+    search: 'replicas',
+    test: 'replica/locks/lock-table.test.ts',
+  },
+  {
+    name: 'deadlines-not-in-snapshots',
+    title: 'a value never ends on a replica that has restored a snapshot',
+    file: 'replica/map/replicated-map.ts',
+    find: 'deadlines.set(item.key, item.endsMs)',
+    replace: 'continue',
+    search: 'replicas',
+    test: 'replica/map/replicated-map.test.ts',
+  },
+  {
+    name: 'watch-skips-a-snapshot',
+    title: 'a watch goes on after a snapshot as if nothing had happened',
+    file: 'replica/map/map-history.ts',
+    find: 'this.#forget();\n    this.#first += 1;',
+    replace: 'this.#forget();',
+    search: 'replicas',
+    test: 'replica/map/replicated-map.test.ts',
+  },
+];

@@ -1,0 +1,32 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in how replicas found a cluster and replace its members. */
+export const replicaMembershipBugs: readonly PlantedBug[] = [
+  {
+    name: 'founded-without-the-silent-one',
+    title: 'a replica that does not answer is taken for an empty one',
+    file: 'replica/membership/founding.ts',
+    find: 'if (answer instanceof Error) return',
+    replace: 'if (answer instanceof Error) continue;\nif (false) return',
+    search: 'replicas',
+    test: 'replica/membership/founding.test.ts',
+  },
+  {
+    name: 'dead-by-gossip-alone',
+    title: 'a replica is removed when only gossip does not reach it',
+    file: 'autopilot/removal.ts',
+    find: ' && silentFor > config.lastContactThreshold',
+    replace: '',
+    search: 'discovery',
+    test: 'autopilot/plans.test.ts',
+  },
+  {
+    name: 'dead-replica-stays',
+    title: 'a dead replica is never replaced',
+    file: 'replica/membership/dead-replicas.ts',
+    find: "'alive' : 'left'",
+    replace: "'alive' : 'failed'",
+    search: 'discovery',
+    test: 'replica/membership/discovered-founding.test.ts',
+  },
+];

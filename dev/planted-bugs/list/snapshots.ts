@@ -1,0 +1,68 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in how snapshots are taken, stored and installed. */
+export const snapshotBugs: readonly PlantedBug[] = [
+  {
+    name: 'conflicting-log-kept',
+    title: 'a log that contradicts an installed snapshot is kept behind it (rule 8)',
+    file: 'raft/core/snapshot/install-snapshot.ts',
+    find: 'keepsSuffix = node.terms.termAt(index) === term',
+    replace: 'keepsSuffix = node.terms.lastIndex >= index',
+    search: 'raft',
+    test: 'raft/core/snapshot/install-snapshot.test.ts',
+  },
+  {
+    name: 'restore-without-quorum',
+    title: 'a leader restores a backup without asking a majority first (rule 10)',
+    file: 'raft/core/snapshot/restore.ts',
+    find: 'askQuorum(node, leadership, { requestID, readIndex: undefined, restores: true }, out)',
+    replace: "out.push({ kind: 'post', input: { kind: 'restoreVerified', leadership } })",
+    search: 'raft',
+    test: 'raft/core/snapshot/restore.test.ts',
+  },
+  {
+    name: 'compaction-beyond-snapshot',
+    title: 'entries are deleted that no snapshot covers (rule 12)',
+    file: 'raft/core/snapshot/compaction.ts',
+    find: 'Math.min(index, lastDurable -',
+    replace: 'Math.min(lastDurable -',
+    search: 'raft',
+    test: 'raft/core/snapshot/compaction.test.ts',
+  },
+  {
+    name: 'write-reaches-open-snapshot',
+    title: 'a value that is overwritten twice during a snapshot is wrong in it (rule 15)',
+    file: 'snapshot/cow-map.ts',
+    find: 'if (!page.has(cell)) page.set(',
+    replace: 'page.set(',
+    search: 'raft',
+    test: 'snapshot/cow-map.test.ts',
+  },
+  {
+    name: 'snapshot-name-not-synced',
+    title: 'the log is compacted before the name of the snapshot is durable (rule 17)',
+    file: 'snapshot/file/file-snapshot-sink.ts',
+    find: 'fileSystem.syncDirectory(parentDirectory),',
+    replace: 'Promise.resolve(),',
+    search: 'raft',
+    test: 'snapshot/file/file-snapshot-sink.test.ts',
+  },
+  {
+    name: 'late-snapshot-replaces-newer',
+    title: 'a slow local snapshot replaces a newer one that was installed (rule 20)',
+    file: 'raft/core/snapshot/compaction.ts',
+    find: 'index < node.snapshotIndex || ',
+    replace: '',
+    search: 'raft',
+    test: 'raft/core/snapshot/compaction.test.ts',
+  },
+  {
+    name: 'snapshot-with-latest-members',
+    title: "a snapshot is sent with the leader's newest configuration, not its own",
+    file: 'raft/runtime/replication/snapshot-sender.ts',
+    find: 'encodeConfiguration(meta.configuration)',
+    replace: 'encodeConfiguration(node.configurations.latest)',
+    search: 'raft',
+    test: 'raft/runtime/replication/snapshot-sender.test.ts',
+  },
+];

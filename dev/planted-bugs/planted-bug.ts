@@ -1,0 +1,31 @@
+import type * as searches from './searches.ts';
+
+/** The code as it would be if somebody had made one mistake. */
+export interface PlantedBug {
+  readonly name: string;
+  /** What goes wrong. "(rule 4)" refers to `docs/maintainers/rules.md`. */
+  readonly title: string;
+  /** The file with the mistake, from the root of the repository. */
+  readonly file: string;
+  /** Text that is in the file exactly once. */
+  readonly find: string;
+  /** What takes its place. Its types are not checked. */
+  readonly replace: string;
+  /** The search that has to find the bug. */
+  readonly search: keyof typeof searches;
+  /** A test file that fails with the bug. It runs when the search has missed it. */
+  readonly test: string;
+}
+
+/** The source with the bug; `null` unless it has the text to replace exactly once. */
+export function plant(source: string, { find, replace }: PlantedBug): string | null {
+  const parts = source.split(find);
+  return parts.length === 2 ? parts.join(replace) : null;
+}
+
+/** True for a failure that only shows that an edit no longer makes sense in the code around it. */
+export function isBrokenEdit(failure: string): boolean {
+  return /ReferenceError|is not (defined|a function|a constructor|iterable)|Cannot (read|set) prop/.test(
+    failure,
+  );
+}

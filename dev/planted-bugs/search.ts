@@ -1,0 +1,47 @@
+import { asError } from '../../raft/errors.ts';
+import { isBrokenEdit } from './planted-bug.ts';
+
+/** Runs one seed; gives the rule that was broken, or `null`. */
+export type RunSeed = (seed: number) => Promise<string | null>;
+
+/** What {@link searchFor} needs. */
+export interface SearchOptions {
+  readonly planted: RunSeed;
+  readonly unplanted: RunSeed;
+  readonly firstSeed: number;
+  readonly maxSeeds: number;
+  /** Ends the search early. */
+  readonly signal: AbortSignal;
+}
+
+/** What came of a search. */
+export interface SearchResult {
+  /** How many seeds were run. */
+  readonly seeds: number;
+  /** The rule that the last of them broke; `null` if the bug was missed. */
+  readonly broken: string | null;
+  /** Failures that do not count as a find, and why. */
+  readonly warnings: readonly string[];
+}
+
+/** Runs seed after seed, until one breaks a rule with the bug and none without it. */
+export async function searchFor(options: SearchOptions): Promise<SearchResult> {
+  const { planted, unplanted, firstSeed, maxSeeds, signal } = options;
+  const warnings: string[] = [];
+  let seeds = 0;
+  while (seeds < maxSeeds && !signal.aborted) {
+    const seed = firstSeed + seeds;
+    seeds += 1;
+    try {
+      const broken = await planted(seed);
+      if (broken === null) continue;
+      if (isBrokenEdit(broken)) throw new Error(broken);
+      const without = await unplanted(seed);
+      if (without === null) return { seeds, broken, warnings };
+      warnings.push(`seed ${seed} fails without the bug, too: ${without}`);
+    } catch (error) {
+      if (!signal.aborted) warnings.push(`seed ${seed} crashes: ${asError(error).message}`);
+    }
+  }
+  return { seeds, broken: null, warnings };
+}

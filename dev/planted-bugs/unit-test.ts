@@ -1,0 +1,22 @@
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import process from 'node:process';
+import { ROOT } from '../root.ts';
+import { isBrokenEdit, type PlantedBug } from './planted-bug.ts';
+
+/** Ends a test that spins. */
+const LIMIT_MS = 120_000;
+
+/** Runs the test file of a bug with the bug planted; gives the first test that fails, or `null`. */
+export async function failingTest(bug: PlantedBug): Promise<string | null> {
+  const vitest = join(ROOT, 'node_modules/vitest/vitest.mjs');
+  const args = [vitest, 'run', '--config', 'dev/planted-bugs/vitest.config.ts'];
+  const env = { ...process.env, NO_COLOR: '1', PLANTED_BUG: JSON.stringify(bug) };
+  const options = { cwd: ROOT, env, timeout: LIMIT_MS, killSignal: 'SIGKILL' } as const;
+  const report = await new Promise<string>((resolve) => {
+    execFile(process.execPath, args, options, (_error, _stdout, stderr) => resolve(stderr));
+  });
+  // A file that does not load has no title behind its name, so it does not count.
+  const [, title = null, reason = ''] = /^ FAIL +\S+ > (.*)\n(.*)/m.exec(report) ?? [];
+  return isBrokenEdit(reason) || reason.includes('Test timed out') ? null : title;
+}
