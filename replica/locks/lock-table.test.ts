@@ -60,6 +60,7 @@ describe('a lock', () => {
     locks.acquire('a');
     const tick = table.time.nextTick;
     for (let i = 0; i < 10; i += 1) locks.apply({ tick, elapsedMs: 500 });
+    expect(table.hasDeadlines).toBe(true);
     for (let i = 0; i < 2; i += 1) {
       locks.apply({ tick: table.time.nextTick, elapsedMs: 3_600_000 });
     }

@@ -48,13 +48,13 @@ function watch(map: ReplicatedMap<string, unknown>, prefix = '', options: WatchO
   };
 }
 
+async function* itemsOf(map: ReplicatedMap<string, unknown>) {
+  yield* map.snapshot();
+}
+
 async function copyOf(map: ReplicatedMap<string, unknown>): Promise<Fixture> {
   const copy = new Fixture(1000);
-  await copy.map.restore(
-    (async function* () {
-      yield* map.snapshot();
-    })(),
-  );
+  await copy.map.restore(itemsOf(map));
   return copy;
 }
 
@@ -151,15 +151,22 @@ describe('a watch', () => {
     expect(keysOf(await take(1))).toEqual(['set a']);
     const other = new Fixture();
     other.set('c');
-    await fixture.map.restore(
-      (async function* () {
-        yield* other.map.snapshot();
-      })(),
-    );
+    await fixture.map.restore(itemsOf(other.map));
     fixture.set('d');
     expect(keysOf(await take(1))).toEqual([['c', 'd']]);
     for (let i = 0; i < 100_000; i += 1) fixture.set('e');
     expect(keysOf(await take(1))).toEqual([['c', 'd', 'e']]);
+  });
+
+  it('begins anew after a snapshot, even if it has told every change before', async () => {
+    const fixture = new Fixture();
+    const take = watch(fixture.map);
+    await take(1);
+    const other = new Fixture();
+    other.set('a');
+    await fixture.map.restore(itemsOf(other.map));
+    fixture.set('b');
+    expect(keysOf(await take(1))).toEqual([['a', 'b']]);
   });
 
   it('of another history with the same indexes begins anew', async () => {

@@ -202,6 +202,17 @@ describe('replicas without a list of peers', () => {
     await all.call(c, (node) => node.apply('', 'kept', 10_000));
   });
 
+  it('remove a dead one that gossip still knows', async () => {
+    const discovering = new Discovering(1, ['a', 'b', 'c']);
+    const { all } = discovering;
+    all.start();
+    await all.allReady();
+    all.crash(all.get('c'));
+    const d = discovering.add('d', 0);
+    all.start([d]);
+    await all.until('c removed', () => votersOf(d).join('') === 'abd', 100_000);
+  });
+
   it('give no vote back to one that was demoted', async () => {
     const { all } = new Discovering(6, ['a', 'b', 'c']);
     all.start();

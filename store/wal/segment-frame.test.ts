@@ -6,16 +6,16 @@ import { FRAME_HEAD_BYTES, frameBytes, readSegment, seedOf, writeFrame } from '.
 
 const NAME = 'segment-1-a';
 
-function entriesFrom(first: number): Log[] {
+function entriesFrom(first: number, dataBytes = 1): Log[] {
   return [0, 1, 2].map((at) => ({
-    ...{ index: first + at, term: 1, type: LogType.LogCommand, data: Uint8Array.of(at) },
-    ...{ extensions: null, appendedAt: ZERO_TIME },
+    ...{ index: first + at, term: 1, type: LogType.LogCommand },
+    ...{ data: new Uint8Array(dataBytes).fill(at), extensions: null, appendedAt: ZERO_TIME },
   }));
 }
 
 /** A segment that was written in frames of three entries, from `first` on. */
-function segment(first: number): Uint8Array {
-  const frames = [0, 3, 6].map((before) => entriesFrom(first + before));
+function segment(first: number, dataBytes = 1): Uint8Array {
+  const frames = [0, 3, 6].map((before) => entriesFrom(first + before, dataBytes));
   const bytes = new Uint8Array(frames.reduce((sum, logs) => sum + frameBytes(logs), 0));
   let start = 0;
   for (const logs of frames) {
@@ -39,6 +39,12 @@ describe('a damaged segment', () => {
         `${NAME} is damaged on disk: log ${first + damaged} at byte ${frame} does not read`,
       );
     }
+  });
+
+  it('is not taken for a torn write when the damaged frame has several sectors', () => {
+    const bytes = segment(1, 5000);
+    bytes[FRAME_HEAD_BYTES + 1000] = 99;
+    expect(() => readSegment(NAME, bytes, seedOf(NAME))).toThrow(/more entries follow/);
   });
 });
 

@@ -72,6 +72,6 @@ export const gossipBugs: readonly PlantedBug[] = [
     find: ' || version < before.version',
     replace: '',
     search: 'gossip',
-    test: 'dev/sim/gossip/scenarios.test.ts',
+    test: 'dev/sim/gossip/forged-messages.test.ts',
   },
 ];

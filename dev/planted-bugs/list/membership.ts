@@ -23,7 +23,7 @@ export const membershipBugs: readonly PlantedBug[] = [
   {
     name: 'deleted-configuration-stays',
     title: 'a configuration stays in force if it is the first entry that is cut',
-    file: 'raft/core/membership/configurations.ts',
+    file: 'raft/core/membership/configuration-entries.ts',
     find: 'configurations.latestIndex < from',
     replace: 'configurations.latestIndex <= from',
     search: 'raft',

@@ -118,6 +118,17 @@ describe('a forged message fills no memory:', () => {
   });
 });
 
+it('a state that arrives after a newer one is ignored', () => {
+  const { first, second, sendPacket } = cluster();
+  const newest = 1_700_000_000_000 + SETTLING_MS + 2;
+  for (const version of [newest, newest - 1]) {
+    const body = utf8(`[["key","${version}",null]]`);
+    const payload = encodeSerf({ kind: 'state', owner: first.name, version, body });
+    sendPacket(second, { kind: 'user', payload });
+  }
+  expect(second.node.states.get(first.name)?.version).toBe(newest);
+});
+
 describe('a forged number is not the last one:', () => {
   it.each([
     Number.MAX_SAFE_INTEGER - 1,

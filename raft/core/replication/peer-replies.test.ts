@@ -1,6 +1,34 @@
 import { describe, expect, it } from 'vitest';
-import { newLeader, only, peerOf, stepOfPeer } from '../../../dev/fixtures/core.ts';
+import {
+  appendReplied,
+  command,
+  elect,
+  sent as markSent,
+  newLeader,
+  newNode,
+  only,
+  peerOf,
+  step,
+  stepOfPeer,
+} from '../../../dev/fixtures/core.ts';
 import { AppendEntriesResponse } from '../../ports/messages.ts';
+
+it('a reply acknowledges the entries of its request, not all that are in flight', () => {
+  const node = newNode();
+  const { out } = elect(node);
+  const peer = peerOf(node, 'b');
+  const send = (effects: typeof out) => {
+    const request = only(effects, 'sendAppend').find((effect) => effect.peer === peer);
+    if (request === undefined) return expect.fail('no request');
+    markSent(node, request);
+    return request;
+  };
+  const propose = () => step(node, { kind: 'propose', proposals: [command] });
+  appendReplied(node, send(out), {});
+  const [one, two] = [send(propose()), send(propose())];
+  appendReplied(node, one, {});
+  expect([peer.matchIndex, two.last]).toEqual([3, 4]);
+});
 
 describe('the pause after a snapshot request that timed out', () => {
   function leader() {

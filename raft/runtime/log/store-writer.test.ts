@@ -148,6 +148,18 @@ describe('a store without the optional abilities', () => {
     ]);
   });
 
+  it('has saved a vote only when it has written the last key (rule 9)', async () => {
+    const { writer, store } = newStoreWriter(new HookedStore());
+    const gate = new Gate();
+    store.onWrite = (what) => (what.startsWith('LastVoteTerm') ? gate.pass() : undefined);
+    const saved = writer.persistHardState(7, voteFor('b', 7));
+    await turn();
+    expect(writer.durableTerm).toBeLessThan(7);
+    gate.open();
+    await saved;
+    expect(writer.durableTerm).toBe(7);
+  });
+
   it('deletes the tail and then writes', async () => {
     const { writer, store } = newStoreWriter(new HookedStore());
     await writer.append(logsOf(1, 5));

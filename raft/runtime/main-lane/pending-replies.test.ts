@@ -121,7 +121,7 @@ describe('futures in flight', () => {
       void future.error().then(() => order.push(i + 1));
     });
     inFlight.failAfter(2, ErrLeadershipLost);
-    expect(inFlight.size).toBe(2);
+    expect([inFlight.size, inFlight.bytes]).toEqual([2, 2]);
     expect(await futures[3]?.error()).toBe(ErrLeadershipLost);
     expect(futures[3]?.outcome()).toBe('unknown');
     expect(futures[1]?.isSettled).toBe(false);

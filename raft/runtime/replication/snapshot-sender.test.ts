@@ -18,7 +18,8 @@ function snapshotStore(reader: AsyncIterable<Uint8Array> | null): SnapshotStore 
     index: 7,
     term: 1,
     peers: null,
-    configuration: voters('a', 'b', 'c'),
+    // Not the members that the leader has now.
+    configuration: voters('a', 'b'),
     configurationIndex: 1,
     size: 3,
   };
@@ -84,9 +85,9 @@ describe('a snapshot for a follower', () => {
       expect(request).toMatchObject({
         lastLogIndex: 7,
         lastLogTerm: 1,
-        configuration: encodeConfiguration(voters('a', 'b', 'c')),
+        configuration: encodeConfiguration(voters('a', 'b')),
         configurationIndex: 1,
-        peers: encodePeers(voters('a', 'b', 'c'), trans),
+        peers: encodePeers(voters('a', 'b'), trans),
         snapshotVersion: 1,
         size: 3,
       });
