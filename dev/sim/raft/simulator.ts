@@ -26,7 +26,7 @@ import { newTraceRecorder, traceWriter } from '../../../testing/sim/world/trace-
 import { NeedlessWorkCounter } from './needless-work.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { narrowed } from './scripts/narrow-runs.ts';
-import { restoresNeedOperator } from './scripts/restore-scripts.ts';
+import { restoresNeedOperator } from './scripts/restores.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
 const DEFAULT_TRACE_LINES = 200;

@@ -1,12 +1,6 @@
 import { copyBytes, utf8 } from '../../../internal/bytes.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
-import {
-  AppendEntriesRequest,
-  RequestVoteRequest,
-  type RPCHeader,
-  type RPCReply,
-  type RPCRequest,
-} from '../../../raft/ports/messages.ts';
+import type { RPCHeader, RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
 import { freezeLog } from '../disk/disk-log-store.ts';
 
 /** Replaces fields that could be changed by copies: bytes and entries. All else is a value. */
@@ -50,16 +44,6 @@ export function copyMessage<M extends RPCRequest | RPCReply>(
   const copy: M = Reflect.construct(message.constructor, [message]);
   Object.assign(copy, { rpcHeader });
   return Object.freeze(unshare(copy));
-}
-
-/** A request that a script makes, and no server. */
-export type Intrusion = AppendEntriesRequest | RequestVoteRequest;
-
-/** Rebuilds a request with the servers' classes: a mutant's bundle has its own copies of them. */
-export function rebuilt(request: Intrusion): Intrusion {
-  return request.kind === 'AppendEntriesRequest'
-    ? new AppendEntriesRequest(request)
-    : new RequestVoteRequest(request);
 }
 
 function text(bytes: Uint8Array | null): string {

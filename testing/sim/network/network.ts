@@ -1,11 +1,10 @@
 import type { Random } from '../../../internal/random.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
-import { RPC } from '../../../raft/ports/transport.ts';
+import type { RPC } from '../../../raft/ports/transport.ts';
 import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
 import { MAX_DELAY_MS, MAX_STALL_MS } from '../world/delays.ts';
 import type { Scheduler, SimProcess } from '../world/scheduler.ts';
-import { copyMessage, type Intrusion, rebuilt } from './copy-message.ts';
 import { DeliveryCheck } from './delivery-check.ts';
 import { MessageGate, OPEN } from './gate.ts';
 
@@ -183,13 +182,6 @@ export class SimNetwork {
     const isForeign = other !== address && this.watcherOf(other) !== this.watcherOf(address);
     const stays = isForeign && request !== undefined && !request.rpcHeader.clusterID;
     return this.#endpoints.get(stays ? address : other);
-  }
-
-  /** A request arrives at `address` that no server of the cluster has sent. */
-  intrude(address: ServerAddress, request: Intrusion): void {
-    const endpoint = this.hearerOf(address);
-    const rpc = new RPC(copyMessage(rebuilt(request), false), null, () => {});
-    endpoint?.process.deliver(0, () => endpoint.receive(rpc));
   }
 
   /** What is sent to one of two addresses arrives at the other. */

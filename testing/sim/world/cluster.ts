@@ -1,10 +1,5 @@
-import { utf8 } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { Configuration, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
-import { type Log, LogType } from '../../../raft/ports/log.ts';
-import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
-import { RPC, type RPCResponse } from '../../../raft/ports/transport.ts';
 import { RaftState, raftStateToString } from '../../../raft/state.ts';
 import type { CrashKind } from '../disk/disk.ts';
 import { oneOf } from './one-of.ts';
@@ -131,40 +126,6 @@ export class SimCluster {
     if (!node.hasStopped) return;
     node.lookForDamage();
     if (!this.#closing && !this.#retiring.has(node.id)) this.#retire(node);
-  }
-
-  /**
-   * A leader of another cluster that knows no cluster ID sends entries to a node: in the node's own
-   * term by chance, or `termsAhead` of it. It goes back when it is told to, as a leader does; its
-   * log has the same terms.
-   */
-  hearStranger({ address, disk, raft }: SimNode, termsAhead = 0): void {
-    const term = (raft?.currentTerm() ?? 0) + termsAhead;
-    const { lastIndex } = disk.issued;
-    const data = utf8('foreign=1');
-    const termOf = (index: number): number => disk.issued.termAt(index) ?? 0;
-    const send = (prevLogEntry: number): void => {
-      const entries: Log[] = [];
-      for (let index = prevLogEntry + 1; index <= lastIndex + 1; index += 1) {
-        const own = index > lastIndex ? term : termOf(index);
-        const rest = { type: LogType.LogCommand, extensions: null, appendedAt: ZERO_TIME };
-        entries.push({ index, term: own, data, ...rest });
-      }
-      const request = new AppendEntriesRequest({
-        rpcHeader: { protocolVersion: 3, id: utf8('stranger'), addr: utf8('sim:stranger') },
-        term,
-        prevLogEntry,
-        prevLogTerm: termOf(prevLogEntry),
-        entries,
-      });
-      const endpoint = this.world.network.endpointAt(address);
-      const answered = ({ response: reply }: RPCResponse): void => {
-        const isAsked = reply instanceof AppendEntriesResponse && !reply.success;
-        if (isAsked && reply.lastLog < prevLogEntry) send(reply.lastLog);
-      };
-      endpoint?.process.deliver(0, () => endpoint.receive(new RPC(request, null, answered)));
-    };
-    send(lastIndex);
   }
 
   /** From here on nothing is restarted. */

@@ -6,11 +6,8 @@ import type { Profile } from '../../../../testing/sim/world/profile.ts';
 /** Nothing but servers that cannot reach each other, or are late. */
 export const DIVIDED: readonly FaultKind[] = ['isolate', 'split', 'one-way', 'pause'];
 
-/** Nothing but servers that go down. */
-export const CRASHES: readonly FaultKind[] = ['kill', 'power-loss', 'kill-then-power-loss'];
-
 /** Clusters that elect often. */
-export const ELECTIONS: Partial<Profile> = {
+const ELECTIONS: Partial<Profile> = {
   nodes: 5,
   spares: 0,
   memberChanges: false,
@@ -19,20 +16,6 @@ export const ELECTIONS: Partial<Profile> = {
   heartbeatTimeoutMs: 100,
   electionTimeoutMs: 100,
   leaseTimeoutMs: 50,
-};
-
-/** Clusters whose followers notice that the process of their leader has ended. */
-export const NOTICED: Partial<Profile> = {
-  nodes: 3,
-  spares: 0,
-  memberChanges: false,
-  mixedConfigs: false,
-  oldNodes: false,
-  preVoteDisabled: false,
-  noticesDeadLeaders: true,
-  heartbeatTimeoutMs: 250,
-  electionTimeoutMs: 250,
-  diskSpeed: { minSyncMs: 0.1, maxSyncMs: 0.5 },
 };
 
 /** Small clusters whose transport is the real one, and whose followers are filled by snapshots. */
@@ -60,7 +43,7 @@ export const SMALL_BUFFERS: Partial<Profile> = {
 /** Clusters whose membership changes. */
 export const CHANGES: Partial<Profile> = { nodes: 3, spares: 2, memberChanges: true };
 
-/** Clusters for `orphanLongSuffixes`. */
+/** Clusters for `orphanChanges`. */
 export const ORPHANS: Partial<Profile> = {
   nodes: 3,
   spares: 0,
@@ -93,23 +76,16 @@ export const PROMOTIONS: Partial<Profile> = {
   trailingLogs: 1000,
 };
 
-/** Clusters for `returnToManyWrites`: a snapshot is old when a follower has installed it. */
-export const SLOW_RESTORES: Partial<Profile> = {
+/** Clusters for `returnBriefly`: the log of a leader begins after its newest snapshot. */
+export const BARE_LOGS: Partial<Profile> = {
   nodes: 3,
   spares: 0,
   memberChanges: false,
   userRestores: false,
   mixedConfigs: false,
-  restoreMs: 300,
-  trailingLogs: 10,
   snapshotThreshold: 8,
   snapshotIntervalMs: 50,
   proposalsPerSecond: 200,
-};
-
-/** Clusters for `returnBriefly`: the log of a leader begins after its newest snapshot. */
-export const BARE_LOGS: Partial<Profile> = {
-  ...SLOW_RESTORES,
   neighbours: 0,
   workEveryMs: 100_000,
   preVoteDisabled: false,
@@ -131,14 +107,6 @@ export const DELAYED_ANSWERS: Partial<Profile> = {
 
 /** Clusters with leadership transfers. */
 export const TRANSFERS: Partial<Profile> = { nodes: 3, spares: 0, memberChanges: false };
-
-/** Clusters for `transferToStopped`: there is no other transfer, and requests wait to be read. */
-export const STOPPED_TARGETS: Partial<Profile> = {
-  ...TRANSFERS,
-  mixedConfigs: false,
-  workEveryMs: 100_000,
-  rpcTimeoutMs: 10_000,
-};
 
 /**
  * Clusters for `replaceLeaderUnnoticed`: a leader without replies steps down only after a long

@@ -5,6 +5,7 @@ import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { Profile } from '../../../../testing/sim/world/profile.ts';
 import { hashText } from '../../../../testing/sim/world/trace.ts';
 import type { SimulationOptions } from '../run-options.ts';
+import { joinTogether, orphanChanges, promoteAfterLoss } from './membership.ts';
 import {
   BARE_LOGS,
   CHANGES,
@@ -35,6 +36,12 @@ import {
   wipeTheFounder,
 } from './old-disks.ts';
 import {
+  answerLate,
+  sleepThroughElections,
+  slowDownTheLeader,
+  writeToNeighbours,
+} from './replication.ts';
+import {
   giveUpRestores,
   readDuringRestores,
   restoreAlone,
@@ -42,23 +49,8 @@ import {
   restoreOnMinority,
   restoreOnSlowDisk,
   restoreTwiceAlone,
-} from './restore-scripts.ts';
-import {
-  answerLate,
-  delayAnswers,
-  joinTogether,
-  loseSnapshotNames,
-  muteTransferTarget,
-  orphanChanges,
-  promoteAfterLoss,
-  replaceLeaderUnnoticed,
-  replacePausedLeader,
-  returnBriefly,
-  returnToLargeState,
-  sleepThroughElections,
-  slowDownTheLeader,
-  writeToNeighbours,
-} from './scripts.ts';
+} from './restores.ts';
+import { delayAnswers, loseSnapshotNames, returnBriefly, returnToLargeState } from './snapshots.ts';
 import {
   crashAtHighIndexes,
   crashWithinWrites,
@@ -66,8 +58,14 @@ import {
   restartAfterOrphans,
   restartAll,
   restartWithDamage,
-} from './store-scripts.ts';
-import { transferBackAndForth, transferPastASlowDisk } from './transfer-scripts.ts';
+} from './store.ts';
+import {
+  muteTransferTarget,
+  replaceLeaderUnnoticed,
+  replacePausedLeader,
+  transferBackAndForth,
+  transferPastASlowDisk,
+} from './transfers.ts';
 
 /** What a narrow run fixes; the rest is drawn as in any other run. */
 type NarrowRun = Pick<SimulationOptions, 'durationMs' | 'faults' | 'profile' | 'script'>;

@@ -113,23 +113,3 @@ export function wipeTheFounder(cluster: SimCluster, random: Random): void {
   };
   scheduler.schedule(1400, wipe);
 }
-
-/** A leader of another cluster, in the same term by chance, sends an entry to followers. */
-export function sendForeignEntries(cluster: SimCluster, random: Random): void {
-  sendToFollowers(cluster, random, 0);
-}
-
-/** The same with a leader in a newer term, which alone is no reason to refuse it. */
-export function sendNewerForeignEntries(cluster: SimCluster, random: Random): void {
-  sendToFollowers(cluster, random, 1);
-}
-
-function sendToFollowers(cluster: SimCluster, random: Random, termsAhead: number): void {
-  const { scheduler } = cluster.world;
-  const act = (): void => {
-    const followers = cluster.nodes.filter((node) => !node.isLeader && node.raft?.leader() !== '');
-    const to = followers[randomInteger(random, 0, Math.max(followers.length - 1, 0))];
-    if (to !== undefined) cluster.hearStranger(to, termsAhead);
-  };
-  for (let atMs = 500; atMs < 1500; atMs += 100) scheduler.schedule(atMs, act);
-}

@@ -6,7 +6,7 @@ import type { DiskWrite } from '../../../../testing/sim/disk/disk-image.ts';
 import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
-import { orphanChanges } from './scripts.ts';
+import { orphanChanges } from './membership.ts';
 
 /** Scripts of this file do nothing later than this, so that their runs end in time. */
 const END_MS = 1900;

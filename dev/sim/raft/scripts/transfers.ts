@@ -1,6 +1,9 @@
+import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { hasVote } from '../../../../raft/configuration.ts';
-import { flood } from '../../../../testing/sim/faults/strike.ts';
+import { Moments } from '../../../../testing/sim/faults/moments.ts';
+import { flood, isolate } from '../../../../testing/sim/faults/strike.ts';
 import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
 /** So slow that requests of several leaders arrive during one write. */
 const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };
@@ -42,6 +45,57 @@ export function transferBackAndForth(cluster: SimCluster): void {
       flood(leader, 30, `backlog${atMs}.`);
       const { id, address } = target;
       leader.process?.deliver(30, () => leader.raft?.leadershipTransferToServer(id, address));
+    });
+  }
+}
+
+/**
+ * Three times a leader starts a transfer and is cut off before it hears that another was elected.
+ * Until its lease ends it believes that it leads.
+ */
+export function replaceLeaderUnnoticed(cluster: SimCluster, random: Random): void {
+  replaceLeader(cluster, random, () => {});
+}
+
+/** The same with a leader that is stopped as well, and runs again before its lease has ended. */
+export function replacePausedLeader(cluster: SimCluster, random: Random): void {
+  replaceLeader(cluster, random, ({ process }) => {
+    process?.pause();
+    cluster.world.scheduler.schedule(120, () => process?.resume());
+  });
+}
+
+function replaceLeader(cluster: SimCluster, random: Random, then: (leader: SimNode) => void): void {
+  const { scheduler, network } = cluster.world;
+  for (const round of [1, 2, 3]) {
+    scheduler.schedule(500 * round, () => {
+      const leader = cluster.someLeader(random);
+      if (leader === undefined) return;
+      leader.process?.deliver(0, () => leader.raft?.leadershipTransfer());
+      scheduler.schedule(randomInteger(random, 2, 8), () => {
+        isolate(cluster, leader);
+        then(leader);
+      });
+      scheduler.schedule(400, () => network.heal());
+    });
+  }
+}
+
+/**
+ * Three times a leader starts a transfer, and nobody hears the other server when it asks for votes.
+ * It is not elected, and the leader goes on.
+ */
+export function muteTransferTarget(cluster: SimCluster, random: Random): void {
+  const { scheduler, network, checker } = cluster.world;
+  const moments = new Moments(checker);
+  for (const round of [1, 2, 3]) {
+    scheduler.schedule(500 * round, () => {
+      const leader = cluster.someLeader(random);
+      leader?.process?.deliver(0, () => leader.raft?.leadershipTransfer());
+      moments.wait('RequestVoteRequest', 1, ({ node }) => {
+        for (const { address } of cluster.nodes) network.cut(node.address, address);
+        scheduler.schedule(400, () => network.heal());
+      });
     });
   }
 }

@@ -1,0 +1,93 @@
+import type { Random } from '../../../../internal/random.ts';
+import type { RaftNode } from '../../../../raft/node.ts';
+import { isVoter } from '../../../../testing/sim/checker/plain-rules.ts';
+import { flood, isolate, partition } from '../../../../testing/sim/faults/strike.ts';
+import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import { askLeader } from './ask-leader.ts';
+
+/**
+ * Three times two servers are to become voters at once: each catches up while the other does, or
+ * while the configuration with the other one is not committed yet. Then both lose their votes.
+ */
+export function joinTogether(cluster: SimCluster, random: Random): void {
+  const { scheduler } = cluster.world;
+  const spares = cluster.nodes.slice(-2);
+  const ask = (atMs: number, act: (raft: RaftNode, spare: SimNode) => void): void => {
+    scheduler.schedule(atMs, () => {
+      askLeader(cluster, random, (raft) => {
+        for (const spare of spares) act(raft, spare);
+      });
+    });
+  };
+  for (const atMs of [500, 1000, 1500]) {
+    ask(atMs, (raft, { id, address }) => raft.addVoter(id, address));
+    ask(atMs + 300, (raft, { id }) => raft.demoteVoter(id));
+  }
+}
+
+/** Three times a leader that is cut off changes the members, and the next one deletes that. */
+export function orphanChanges(cluster: SimCluster, random: Random): void {
+  const { scheduler, network } = cluster.world;
+  const cutOff = (): void => {
+    const leader = cluster.someLeader(random);
+    const other = cluster.nodes.find((node) => node !== leader);
+    if (leader === undefined || other === undefined) return;
+    isolate(cluster, leader);
+    leader.process?.deliver(0, () => void leader.raft?.demoteVoter(other.id));
+    scheduler.schedule(400, () => network.heal());
+  };
+  for (const atMs of [500, 1000, 1500]) scheduler.schedule(atMs, cutOff);
+}
+
+/**
+ * The leader is cut off with a server that has no vote, which stores many entries that are lost
+ * afterwards. When the same server leads again, it gives the other one a vote, and only one more
+ * follower gets the next entries.
+ */
+export function promoteAfterLoss(cluster: SimCluster, random: Random): void {
+  const { scheduler, network } = cluster.world;
+  const when = (isSo: () => boolean, act: () => void): void => {
+    if (isSo()) act();
+    else scheduler.schedule(1, () => when(isSo, act));
+  };
+  const ask = (node: SimNode | undefined, act: (raft: RaftNode) => void): void =>
+    void node?.process?.deliver(0, () => node.raft && act(node.raft));
+  const hasVote = ({ id }: SimNode, { raft }: SimNode): boolean =>
+    raft !== null && isVoter(raft.getConfiguration().configuration(), id);
+  const begin = (leader: SimNode, spare: SimNode): void => {
+    const others = cluster.nodes.filter((node) => node !== leader && node !== spare);
+    partition(cluster, [leader, spare], others);
+    flood(leader, 40, 'orphan');
+    const another = (): SimNode | undefined => others.find((node) => node.isLeader);
+    const isEqual = (): boolean =>
+      new Set(cluster.nodes.map(({ disk }) => disk.durable.lastIndex)).size === 1;
+    const { id, address } = leader;
+    const promote = (): void => ask(leader, (raft) => raft.addVoter(spare.id, spare.address));
+    const giveBack = (): void => {
+      ask(another(), (raft) => raft.leadershipTransferToServer(id, address));
+      when(() => leader.isLeader && isEqual(), promote);
+    };
+    when(
+      () => another() !== undefined,
+      () => {
+        network.heal();
+        for (const lost of [leader, spare]) network.reset(lost.address);
+        when(() => another() !== undefined && isEqual(), giveBack);
+      },
+    );
+    when(
+      () => hasVote(spare, leader),
+      () => {
+        for (const deaf of [spare, ...others.slice(1)]) network.cut(address, deaf.address);
+        flood(leader, 10, 'fresh');
+      },
+    );
+  };
+  scheduler.schedule(500, () => {
+    const [leader, spare] = [cluster.someLeader(random), cluster.nodes.at(-1)];
+    if (leader === undefined || spare === undefined) return;
+    ask(leader, (raft) => raft.addNonvoter(spare.id, spare.address));
+    scheduler.schedule(300, () => begin(leader, spare));
+  });
+}
