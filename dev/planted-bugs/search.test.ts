@@ -1,0 +1,33 @@
+import { describe, expect, it } from 'vitest';
+import { type RunSeed, searchFor } from './search.ts';
+
+const clean: RunSeed = async () => null;
+const breaksFrom =
+  (first: number, text = 'a rule'): RunSeed =>
+  async (seed) =>
+    seed >= first ? text : null;
+
+function search(planted: RunSeed, unplanted = clean, signal = new AbortController().signal) {
+  return searchFor({ planted, unplanted, firstSeed: 11, maxSeeds: 5, signal });
+}
+
+describe('the search for a planted bug', () => {
+  it('counts the seeds until one breaks a rule', async () => {
+    expect(await search(breaksFrom(13))).toEqual({ seeds: 3, broken: 'a rule', warnings: [] });
+  });
+
+  it('ends at its bound, and when its time is over', async () => {
+    expect(await search(breaksFrom(16))).toEqual({ seeds: 5, broken: null, warnings: [] });
+    const late = await search(breaksFrom(11), clean, AbortSignal.abort());
+    expect(late).toMatchObject({ seeds: 0, broken: null });
+  });
+
+  it.each<[string, RunSeed, RunSeed]>([
+    ['fails without the bug, too', breaksFrom(11), breaksFrom(11)],
+    ['crashes', () => Promise.reject(new Error('out of memory')), clean],
+    ['fails by an unknown name', breaksFrom(11, 'stops-only-for-cause: x is not defined'), clean],
+  ])('counts no seed that %s', async (_, planted, unplanted) => {
+    const { broken, warnings } = await search(planted, unplanted);
+    expect([broken, warnings.length]).toEqual([null, 5]);
+  });
+});
