@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { stranger } from '../../dev/fixtures/behaviour.ts';
+import { headerOf } from '../../dev/fixtures/core.ts';
 import { AbleHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM, TestCluster, type TestNodeOptions } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
@@ -6,6 +8,7 @@ import { Configuration } from '../configuration.ts';
 import { ErrRaftShutdown } from '../errors.ts';
 import type { Future } from '../future.ts';
 import type { Observation } from '../observation.ts';
+import { AppendEntriesRequest } from '../ports/messages.ts';
 import type { Raft } from '../raft.ts';
 import { RaftState } from '../state.ts';
 import { NODE_LIMITS } from './node-limits.ts';
@@ -83,6 +86,19 @@ describe('a shutdown', () => {
       // Before the node accepts it, it handles the requests above, and calls the observer.
       expect(await time.error(request(raft))).toBe(ErrRaftShutdown);
     }
+  });
+
+  it('reports no term that its disk never got (rule 7)', async () => {
+    const store = new AbleHookedStore();
+    const { nodes, time, leader, raft } = await cluster(1, { store });
+    const term = raft.currentTerm();
+    store.onWrite = () => Promise.reject(new Error('EIO'));
+    const request = new AppendEntriesRequest({ rpcHeader: headerOf('b'), term: term + 5 });
+    stranger(nodes)
+      .appendEntries(leader.id, leader.address, request)
+      .catch(() => {});
+    await time.until(() => raft.state() === RaftState.Shutdown, 'it has stopped');
+    expect(raft.currentTerm()).toBe(term);
   });
 
   it('waits for the write under way, and starts none behind it (S161)', async () => {

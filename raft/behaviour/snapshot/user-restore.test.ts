@@ -98,6 +98,15 @@ describe('a restore that goes well', () => {
     await cluster.close();
   });
 
+  it('serves followers from memory while the slow disk of the leader drops its log', async () => {
+    const { cluster, time, leader, raft } = await started();
+    storeOf(leader).onWrite = () => time.clock.sleep(30);
+    await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
+    await cluster.agree(2);
+    expect(raft.fatal).toBeNull();
+    await cluster.close();
+  });
+
   it('aborts what is in flight when it takes place (S153)', async () => {
     const { cluster, time, raft, others } = await started();
     const disk = new Gate();

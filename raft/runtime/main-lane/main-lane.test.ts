@@ -1,11 +1,14 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { stranger } from '../../../dev/fixtures/behaviour.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
-import { TestCluster, turn } from '../../../dev/fixtures/runtime.ts';
+import { Gate, TestCluster, turn } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
-import { RequestVoteRequest } from '../../ports/messages.ts';
+import { AppendEntriesRequest, RequestVoteRequest, type RPCRequest } from '../../ports/messages.ts';
+import { RPC } from '../../ports/transport.ts';
+import { Raft } from '../../raft.ts';
+import { LIMITS } from '../limits.ts';
 
 async function single() {
   const store = new AbleHookedStore();
@@ -123,6 +126,42 @@ describe('a main lane that waits for the disk', () => {
 });
 
 describe('a main lane that the network keeps busy', () => {
+  it('reads on when requests that share one write have made room in its inbox', async () => {
+    const store = new AbleHookedStore();
+    const nodes = new TestCluster();
+    const { time } = nodes;
+    const { config, fsm, snaps, transport: trans } = nodes.add({ store });
+    const setHandler = vi.spyOn(trans, 'setHeartbeatHandler');
+    const limits = { ...LIMITS, inbox: 0 };
+    const raft = await Raft.start({
+      config,
+      fsm,
+      logs: store,
+      stable: store,
+      snaps,
+      trans,
+      limits,
+    });
+    const disk = new Gate();
+    store.onWrite = disk.pass;
+    let answered = 0;
+    const rpcOf = (request: RPCRequest) =>
+      new RPC(request, null, () => {
+        answered += 1;
+      });
+    const vote = new RequestVoteRequest({ rpcHeader: headerOf('c'), term: 5 });
+    const heartbeat = new AppendEntriesRequest({ rpcHeader: headerOf('c'), term: 9 });
+    // The first waits for the disk, the second fills the inbox, the third is not read.
+    for (const request of [vote, heartbeat, vote]) void trans.consumer().send(rpcOf(request));
+    await time.pass(1);
+    // A heartbeat gets into a full inbox, too.
+    setHandler.mock.lastCall?.[0]?.(rpcOf(heartbeat));
+    disk.open();
+    await time.pass(1);
+    expect(answered).toBe(4);
+    await time.result(raft.shutdown());
+  });
+
   it('still answers its callers (S3)', async () => {
     const store = new AbleHookedStore();
     const nodes = new TestCluster();

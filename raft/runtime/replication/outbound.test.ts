@@ -1,0 +1,30 @@
+import { describe, expect, it, vi } from 'vitest';
+import { newContext } from '../../../dev/fixtures/context.ts';
+import { campaign, headerOf, newNode, only } from '../../../dev/fixtures/core.ts';
+import { newInmemTransport } from '../../../transport/inmem-transport.ts';
+import { RaftError } from '../../errors.ts';
+import { RequestVoteResponse } from '../../ports/messages.ts';
+import { Outbound } from './outbound.ts';
+
+/** How often a pre-vote is sent to a server that closes the connection on it and answers votes. */
+async function countPreVotes(isWanted: () => boolean): Promise<number> {
+  const [, trans] = newInmemTransport('a:1');
+  const closed = new RaftError('ERR_CONNECTION_LOST', 'closed');
+  const preVote = vi.spyOn(trans, 'requestPreVote').mockRejectedValue(closed);
+  const refusal = new RequestVoteResponse({ rpcHeader: headerOf('b') });
+  vi.spyOn(trans, 'requestVote').mockResolvedValue(refusal);
+  const node = newNode();
+  const [effect = expect.fail('no pre-vote')] = only(campaign(node), 'sendPreVote');
+  await new Outbound(newContext({ node, trans })).requestPreVote(effect, isWanted);
+  return preVote.mock.calls.length;
+}
+
+describe('a pre-vote whose connection was closed', () => {
+  it('is sent once more while its campaign lasts', async () => {
+    expect(await countPreVotes(() => true)).toBe(2);
+  });
+
+  it('is not repeated after its campaign has ended', async () => {
+    expect(await countPreVotes(() => false)).toBe(1);
+  });
+});
