@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { copyBytes } from '../../internal/bytes.ts';
 import type {
   DirectoryEntry,
@@ -360,6 +360,19 @@ describe('SegmentLog', () => {
       await new Promise((resolve) => setImmediate(resolve)); // the file may be reused now
     }
     expect(writes).toEqual([4096 + (1 << 17), 3584, 4096, 3584]);
+  });
+
+  it('writes its list and its last frame again, which a kill may leave unsynced', async () => {
+    const disk = new Disk(seededRandom(1));
+    disk.start(1000);
+    await (await open(disk, 'first')).append(entries(seededRandom(1), 1, 3, 1));
+    disk.lastWriteBytes = 0;
+    await open(disk, 'second');
+    expect(disk.lastWriteBytes).toBeGreaterThan(0);
+    // Now the list has the end of each file, and is written all the same.
+    const writeList = vi.spyOn(disk.segments, 'write');
+    await open(disk, 'third');
+    expect(writeList).toHaveBeenCalledOnce();
   });
 
   it('does not start without a file of its list', async () => {

@@ -99,11 +99,20 @@ describe('a restore that goes well', () => {
   });
 
   it('serves followers from memory while the slow disk of the leader drops its log', async () => {
-    const { cluster, time, leader, raft } = await started();
-    storeOf(leader).onWrite = () => time.clock.sleep(30);
-    await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
-    await cluster.agree(2);
+    const { cluster, time, leader, raft, others } = await started();
+    const disk = new Gate();
+    storeOf(leader).onWrite = (what) => (what.startsWith('delete') ? disk.pass() : undefined);
+    cluster.isolate(...others.slice(1));
+    await applyAll(cluster, leader, ['missed']);
+    const restore = raft.restore(metaOf(NEW), bytesOf(NEW));
+    await time.until(() => disk.waiting > 0, 'the leader drops its log');
+    // After its pause, the leader sends that follower the snapshot and the entry behind it.
+    cluster.connect();
+    await time.pass(200);
     expect(raft.fatal).toBeNull();
+    disk.open();
+    await time.result(restore);
+    await cluster.agree(2);
     await cluster.close();
   });
 

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { stranger } from '../../../dev/fixtures/behaviour.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
@@ -8,7 +8,7 @@ import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
 import { AppendEntriesRequest, RequestVoteRequest, type RPCRequest } from '../../ports/messages.ts';
 import { RPC } from '../../ports/transport.ts';
 import { Raft } from '../../raft.ts';
-import { LIMITS } from '../limits.ts';
+import { NODE_LIMITS } from '../node-limits.ts';
 
 async function single() {
   const store = new AbleHookedStore();
@@ -131,8 +131,7 @@ describe('a main lane that the network keeps busy', () => {
     const nodes = new TestCluster();
     const { time } = nodes;
     const { config, fsm, snaps, transport: trans } = nodes.add({ store });
-    const setHandler = vi.spyOn(trans, 'setHeartbeatHandler');
-    const limits = { ...LIMITS, inbox: 0 };
+    const limits = { ...NODE_LIMITS, inbox: 0 };
     const raft = await Raft.start({
       config,
       fsm,
@@ -151,11 +150,11 @@ describe('a main lane that the network keeps busy', () => {
       });
     const vote = new RequestVoteRequest({ rpcHeader: headerOf('c'), term: 5 });
     const heartbeat = new AppendEntriesRequest({ rpcHeader: headerOf('c'), term: 9 });
-    // The first waits for the disk, the second fills the inbox, the third is not read.
-    for (const request of [vote, heartbeat, vote]) void trans.consumer().send(rpcOf(request));
-    await time.pass(1);
-    // A heartbeat gets into a full inbox, too.
-    setHandler.mock.lastCall?.[0]?.(rpcOf(heartbeat));
+    // The first waits for the disk, the next two fill the inbox, and the last is not read.
+    for (const requests of [[vote], [heartbeat, heartbeat], [vote]]) {
+      for (const request of requests) void trans.consumer().send(rpcOf(request));
+      await time.pass(1);
+    }
     disk.open();
     await time.pass(1);
     expect(answered).toBe(4);
