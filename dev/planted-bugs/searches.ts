@@ -8,8 +8,11 @@ import { replaceMachines } from '../sim/replica/replacements.ts';
 import { runReplicas } from '../sim/replica/run.ts';
 
 export async function raft(seed: number): Promise<string | null> {
-  const { violation } = await runSimulation({ seed, traceLines: 0 });
-  return violation && `${violation.invariant}: ${violation.message}`;
+  const { violation, timingViolations } = await runSimulation({ seed, traceLines: 0 });
+  if (violation !== null) return `${violation.invariant}: ${violation.message}`;
+  // A long search reports these, too.
+  const [timing] = timingViolations;
+  return timing?.join(': ') ?? null;
 }
 
 export async function replicas(seed: number): Promise<string | null> {

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { isReached, MARKED_IN_REPLICAS, markedBranches, markedSources } from './branches.ts';
+import { isReached, MARKED_IN_RAFT, markedBranches, markedSources } from './branches.ts';
 
 const SOURCE = `
 function f(x) {
@@ -41,7 +41,7 @@ describe('a mark of a branch that handles a fault', () => {
 
   it('is in the sources sixty times at least, and no two of a file say the same', async () => {
     const marks: string[] = [];
-    for (const url of [...(await markedSources()), ...(await markedSources(MARKED_IN_REPLICAS))]) {
+    for (const url of await markedSources([...MARKED_IN_RAFT, 'replica/'])) {
       const found = markedBranches(await readFile(url, 'utf8'));
       marks.push(...found.map(({ what }) => `${url.pathname}: ${what}`));
     }

@@ -1,16 +1,14 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { type Profiler, Session } from 'node:inspector';
 
-/** Where marks are whose branches the simulator reaches. */
-const MARKED: readonly string[] = [
+/** Where marks are whose branches the simulator of Raft reaches. */
+export const MARKED_IN_RAFT: readonly string[] = [
   'raft/core/',
   'raft/runtime/',
   'snapshot/',
   'store/',
   'transport/',
 ];
-/** The same for the simulator of replicas. */
-export const MARKED_IN_REPLICAS: readonly string[] = ['replica/'];
 /** The comment in or after a branch that handles a fault or a reached limit, and says which. */
 const MARK = /\/\/ (?:Fault|Limit): (.+)$/gm;
 
@@ -38,7 +36,7 @@ export function markedBranches(source: string): Branch[] {
 }
 
 /** The sources in some directories, beside this file as it was built. */
-export async function markedSources(paths = MARKED): Promise<URL[]> {
+export async function markedSources(paths: readonly string[]): Promise<URL[]> {
   const found: URL[] = [];
   for (const path of paths) {
     const directory = new URL(`../../${path}`, import.meta.url);
@@ -77,7 +75,7 @@ export class BranchWatch {
   }
 
   /** Ends, and names every marked branch in these directories that was never run. */
-  async unreached(paths = MARKED): Promise<string[]> {
+  async unreached(paths: readonly string[]): Promise<string[]> {
     const scripts = await this.#take();
     this.#session.disconnect();
     const missing: string[] = [];

@@ -1,11 +1,8 @@
 import { describe } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { seededRandom } from '../../internal/random.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { faultKinds } from './faults/fault-kinds.ts';
-import type { DelaySpread } from './network/network.ts';
-import { drawProfile } from './world/profile.ts';
 
 /** The requirement for an option, and its check. */
 interface Rule {
@@ -57,21 +54,7 @@ const crashKind: Rule = {
   expected: "'kill' or 'power-loss'",
   isValid: (value) => value === 'kill' || value === 'power-loss',
 };
-/** A field of a profile is of the same kind as what is drawn for it. */
-function sameKind(drawn: unknown): Rule {
-  if (typeof drawn === 'boolean') return aBoolean;
-  if (typeof drawn === 'number') {
-    const isValid = (value: unknown): boolean => typeof value === 'number' && value >= 0;
-    return { expected: 'a number, 0 or more', isValid };
-  }
-  const names = Object.keys(Object(drawn));
-  return {
-    expected: `an object with ${names.join(', ')}`,
-    isValid: (value) => anyObject.isValid(value) && names.every((name) => name in Object(value)),
-  };
-}
 
-const spreads: readonly unknown[] = ['even', 'exponential', 'heavy-tail'] satisfies DelaySpread[];
 const ofBoth = {
   fsm: makes('a state machine'),
   seed,
@@ -93,28 +76,6 @@ const ofHunt = {
   commandsPerRun: wholeNumber(1),
   compareResults: aBoolean,
   replay: anyObject,
-};
-const ofSimulation = {
-  seed,
-  nodes: ofBoth.nodes,
-  durationMs: wholeNumber(0),
-  faults: someFaults,
-  faultEveryMs: wholeNumber(1),
-  strikes: numbers,
-  steps: wholeNumber(1),
-  profile: anyObject,
-  script: aFunction,
-  traceLines: wholeNumber(0),
-};
-const drawnProfile = Object.entries(drawProfile(seededRandom(1), {}));
-const ofProfile = {
-  ...Object.fromEntries(drawnProfile.map(([name, drawn]) => [name, sameKind(drawn)])),
-  nodes: ofBoth.nodes,
-  workEveryMs: wholeNumber(1),
-  spread: {
-    expected: spreads.map((spread) => `'${spread}'`).join(' or '),
-    isValid: (value: unknown) => spreads.includes(value),
-  },
 };
 
 /** Throws for the first option that is missing, unknown or of another kind. */
@@ -167,13 +128,6 @@ export function checkCrashKind(kind: unknown): void {
 /** Throws unless these can be options of a `SimulatedCluster`. */
 export function checkClusterOptions(options: unknown): void {
   check(options, ofCluster, ['seed', 'fsm']);
-}
-
-/** Throws unless these can be options of `runSimulation`. */
-export function checkSimulationOptions(options: unknown): void {
-  check(options, ofSimulation, ['seed']);
-  const { profile }: { readonly profile?: unknown } = Object(options);
-  check(profile, ofProfile, [], 'profile.');
 }
 
 /** Throws unless these can be options of `huntClusters`. */

@@ -34,8 +34,10 @@ export interface SimulationOptions {
 export interface SimulationResult {
   /** Which gives the same run again. */
   readonly seed: number;
-  /** The first rule that was broken, `null` when none was. */
+  /** The first rule of safety that was broken, `null` when none was. */
   readonly violation: Violation | null;
+  /** For each rule of timing that was broken, how it was first. */
+  readonly timingViolations: ReadonlyMap<string, string>;
   /** The last lines of what happened. */
   readonly trace: readonly string[];
   /** A hash over all lines, if any are written: equal runs have equal hashes. */

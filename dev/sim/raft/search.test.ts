@@ -13,7 +13,8 @@ describe('a simulated cluster under every fault', () => {
       for (let seed = first; seed <= last; seed += 1) {
         const result = await runSimulation({ seed, traceLines: 0 });
         if (result.violation !== null) {
-          throw new Error(describeFailure(await runSimulation({ seed })));
+          const failure = describeFailure(await runSimulation({ seed }));
+          throw new Error(`${failure}\nsee it again with: npm run sim -- raft --seed ${seed}`);
         }
         acknowledged += result.acknowledged;
       }

@@ -150,22 +150,3 @@ describe('what a hunt has reached', () => {
     expect(gaps).not.toContain('Candidate to Leader');
   });
 });
-
-describe('runSimulation refuses by name', () => {
-  it.each<[object, string]>([
-    [{ seed: 0.5 }, 'seed must be a whole number, got 0.5'],
-    [{ nodes: 8 }, 'nodes must be a whole number from 1 to 7, got 8'],
-    [{ faults: ['fire'] }, "faults must be an array of 'kill', "],
-    [{ script: 'kill' }, 'script must be a function, got '],
-    [{ duration: 5 }, 'duration is no option: expected seed, nodes, durationMs, '],
-    [{ profile: { nodez: 3 } }, 'profile.nodez is no option: expected nodes, spares, '],
-    [
-      { profile: { nodes: 'three' } },
-      'profile.nodes must be a whole number from 1 to 7, got "three"',
-    ],
-  ])('%o', async (options, message) => {
-    const run = runSimulation(Object.assign({ seed: 1 }, options));
-    await expect(run).rejects.toMatchObject({ code: 'ERR_INVALID_ARGUMENT' });
-    await expect(run).rejects.toThrow(message);
-  });
-});

@@ -1,6 +1,5 @@
 import { type Random, seededRandom } from '../../../internal/random.ts';
 import { RaftState } from '../../../raft/state.ts';
-import { checkSimulationOptions } from '../../../testing/sim/check-options.ts';
 import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
 import { Workload } from '../../../testing/sim/clients/workload.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
@@ -12,7 +11,6 @@ import {
   waitingFaults,
 } from '../../../testing/sim/faults/fault-kinds.ts';
 import { Neighbours } from '../../../testing/sim/faults/neighbours.ts';
-import { invariants } from '../../../testing/sim/invariants/index.ts';
 import { SimNetwork } from '../../../testing/sim/network/network.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from '../../../testing/sim/network/sim-transport.ts';
 import { SimCluster } from '../../../testing/sim/world/cluster.ts';
@@ -27,6 +25,7 @@ import { NeedlessWorkCounter } from './needless-work.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { narrowed } from './scripts/narrow-runs.ts';
 import { restoresNeedOperator } from './scripts/restores.ts';
+import { safetyRules, timingRules } from './timing-rules.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
 const DEFAULT_TRACE_LINES = 200;
@@ -59,6 +58,7 @@ class Simulation {
   readonly #workload: Workload;
   readonly #injector: FaultInjector;
   readonly #needless: NeedlessWorkCounter;
+  readonly #timingViolations = new Map<string, string>();
   #longestWaitMs = 0;
   #isDecided = true;
   /** The last entry that any server had when the faults ended. */
@@ -76,10 +76,13 @@ class Simulation {
     this.#trace = new Trace(lines);
     const write = lines === 0 ? null : traceWriter(this.#trace, () => this.#scheduler.nowMs);
     this.#checker = new InvariantChecker(
-      invariants,
+      safetyRules,
       write === null ? {} : newTraceRecorder(write),
       () => this.#scheduler.nowMs,
     );
+    for (const { name, watch } of timingRules) {
+      this.#checker.watch(watch(this.#checker.facts, (message) => this.#report(name, message)));
+    }
     this.#needless = new NeedlessWorkCounter(this.#checker.facts);
     this.#checker.watch(this.#needless.watcher);
     const network = new SimNetwork(this.#scheduler, randomFor('network'), this.#checker);
@@ -138,6 +141,7 @@ class Simulation {
     return {
       seed: this.#options.seed,
       violation: this.#checker.violation,
+      timingViolations: this.#timingViolations,
       trace: this.#trace.tail(),
       traceHash: this.#trace.hash,
       events: this.#scheduler.eventsRun,
@@ -154,6 +158,11 @@ class Simulation {
       recoveryTimeouts: this.#longestWaitMs / this.#longestElectionTimeoutMs(),
       needless: this.#needless.work,
     };
+  }
+
+  /** Notes that a rule of timing is broken. The run goes on. */
+  #report(rule: string, message: string): void {
+    if (!this.#timingViolations.has(rule)) this.#timingViolations.set(rule, message);
   }
 
   /**
@@ -218,7 +227,7 @@ class Simulation {
     const givenUp = this.#needless.givenUp - this.#givenUp;
     // Restores that no quorum took may end several leaders, until a server with one of them leads.
     if (givenUp <= MAX_GIVEN_UP || this.#cluster.world.profile.userRestores) return;
-    this.#checker.violated('liveness', `${givenUp} leaders step down without faults`);
+    this.#report('leaders-stay', `${givenUp} leaders step down without faults`);
   }
 
   /** Nobody asks for anything, and servers answer each other in time: see `WatchedTransport`. */
@@ -341,26 +350,13 @@ class Simulation {
   }
 }
 
-/**
- * Runs one simulation. What a node does wrong is in `violation` of the result, and is not thrown.
- *
- * @returns rejects with `ERR_INVALID_ARGUMENT` for wrong options
- */
+/** Runs one simulation. What a node does wrong is in the result, and is not thrown. */
 export async function runSimulation(options: SimulationOptions): Promise<SimulationResult> {
-  checkSimulationOptions(options);
   return new Simulation(narrowed(options)).run();
 }
 
-/**
- * A failed run for people: what broke, how to see it again, and what happened before. `flags` are
- * those of the command line that the run had beside its seed.
- */
-export function describeFailure(result: SimulationResult, flags = ''): string {
-  const { violation, seed, trace } = result;
+/** A failed run for people: what broke, and what happened before. */
+export function describeFailure({ violation, seed, trace }: SimulationResult): string {
   if (violation === null) return `seed ${seed}: no violation`;
-  return [
-    `seed ${seed}: ${violation.invariant}: ${violation.message}`,
-    `see it again with: npm run sim -- --seed ${seed}${flags}`,
-    ...trace,
-  ].join('\n');
+  return [`seed ${seed}: ${violation.invariant}: ${violation.message}`, ...trace].join('\n');
 }
