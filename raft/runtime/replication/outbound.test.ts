@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from 'vitest';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { campaign, headerOf, newNode, only } from '../../../dev/fixtures/core.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
-import { RaftError } from '../../errors.ts';
 import { RequestVoteResponse } from '../../ports/messages.ts';
 import { Outbound } from './outbound.ts';
 
