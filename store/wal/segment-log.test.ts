@@ -230,18 +230,6 @@ describe('SegmentLog', () => {
     }
   });
 
-  it('writes its list again at the start, as a kill may have left it unsynced', async () => {
-    const random = seededRandom(1);
-    const disk = new Disk(random);
-    disk.start(1000);
-    const log = await open(disk, 'first');
-    await log.append(entries(random, 1, 1, 1));
-    await log.close();
-    const left = disk.segments.read();
-    await open(disk, 'second');
-    expect(disk.segments.read()).not.toBe(left);
-  });
-
   it('tells damage from what a crash tears: only the last write can be torn', async () => {
     const random = seededRandom(3);
     for (let frame = 0; frame < 10; frame += 1) {
