@@ -4,14 +4,14 @@ import net from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { buildFirst } from '../dev/processes/cluster/program.ts';
-import { example, ThreeProcesses } from '../dev/processes/cluster/three-processes.ts';
 import { waitFor } from '../dev/processes/cluster/wait.ts';
+import { example, HTTPService } from '../dev/processes/service/http-service.ts';
 
 beforeAll(buildFirst);
 
 describe('examples/cron', () => {
   it('runs each task on one of three servers, also when one is killed', async () => {
-    await using servers = await ThreeProcesses.start(
+    await using servers = await HTTPService.start(
       example('examples/cron/server.js', '* * * * * *'),
     );
     const reports = () => servers.lines().map((line) => line.replace(/^report \d+, of /, ''));
@@ -30,7 +30,7 @@ describe('examples/lock', () => {
   const NAMES = ['a', 'b', 'c'];
 
   it('numbers invoices without gaps on three servers, also when one is killed', async () => {
-    await using servers = await ThreeProcesses.start(example('examples/lock/server.js'));
+    await using servers = await HTTPService.start(example('examples/lock/server.js'));
     /** Creates invoices on one server after the other until there are `count`. */
     const create = async (count: number): Promise<number[]> => {
       const numbers: number[] = [];
@@ -59,18 +59,21 @@ describe('examples/lock', () => {
   });
 
   it('gives no numbers to clients that have left', async () => {
-    await using servers = await ThreeProcesses.start(example('examples/lock/server.js'));
+    await using servers = await HTTPService.start(example('examples/lock/server.js'));
     const create = async () =>
       JSON.parse(await servers.ask('a', '/invoices', { method: 'POST' })).number;
     expect(await create()).toBe(1);
+    // Without a majority nobody gets the lock, so all clients leave while they wait for it.
+    for (const name of ['b', 'c']) await servers.end(name, 'SIGKILL');
     const { port } = new URL(servers.url('a'));
     for (let i = 0; i < 100; i += 1) {
       const client = net.connect(Number(port), '127.0.0.1').on('error', () => {});
       client.write('POST /invoices HTTP/1.1\r\nHost: localhost\r\n\r\n', () => client.destroy());
       await once(client, 'close');
     }
+    servers.start('b');
     let last = 0;
     for (let i = 0; i < 20; i += 1) last = await create();
-    expect(last).toBeLessThan(80);
+    expect(last).toBeLessThan(40);
   });
 });

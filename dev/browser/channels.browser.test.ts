@@ -3,26 +3,26 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { WebSocketServer } from 'ws';
 import { newMessageStreamLayer } from '../../transport/message/index.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
-import { BROWSERS, newProfile } from './browser.ts';
 import { ask, serveEcho } from './pages/echo.ts';
+import { BROWSER, newProfile } from './profile.ts';
 
 const path = 'dev/browser/pages/channels.ts';
 type Channels = typeof import('./pages/channels.ts');
 const SIZE = 1_000_000;
 
-describe.each(BROWSERS)('connections over messages in %s', (browser) => {
+describe(`connections over messages in ${BROWSER}`, () => {
   it.each([
     ['a message port', 'overPorts'],
     ['a broadcast channel', 'overBroadcastChannel'],
     ['a data channel of WebRTC', 'overDataChannel'],
   ] as const)('go both ways over %s', async (_channel, name) => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<Channels>(path);
     expect(await tab.call(name)).toEqual([SIZE, SIZE]);
   });
 
   it('go to a worker, and from it to the page', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<Channels>(path);
     expect(await tab.call('overWorker')).toBe(SIZE);
   });
@@ -37,7 +37,7 @@ describe.each(BROWSERS)('connections over messages in %s', (browser) => {
     });
     for (const layer of [server, member]) void serveEcho(layer);
     sockets.on('connection', (socket) => server.connect(socket, { address: 'page' }));
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<Channels>(path);
     const bound = sockets.address();
     const url = `ws://127.0.0.1:${typeof bound === 'object' ? bound?.port : bound}`;

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { build } from 'vite';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { BROWSERS, newProfile } from './browser.ts';
+import { BROWSER, newProfile } from './profile.ts';
 
 type LoneNode = typeof import('./pages/lone-node.ts');
 const path = 'dev/browser/pages/lone-node.ts';
@@ -15,9 +15,9 @@ beforeAll(async () => {
 });
 afterAll(() => rm(builtByVite, { recursive: true }));
 
-describe.each(BROWSERS)('the package in %s', (browser) => {
+describe(`the package in ${BROWSER}`, () => {
   it('runs a node, which elects itself, applies commands and logs to the console', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<LoneNode>(path);
     expect(await tab.call('runNode', ['a', 'b'])).toEqual([1, 2, 'a', 'b']);
     expect(tab.console).toContainEqual(
@@ -26,14 +26,14 @@ describe.each(BROWSERS)('the package in %s', (browser) => {
   });
 
   it('runs when Vite has built the page', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab(`${builtByVite}/index.html`);
     const text = await tab.page.waitForFunction('document.body.textContent.trim()');
     expect(await text.jsonValue()).toBe('[1,2,"a","b"]');
   });
 
   it('says what to use instead of what needs Node.js', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<LoneNode>(path);
     await expect(tab.call('useTCP')).rejects.toThrow(
       "newTCPTransport needs Node.js; in a page, use 'quorate/transport/message'",

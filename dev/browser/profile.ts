@@ -1,26 +1,24 @@
 import process from 'node:process';
 import puppeteer, { type Browser, type BrowserContext, type Page } from 'puppeteer-core';
+import { isLong } from '../fixtures/tier.ts';
 import { BLANK, bundle, startSite } from './site.ts';
 
-export type BrowserName = 'chromium' | 'firefox';
+/** The browser in which all tests of this run play. */
+export const BROWSER = isLong ? 'firefox' : 'chromium';
 
-/** Every test runs in both: `describe.each(BROWSERS)`. */
-export const BROWSERS: readonly BrowserName[] = ['chromium', 'firefox'];
+/** The environment variable with the address of the running browser. */
+export const ENDPOINT_VARIABLE = 'QUORATE_TEST_BROWSER';
 
-/** The environment variable with the address of a running browser. */
-export function endpointVariable(browser: BrowserName): string {
-  return `QUORATE_TEST_${browser.toUpperCase()}`;
-}
+/** Only ends a wait that hangs. */
+const WAIT_LIMIT_MS = 120_000;
 
-const connections = new Map<BrowserName, Promise<Browser>>();
+let connection: Promise<Browser> | undefined;
 
-function connect(browser: BrowserName): Promise<Browser> {
-  const browserWSEndpoint = process.env[endpointVariable(browser)];
+function connect(): Promise<Browser> {
+  const browserWSEndpoint = process.env[ENDPOINT_VARIABLE];
   if (browserWSEndpoint === undefined) throw new Error('start this with `npm run test:browser`');
-  const protocol = browser === 'chromium' ? 'cdp' : 'webDriverBiDi';
-  const options = { browserWSEndpoint, protocol, defaultViewport: null } as const;
-  const connection = connections.get(browser) ?? puppeteer.connect(options);
-  connections.set(browser, connection);
+  const protocol = BROWSER === 'chromium' ? 'cdp' : 'webDriverBiDi';
+  connection ??= puppeteer.connect({ browserWSEndpoint, protocol, defaultViewport: null });
   return connection;
 }
 
@@ -45,6 +43,7 @@ export class Tab<Module extends Exports = Exports> {
   constructor(page: Page, module: string) {
     this.page = page;
     this.#module = module;
+    page.setDefaultTimeout(WAIT_LIMIT_MS);
     page.on('console', (message) => this.console.push(message.text()));
     page.on('pageerror', (error) => {
       const text = error instanceof Error ? error.message : String(error);
@@ -115,8 +114,8 @@ export class Profile {
   }
 }
 
-/** Makes a profile for a test: `await using profile = await newProfile('firefox')`. */
-export async function newProfile(browser: BrowserName): Promise<Profile> {
-  const connection = await connect(browser);
-  return new Profile(await connection.createBrowserContext(), await startSite());
+/** Makes a profile for a test: `await using profile = await newProfile()`. */
+export async function newProfile(): Promise<Profile> {
+  const browser = await connect();
+  return new Profile(await browser.createBrowserContext(), await startSite());
 }

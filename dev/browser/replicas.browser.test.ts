@@ -1,20 +1,17 @@
 import { expect, it } from 'vitest';
-import { BROWSERS, newProfile } from './browser.ts';
+import { BROWSER, newProfile } from './profile.ts';
 
 type Cluster = typeof import('./pages/cluster.ts');
 
-it.each(BROWSERS)(
-  'three workers and a page found a cluster, lose the leader, and agree: %s',
-  async (browser) => {
-    await using profile = await newProfile(browser);
-    const tab = await profile.openTab<Cluster>('dev/browser/pages/cluster.ts');
-    await tab.call('found');
-    await tab.call('write', 'before');
-    const leader = await tab.call('endLeader');
-    expect(leader).toMatch(/^worker-\d$/);
-    await tab.call('write', 'after');
-    const [first, ...others] = await tab.call('read');
-    expect(others).toEqual([first, first]);
-    expect(first).toHaveLength(4 + 1 + 3);
-  },
-);
+it(`three workers and a page found a cluster, lose the leader, and agree: ${BROWSER}`, async () => {
+  await using profile = await newProfile();
+  const tab = await profile.openTab<Cluster>('dev/browser/pages/cluster.ts');
+  await tab.call('found');
+  await tab.call('write', 'before');
+  const leader = await tab.call('endLeader');
+  expect(leader).toMatch(/^worker-\d$/);
+  await tab.call('write', 'after');
+  const [first, ...others] = await tab.call('read');
+  expect(others).toEqual([first, first]);
+  expect(first).toHaveLength(4 + 1 + 3);
+});

@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { BROWSERS, newProfile } from './browser.ts';
 import { hashesOf } from './pages/simulation.ts';
+import { BROWSER, newProfile } from './profile.ts';
 
 const seeds = Array.from({ length: 3 }, (_, i) => i + 1);
 let inNode: string[];
@@ -9,9 +9,9 @@ beforeAll(async () => {
   expect(new Set(inNode)).toHaveLength(seeds.length);
 });
 
-describe.each(BROWSERS)('the simulator in %s', (browser) => {
+describe(`the simulator in ${BROWSER}`, () => {
   it('does the same as in Node.js for the same seed', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<typeof import('./pages/simulation.ts')>(
       'dev/browser/pages/simulation.ts',
     );

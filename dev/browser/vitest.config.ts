@@ -2,18 +2,19 @@ import { defineConfig } from 'vitest/config';
 
 const MINUTE_MS = 60_000;
 
-/** Tests in real browsers. One process runs them all, on one connection to each browser. */
+/** Tests in a real browser. One process runs them all, on one connection. */
 export default defineConfig({
   test: {
     environment: 'node',
     include: ['**/*.browser.test.ts'],
     exclude: ['**/node_modules/**', 'dist/**'],
-    globalSetup: 'dev/browser/start-browsers.ts',
+    globalSetup: 'dev/browser/start-browser.ts',
+    setupFiles: 'dev/browser/needs-browser.ts',
     pool: 'forks',
     maxWorkers: 1,
     isolate: false,
-    testTimeout: MINUTE_MS,
-    hookTimeout: MINUTE_MS,
+    testTimeout: 5 * MINUTE_MS,
+    hookTimeout: 5 * MINUTE_MS,
     reporters: ['verbose'],
   },
 });

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LinkProxy } from '../processes/cluster/link-proxy.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);

@@ -1,20 +1,20 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../internal/random.ts';
+import { isLong, SEED } from '../fixtures/tier.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { Clients } from '../processes/torture/clients.ts';
+import { PeerClients } from '../processes/torture/clients.ts';
 import { settle } from '../processes/torture/under-load.ts';
 
 afterEach(closeClusters);
 
 const PAIRS: [Kind, Kind][] = [
-  ['go', 'go'],
   ['go', 'ts'],
   ['ts', 'go'],
-  ['ts', 'ts'],
 ];
+if (isLong) PAIRS.push(['go', 'go'], ['ts', 'ts']);
 
 async function suffrages(of: ProcessCluster, id: string): Promise<Record<string, string>> {
   const { servers } = await of.ask(id, 'configuration');
@@ -90,7 +90,7 @@ describe('leadership', () => {
       { id: 'n2', kind: 'ts' },
     ]);
     await made.makeLead('n1');
-    const clients = new Clients(made, seededRandom(1));
+    const clients = new PeerClients(made, seededRandom(SEED));
     await clients.progress(50);
     for (const named of [true, false, true, false, true, false]) {
       const from = await made.leader();

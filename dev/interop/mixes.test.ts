@@ -1,32 +1,26 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { rounds } from '../processes/cluster/long.ts';
+import { isLong } from '../fixtures/tier.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { NodeSpec, ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);
 
-const APPLIES = rounds(20_000, 100_000);
+const APPLIES = isLong ? 20_000 : 2000;
 const IN_ONE_REQUEST = 500;
 const REQUESTS_IN_FLIGHT = 4;
 
-/**
- * Long enough for five processes that write to one disk: nobody shall lose a lease. Go takes what
- * many ask for in batches only when it is told to.
- */
-const STEADY = {
-  heartbeatTimeout: 750,
-  electionTimeout: 750,
-  leaderLeaseTimeout: 750,
-  batchApplyCh: true,
-};
+/** The whole matrix has 36 elections, which take too long with the usual timeouts. */
+const SHORTER = { heartbeatTimeout: 1000, electionTimeout: 1000, leaderLeaseTimeout: 1000 };
+/** Go takes what many ask for in batches only when it is told to. */
+const CONFIG = { batchApplyCh: true, ...(isLong && SHORTER) };
 
-const PRE_VOTES = ['on', 'off', 'mixed'] as const;
-type PreVote = (typeof PRE_VOTES)[number];
+type PreVote = 'on' | 'off' | 'mixed';
+const PRE_VOTES: readonly PreVote[] = isLong ? ['on', 'off', 'mixed'] : ['on'];
 
 function configOf(at: number, preVote: PreVote): object {
   const preVoteDisabled = preVote === 'off' || (preVote === 'mixed' && at % 2 === 0);
-  return { ...STEADY, preVoteDisabled };
+  return { ...CONFIG, preVoteDisabled };
 }
 
 function specs(kinds: readonly Kind[], preVote: PreVote): NodeSpec[] {
@@ -93,7 +87,7 @@ const MIXES: [string, Kind[]][] = [
   ['4 Go and 1 of ours', ['go', 'go', 'go', 'go', 'ts']],
 ];
 
-describe.each(MIXES)('%s', (_, kinds) => {
+describe.each(isLong ? MIXES : MIXES.slice(0, 2))('%s', (_, kinds) => {
   it(`a leader of each kind has ${APPLIES} commands applied`, async () => {
     const cluster = await startCluster(specs(kinds, 'on'));
     for (const kind of ['go', 'ts'] as const) {
@@ -111,7 +105,7 @@ describe.each(MIXES)('%s', (_, kinds) => {
     expect(size).toBe(1000);
   });
 
-  it('another leader follows one of each kind, with pre-vote on, off and mixed', async () => {
+  it(`another leader follows one of each kind, with pre-vote ${PRE_VOTES.join(', ')}`, async () => {
     const made = await startCluster(specs(kinds, 'on'));
     for (const preVote of PRE_VOTES) {
       if (preVote !== 'on') await restart(made, preVote);

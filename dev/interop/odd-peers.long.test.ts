@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import type { Kind } from '../processes/cluster/peer-process.ts';
-import { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster, watched } from '../processes/cluster/test-cluster.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
+import { closeClusters, makeCluster, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
@@ -68,13 +68,11 @@ describe('a Go node', () => {
 
 describe('protocol version 2', () => {
   it('is upgraded to 3 node by node, in a cluster of Go and ours', async () => {
-    const made = watched(
-      await ProcessCluster.make([
-        { id: 'n1', kind: 'go' },
-        { id: 'n2', kind: 'ts' },
-        { id: 'n3', kind: 'go' },
-      ]),
-    );
+    const made = await makeCluster([
+      { id: 'n1', kind: 'go' },
+      { id: 'n2', kind: 'ts' },
+      { id: 'n3', kind: 'go' },
+    ]);
     // In version 2 a server is called by its address.
     const at = new Map<string, string>();
     for (const [name, node] of made.nodes) at.set(name, node.address);

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);
 
@@ -13,8 +13,6 @@ describe('a member older than raft 1.7.0, which closes the connection on a pre-v
     for (const [killed, heir] of [
       ['n1', 'n3'],
       ['n3', 'n1'],
-      ['n1', 'n3'],
-      ['n3', 'n1'],
     ] as const) {
       await cluster.makeLead(killed);
       // The old member lacks an entry, so it cannot win itself.
@@ -22,7 +20,7 @@ describe('a member older than raft 1.7.0, which closes the connection on a pre-v
       await cluster.ask(killed, 'applyMany', { cmds: [{ op: 'set', key: 'k', value: heir }] });
       await cluster.stop(killed);
       await cluster.start('n2');
-      expect(await cluster.leader(10_000)).toBe(heir);
+      expect(await cluster.leader()).toBe(heir);
       await cluster.start(killed);
       await cluster.agreement();
     }

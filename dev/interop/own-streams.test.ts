@@ -2,8 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
 import { TestAuthority } from '../fixtures/certificates.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
-import { FAST } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, STEADY, startCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);
 
@@ -31,7 +30,7 @@ it.each<[Kind, Kind]>([
   await made.ask('n1', 'applyMany', { cmds });
   await made.ask('n1', 'apply', { cmd: { op: 'bulk', bytes: 3_000_000 } });
   // A leader of ours keeps the log for a follower that was heard within the election timeout.
-  await sleep(2 * FAST.electionTimeout);
+  await sleep(2 * STEADY.electionTimeout);
   await made.ask('n1', 'snapshot');
   await made.start('n3');
   expect(await made.agreement()).toMatchObject({ size: 200 });

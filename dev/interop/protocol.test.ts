@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { isLong } from '../fixtures/tier.ts';
 import { type Kind, PeerProcess } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
@@ -129,20 +130,22 @@ describe.each(['go', 'ts'] as const)('the %s peer', (kind) => {
     else expect(meta).toMatchObject({ index: 3 });
   });
 
-  it('measures itself', async () => {
-    const peer = await startOne(kind, ['--store', 'inmem']);
-    const load = { seconds: 0.2, concurrency: 4, size: 100, warmup: 0.05 };
-    for (const mode of ['write', 'read']) {
-      const report = await peer.ask('bench', { ...load, mode });
-      for (const field of ['ops', 'seconds', 'p50', 'p90', 'p99', 'max', 'cpuSeconds', 'rss']) {
-        expect(Number(report[field]), field).toBeGreaterThan(0);
+  if (isLong) {
+    it('measures itself', async () => {
+      const peer = await startOne(kind, ['--store', 'inmem']);
+      const load = { seconds: 0.2, concurrency: 4, size: 100, warmup: 0.05 };
+      for (const mode of ['write', 'read']) {
+        const report = await peer.ask('bench', { ...load, mode });
+        for (const field of ['ops', 'seconds', 'p50', 'p90', 'p99', 'max', 'cpuSeconds', 'rss']) {
+          expect(Number(report[field]), field).toBeGreaterThan(0);
+        }
       }
-    }
-    const { count, fold, hash } = await peer.ask('fsm');
-    expect(Number(count)).toBeGreaterThan(0);
-    expect({ fold, hash }).not.toEqual({ fold: 2166136261, hash });
-    expect(hash).toBe('0'.repeat(64));
-  });
+      const { count, fold, hash } = await peer.ask('fsm');
+      expect(Number(count)).toBeGreaterThan(0);
+      expect({ fold, hash }).not.toEqual({ fold: 2166136261, hash });
+      expect(hash).toBe('0'.repeat(64));
+    });
+  }
 
   it('ends with code 0 on shutdown, at the end of its input and on SIGTERM', async () => {
     const first = await startOne(kind);

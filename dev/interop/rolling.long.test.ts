@@ -2,9 +2,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { seededRandom } from '../../internal/random.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { Clients } from '../processes/torture/clients.ts';
+import { PeerClients } from '../processes/torture/clients.ts';
 import { settle } from '../processes/torture/under-load.ts';
 
 afterEach(closeClusters);
@@ -80,7 +80,7 @@ describe('three Go nodes under writes', () => {
     const ids = ['n1', 'n2', 'n3'];
     const made = await startCluster(ids.map((id) => ({ id, kind: 'go', config: CONFIG })));
     await made.leader();
-    const clients = new Clients(made, seededRandom(1));
+    const clients = new PeerClients(made, seededRandom(1));
     await clients.progress(100);
     let longestMs = 0;
     for (const kind of ['ts', 'go'] as const) {

@@ -2,8 +2,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { consoleLines, elsewhere, Terminals } from '../pages/terminals.ts';
 import { killChildren } from '../processes/cluster/child-process.ts';
-import { consoleLines, elsewhere, Terminals } from '../processes/cluster/terminals.ts';
 
 afterEach(killChildren);
 

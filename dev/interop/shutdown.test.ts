@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);
 
@@ -19,7 +19,7 @@ it.each(['go', 'old-go'] as const)(
     await cluster.ask('n1', 'applyMany', { cmds });
     for (const id of ['n2', 'n3']) await cluster.ask(id, 'reload', { config: PATIENT });
     await cluster.stop('n1', 'shutdown');
-    const leader = await cluster.leader(30_000);
+    const leader = await cluster.leader();
     expect(['n2', 'n3']).toContain(leader);
     await cluster.ask(leader, 'applyMany', { cmds });
   },

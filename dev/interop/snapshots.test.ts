@@ -3,9 +3,10 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { costOf } from '../bench/process-cost.ts';
+import { isLong } from '../fixtures/tier.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, STEADY, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
@@ -13,12 +14,8 @@ afterEach(closeClusters);
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 const MAX_GROWTH_BYTES = 150e6;
-const SMALL_TRAIL = {
-  trailingLogs: 5,
-  heartbeatTimeout: 1500,
-  electionTimeout: 1500,
-  leaderLeaseTimeout: 1500,
-};
+const SMALL_TRAIL = { trailingLogs: 5 };
+const DAMAGES = isLong ? ['corrupt', 'truncated', 'without meta.json'] : ['corrupt'];
 const BOTH_WAYS: [Kind, Kind][] = [
   ['go', 'ts'],
   ['ts', 'go'],
@@ -35,7 +32,7 @@ async function withOneBehind(leader: Kind, follower: Kind): Promise<ProcessClust
   await made.agreement();
   await made.stop('x');
   // A leader of ours keeps the log for a follower that was heard within the election timeout.
-  await sleep(2 * SMALL_TRAIL.electionTimeout);
+  await sleep(2 * STEADY.electionTimeout);
   return made;
 }
 
@@ -95,34 +92,36 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
     await made.agreement();
   });
 
-  it('a snapshot of 1 GiB crosses, and neither side grows by 150 MB', async () => {
-    const made = await withOneBehind(from, to);
-    await made.ask('n1', 'apply', { cmd: { op: 'bulk', bytes: GIB } });
-    await fill(made, 'n1', 20);
-    const sender = await watchPeak(made.peer('n1').pid);
-    await made.ask('n1', 'snapshot');
-    const startMs = performance.now();
-    const follower = await made.start('x');
-    const receiver = await watchPeak(follower.pid);
-    const index = await waitFor(
-      'the snapshot to be restored',
-      async () => {
-        const { lastSnapshotIndex } = await made.ask('x', 'state');
-        return Number(lastSnapshotIndex) > 0 && Number(lastSnapshotIndex);
-      },
-      200_000,
-    );
-    const seconds = (performance.now() - startMs) / 1000;
-    const [sent, received] = [await sender(), await receiver()];
-    console.log(
-      `1 GiB from ${from} to ${to} in ${seconds.toFixed(1)} s; the sender grew by ` +
-        `${(sent / 1e6).toFixed(0)} MB, the receiver by ${(received / 1e6).toFixed(0)} MB`,
-    );
-    expect(index).toBeGreaterThan(20);
-    expect(sent).toBeLessThan(MAX_GROWTH_BYTES);
-    expect(received).toBeLessThan(MAX_GROWTH_BYTES);
-    await made.agreement();
-  });
+  if (isLong) {
+    it('a snapshot of 1 GiB crosses, and neither side grows by 150 MB', async () => {
+      const made = await withOneBehind(from, to);
+      await made.ask('n1', 'apply', { cmd: { op: 'bulk', bytes: GIB } });
+      await fill(made, 'n1', 20);
+      const sender = await watchPeak(made.peer('n1').pid);
+      await made.ask('n1', 'snapshot');
+      const startMs = performance.now();
+      const follower = await made.start('x');
+      const receiver = await watchPeak(follower.pid);
+      const index = await waitFor(
+        'the snapshot to be restored',
+        async () => {
+          const { lastSnapshotIndex } = await made.ask('x', 'state');
+          return Number(lastSnapshotIndex) > 0 && Number(lastSnapshotIndex);
+        },
+        200_000,
+      );
+      const seconds = (performance.now() - startMs) / 1000;
+      const [sent, received] = [await sender(), await receiver()];
+      console.log(
+        `1 GiB from ${from} to ${to} in ${seconds.toFixed(1)} s; the sender grew by ` +
+          `${(sent / 1e6).toFixed(0)} MB, the receiver by ${(received / 1e6).toFixed(0)} MB`,
+      );
+      expect(index).toBeGreaterThan(20);
+      expect(sent).toBeLessThan(MAX_GROWTH_BYTES);
+      expect(received).toBeLessThan(MAX_GROWTH_BYTES);
+      await made.agreement();
+    });
+  }
 
   it('a directory of snapshots is opened, and a cluster recovered from it', async () => {
     const { made, snapshot, state } = await oneWithSnapshot(from);
@@ -162,7 +161,7 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
     expect(await made.agreement()).toMatchObject({ size: 201 });
   });
 
-  it.each(['corrupt', 'truncated', 'without meta.json'])('a %s one is refused', async (damage) => {
+  it.each(DAMAGES)('a %s one is refused', async (damage) => {
     const { made, snapshot, state } = await oneWithSnapshot(from);
     const kept = path.join(made.directory, 'kept', 'snapshots', path.basename(snapshot));
     await mkdir(kept, { recursive: true });

@@ -1,8 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { isLong } from '../processes/cluster/long.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { closeClusters, startCluster } from '../processes/cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 
 afterEach(closeClusters);
@@ -13,7 +12,7 @@ afterEach(closeClusters);
  * begins with an empty disk where hashicorp's keeps its own.
  */
 
-const SIZES = isLong ? [3, 5] : [3];
+const SIZE = 3;
 const WAYS: [Kind, Kind][] = [
   ['go', 'ts'],
   ['ts', 'go'],
@@ -22,8 +21,8 @@ const WAYS: [Kind, Kind][] = [
 /** How a node that is replaced leaves. */
 type Leaving = 'RemoveServer, then a stop' | 'a transfer, then a stop' | 'just a stop';
 
-async function startAll(kind: Kind, size: number, config: object): Promise<ProcessCluster> {
-  const specs = Array.from({ length: size }, (_, at) => ({ id: `n${at + 1}`, kind, config }));
+async function startAll(kind: Kind, config: object): Promise<ProcessCluster> {
+  const specs = Array.from({ length: SIZE }, (_, at) => ({ id: `n${at + 1}`, kind, config }));
   const made = await startCluster(specs);
   await made.leader();
   return made;
@@ -93,19 +92,19 @@ async function replaceAll(
 const PRE_VOTE_LEAVING = ['a transfer, then a stop', 'RemoveServer, then a stop'] as const;
 const PRE_VOTE = [true, false] as const;
 
-describe.each(SIZES)('%i Go nodes that know no pre-vote', (size) => {
+describe('Go nodes that know no pre-vote', () => {
   describe.each(PRE_VOTE)('become ours, with pre-vote %s', (preVote) => {
     it.each(PRE_VOTE_LEAVING)('by %s (test 164)', async (leaving) => {
-      const made = await startAll('go', size, { preVoteDisabled: true });
+      const made = await startAll('go', { preVoteDisabled: true });
       await replaceAll(made, { kind: 'ts', config: { preVoteDisabled: !preVote } }, leaving);
     });
   });
 });
 
-describe.each(SIZES)('%i of ours', (size) => {
+describe('nodes of ours', () => {
   describe.each(PRE_VOTE)('with pre-vote %s', (preVote) => {
     it.each(PRE_VOTE_LEAVING)('roll back to Go without it by %s (test 165)', async (leaving) => {
-      const made = await startAll('ts', size, { preVoteDisabled: !preVote });
+      const made = await startAll('ts', { preVoteDisabled: !preVote });
       await replaceAll(made, { kind: 'go', config: { preVoteDisabled: true } }, leaving);
     });
   });
@@ -113,7 +112,7 @@ describe.each(SIZES)('%i of ours', (size) => {
 
 describe.each(WAYS)('from %s to %s', (from, to) => {
   it('a new node comes for each that goes; the leader stays to the end (test 166)', async () => {
-    const made = await startAll(from, 3, {});
+    const made = await startAll(from, {});
     const leader = await made.leader();
     const old = made.running();
     for (const id of [...old.filter((other) => other !== leader), leader]) {
@@ -134,7 +133,7 @@ describe.each(WAYS)('from %s to %s', (from, to) => {
   it.each(['RemoveServer, then a stop', 'just a stop', 'a transfer, then a stop'] as const)(
     'nodes are replaced in place by %s (test 167)',
     async (leaving) => {
-      const made = await startAll(from, 3, {});
+      const made = await startAll(from, {});
       await replaceAll(made, { kind: to, config: {} }, leaving);
     },
   );

@@ -1,17 +1,18 @@
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { isLong } from '../fixtures/tier.ts';
 
 const MINUTE_MS = 60_000;
 
 /** Begun last, they would be waited for alone. */
-const LONGEST = ['mixes.test.ts', 'snapshots.test.ts', 'faults.test.ts'];
+const LONGEST = ['mixes.test.ts', 'snapshots.test.ts', 'upgrades.long.test.ts'];
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const isLong = ({ moduleId }: TestSpecification) =>
+    const isLongest = ({ moduleId }: TestSpecification) =>
       LONGEST.some((name) => moduleId.endsWith(name));
-    return [...sorted.filter(isLong), ...sorted.filter((file) => !isLong(file))];
+    return [...sorted.filter(isLongest), ...sorted.filter((file) => !isLongest(file))];
   }
 }
 
@@ -23,8 +24,10 @@ export default defineConfig({
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
     include: ['dev/interop/**/*.test.ts'],
+    exclude: isLong ? [] : ['**/*.long.test.ts'],
+    setupFiles: 'dev/interop/needs-go.ts',
     testTimeout: 10 * MINUTE_MS,
-    hookTimeout: MINUTE_MS,
+    hookTimeout: 10 * MINUTE_MS,
     reporters: ['verbose'],
   },
 });

@@ -32,7 +32,7 @@ describe('what is in the tarball', () => {
   it.each([
     'dist/raft/ports/log.test.js',
     'dist/dev/planted-bugs/one.js',
-    'dist/dev/processes/e2e/kill.js',
+    'dist/dev/processes/scenarios/killed-leader.test.js',
     'dist/examples/kv/server.js',
     'dev/bench/run.js',
     'dist/vitest.config.js',

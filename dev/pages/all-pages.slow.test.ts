@@ -5,18 +5,13 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allPaths, readText } from '../lint/source-tree.ts';
+import { userDirectory } from '../processes/service/user-directory.ts';
 import { ROOT } from '../root.ts';
 import { type CodeBlock, codeBlocks, docCommentBlocks } from './code-blocks.ts';
-import {
-  complaints,
-  type Example,
-  examplesOf,
-  javascriptOf,
-  sequenceOf,
-  userDirectory,
-} from './examples.ts';
+import { complaints, type Example, examplesOf, javascriptOf, sequenceOf } from './programs.ts';
 
 const run = promisify(execFile);
+const HANG_LIMIT_MS = 240_000;
 
 /** A page whose blocks are one program, told in steps. */
 const TUTORIAL = 'docs/porting-from-go.md';
@@ -39,15 +34,18 @@ const named = (examples: readonly Example[]) =>
 describe('the examples', () => {
   let directory = '';
   beforeAll(() => {
-    expect(existsSync(join(ROOT, 'dist/index.js')), '`npm test` builds first').toBe(true);
+    expect(existsSync(join(ROOT, 'dist/index.js')), '`npm run test:slow` builds first').toBe(true);
     const { dependencies, devDependencies } = JSON.parse(readText('package.json'));
-    directory = userDirectory(ROOT, Object.keys({ ...dependencies, ...devDependencies }));
+    directory = userDirectory(Object.keys({ ...dependencies, ...devDependencies }));
   });
   afterAll(() => rm(directory, { recursive: true, force: true }));
 
   async function printed(example: Example): Promise<string> {
     const args = ['--input-type=module', '--eval', javascriptOf(example)];
-    const { stdout } = await run(process.execPath, args, { cwd: directory, timeout: 55_000 });
+    const { stdout } = await run(process.execPath, args, {
+      cwd: directory,
+      timeout: HANG_LIMIT_MS,
+    });
     return stdout;
   }
 
@@ -89,7 +87,7 @@ describe('the failure that docs/testing.md shows', () => {
     const text = `${program}\nawait hunt.catch(({ message }) => console.log(message));`;
     const code = javascriptOf({ name: page, document: page, text, output: undefined });
     const args = ['--input-type=module', '--eval', code];
-    const { stdout } = await run(process.execPath, args, { cwd: ROOT, timeout: 50_000 });
+    const { stdout } = await run(process.execPath, args, { cwd: ROOT, timeout: HANG_LIMIT_MS });
     expect(form(stdout)).toEqual(form(shown?.text));
   });
 });

@@ -4,26 +4,29 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { BROWSERS, newProfile } from '../browser/browser.ts';
+import { BROWSER, newProfile } from '../browser/profile.ts';
 import { readText } from '../lint/source-tree.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
 import { ROOT } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
-import { examplesOf, javascriptOf } from './examples.ts';
+import { examplesOf, javascriptOf } from './programs.ts';
 
 const PAGE = 'docs/browser.md';
 
-it.each(BROWSERS)(`the server and the page of ${PAGE} run: %s`, async (browser) => {
-  const [server, page] = examplesOf(codeBlocks(PAGE, readText(PAGE)));
+it(`the server and the page of ${PAGE} run: ${BROWSER}`, async () => {
+  const [, port = ''] = (await freeAddress()).split(':');
+  const text = readText(PAGE).replaceAll('8408', port);
+  const [server, page] = examplesOf(codeBlocks(PAGE, text));
   if (server === undefined || page === undefined) throw new Error('expected two programs');
   // Inside of the package, its own name leads to it.
-  const folder = `dist/${browser}-example`;
+  const folder = `dist/${BROWSER}-example`;
   await mkdir(join(ROOT, folder), { recursive: true });
   await writeFile(join(ROOT, folder, 'server.js'), javascriptOf(server));
   await writeFile(join(ROOT, folder, 'page.ts'), page.text);
   const cwd = await mkdtemp(join(tmpdir(), 'quorate-browser-'));
   const child = fork(join(ROOT, folder, 'server.js'), { cwd, stdio: 'ignore' });
   try {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab(`${folder}/page.ts`);
     const loading = tab.page.evaluate(`import('/${folder}/page.js').then(() => null)`);
     await loading;

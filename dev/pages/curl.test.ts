@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { requestOf } from './commands.ts';
+import { requestOf } from './curl.ts';
 
 describe('requestOf', () => {
   it('reads a line as curl would', () => {

@@ -1,5 +1,5 @@
 /** An HTTP request that a `curl` line of a document stands for. */
-export interface Request {
+export interface CurlRequest {
   readonly method: string;
   readonly url: string;
   readonly body: string | null;
@@ -11,7 +11,7 @@ function wordsOf(line: string): string[] {
 }
 
 /** Reads a `curl` line; an option it does not know is an error, not a request without it. */
-export function requestOf(line: string): Request {
+export function requestOf(line: string): CurlRequest {
   const words = wordsOf(line).slice(1);
   let method = 'GET';
   let body: string | null = null;

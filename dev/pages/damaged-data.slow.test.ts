@@ -6,9 +6,9 @@ import { temporaryDirectory } from '../fixtures/machine.ts';
 import { killChildren } from '../processes/cluster/child-process.ts';
 import { PeerProcess } from '../processes/cluster/peer-process.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
-import { consoleLines, elsewhere, Terminals } from '../processes/cluster/terminals.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { flipBit, recordsOf, runVerify } from '../processes/torture/damage.ts';
+import { consoleLines, elsewhere, Terminals } from './terminals.ts';
 
 const LOOK = 'sh$ npx quorate verify ';
 let directory = '';
@@ -28,7 +28,7 @@ async function damage(data: string, start: string): Promise<void> {
   const entry = (await recordsOf(data)).find(({ name }) => name === 'log 3');
   if (entry === undefined) throw new Error('the page speaks of log 3, which is not there');
   await flipBit(entry, seededRandom(1));
-  const [, args = ''] = /^n3\$ node dist\/interop\/peer\.js (.*)$/.exec(start) ?? [];
+  const [, args = ''] = /^n3\$ node \S+ (.*)$/.exec(start) ?? [];
   const peer = new PeerProcess('ts', args.split(' '));
   await peer.ready();
   await waitFor('n3 to stop', async () => (await peer.ask('state')).state === 'Shutdown');

@@ -4,19 +4,15 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { TestAuthority } from '../fixtures/certificates.ts';
 import { buildFirst, runProgram } from '../processes/cluster/program.ts';
-import {
-  blocksOf,
-  ofPage,
-  type Place,
-  ThreeProcesses,
-} from '../processes/cluster/three-processes.ts';
+import { HTTPService, type ServerPlacement } from '../processes/service/http-service.ts';
+import { blocksOf, ofPage } from './page-service.ts';
 
 const PAGE = 'docs/deploy.md';
 const NAMES = ['cfg-0', 'cfg-1', 'cfg-2'];
 const [program = '', certificates = ''] = blocksOf(PAGE, 'js');
 
 /** Runs the three containers on this machine. */
-const adapt = (text: string, { port, number, directory }: Place) =>
+const adapt = (text: string, { port, number, directory }: ServerPlacement) =>
   text
     .replace('process.env.HOSTNAME', 'process.argv[2]')
     .replace(/cfg-(\d)\.cfg:7000/g, (_, other) => `127.0.0.1:${port + Number(other)}`)
@@ -29,7 +25,7 @@ beforeAll(buildFirst);
 
 describe('docs/deploy.md', () => {
   it('has a program that is ready, and stops in order', async () => {
-    await using service = await ThreeProcesses.start(ofPage(program, adapt), NAMES);
+    await using service = await HTTPService.start(ofPage(program, adapt), NAMES);
     for (const name of NAMES) await service.ask(name, '/ready');
     expect(await service.ask('cfg-1', '/limit')).toBe('null');
     expect(await service.stop()).toEqual([0, 0, 0]);
@@ -43,13 +39,13 @@ describe('docs/deploy.md', () => {
     const secured = `${certificates}${program.replace('machine: settings,', '$& tls,')}`;
     expect(secured).toContain('machine: settings, tls,');
     const files = { 'ca.crt': authority.pem, 'tls.crt': `${cert}`, 'tls.key': `${key}` };
-    const withFiles = async (place: Place) => {
+    const withFiles = async (place: ServerPlacement) => {
       for (const [name, text] of Object.entries(files)) {
         await writeFile(join(place.directory, name), text);
       }
       return await ofPage(secured, adapt)(place);
     };
-    await using service = await ThreeProcesses.start(withFiles, NAMES);
+    await using service = await HTTPService.start(withFiles, NAMES);
     for (const name of NAMES) await service.ask(name, '/ready');
   });
 

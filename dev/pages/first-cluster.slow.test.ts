@@ -6,10 +6,10 @@ import { createInterface } from 'node:readline';
 import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
-import { consoleLines, elsewhere } from '../processes/cluster/terminals.ts';
-import { ROOT } from '../root.ts';
+import { userDirectory } from '../processes/service/user-directory.ts';
 import { codeBlocks } from './code-blocks.ts';
-import { examplesOf, javascriptOf, userDirectory } from './examples.ts';
+import { examplesOf, javascriptOf } from './programs.ts';
+import { consoleLines, elsewhere } from './terminals.ts';
 
 const PAGE = 'docs/first-cluster.md';
 const page = readText(PAGE);
@@ -28,7 +28,7 @@ const terminals = new Map<string, Terminal>();
 beforeAll(buildFirst);
 
 beforeEach(async () => {
-  directory = userDirectory(ROOT, []);
+  directory = userDirectory();
   const [program] = examplesOf(codeBlocks(PAGE, page));
   if (program === undefined) throw new Error('the page has no program');
   await writeFile(join(directory, 'server.mjs'), javascriptOf(program));

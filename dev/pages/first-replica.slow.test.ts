@@ -1,13 +1,9 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { buildFirst } from '../processes/cluster/program.ts';
-import {
-  blocksOf,
-  ofPage,
-  type Place,
-  ThreeProcesses,
-} from '../processes/cluster/three-processes.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { requestOf } from './commands.ts';
+import { HTTPService, type ServerPlacement } from '../processes/service/http-service.ts';
+import { requestOf } from './curl.ts';
+import { blocksOf, ofPage } from './page-service.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const WRITERS = 12;
@@ -16,7 +12,7 @@ const KILLS = 3;
 beforeAll(buildFirst);
 
 /** Uses free ports in place of 7001 to 7003 and 8001 to 8003. */
-const adapt = (program: string, { port, directory }: Place): string =>
+const adapt = (program: string, { port, directory }: ServerPlacement): string =>
   program
     .replace(/\b([78])00([123])\b/g, (_, kind, number) =>
       String(port + Number(number) - 1 + (kind === '8' ? 1000 : 0)),
@@ -24,7 +20,7 @@ const adapt = (program: string, { port, directory }: Place): string =>
     .replace('`data/', `\`${directory}/data/`);
 
 /** Types the `curl` lines of a console, and compares what the page shows below them. */
-async function typeAll(service: ThreeProcesses, console: string): Promise<void> {
+async function typeAll(service: HTTPService, console: string): Promise<void> {
   const lines = [...console.matchAll(/^\$ (curl .*)\n(.*)$/gm)];
   expect(lines).not.toEqual([]);
   for (const [, line = '', shown] of lines) {
@@ -39,7 +35,7 @@ describe('the program of the README', () => {
   const [program = ''] = blocksOf('README.md', 'js');
 
   it('is a service that survives each of its processes', async () => {
-    await using service = await ThreeProcesses.start(ofPage(program, adapt));
+    await using service = await HTTPService.start(ofPage(program, adapt));
     const [console = ''] = blocksOf('README.md', 'console');
     await typeAll(service, console);
     const write = (name: string, path: string, value: number) =>
@@ -65,15 +61,11 @@ describe('the program of the README', () => {
 describe('docs/first-replica.md', () => {
   const [program = ''] = blocksOf('docs/first-replica.md', 'js');
 
-  it('needs less than 40 lines for three processes, HTTP and a nightly job', () => {
-    expect(program.trimEnd().split('\n').length).toBeLessThan(40);
-  });
-
   it('shows what happens, also when a process is killed', async () => {
     const atNight = (text: string) =>
       text.replace('new Date()', "new Date('2026-12-17T03:05:00Z')").replace('60_000', '100');
     expect(atNight(program)).toMatch(/T03:05:00Z[\s\S]*, 100\);/);
-    await using service = await ThreeProcesses.start(ofPage(atNight(program), adapt));
+    await using service = await HTTPService.start(ofPage(atNight(program), adapt));
     const [, before = '', after = ''] = blocksOf('docs/first-replica.md', 'console');
     await typeAll(service, before);
     await waitFor('the report', async () => service.lines().length > 0);

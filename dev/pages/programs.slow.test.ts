@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../root.ts';
 import { codeBlocks } from './code-blocks.ts';
-import { complaints, examplesOf, javascriptOf, sequenceOf } from './examples.ts';
+import { complaints, examplesOf, javascriptOf, sequenceOf } from './programs.ts';
 
 const page = [
   'Text.',

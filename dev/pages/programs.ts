@@ -1,6 +1,4 @@
-import { mkdirSync, mkdtempSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import ts from 'typescript';
 import type { CodeBlock } from './code-blocks.ts';
 
@@ -73,17 +71,4 @@ export function complaints(root: string, examples: readonly Example[]): string[]
 export function javascriptOf({ text }: Example): string {
   const options = { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023 };
   return ts.transpileModule(text, { compilerOptions: options }).outputText;
-}
-
-/** A new directory in which a user's program finds the package, and other packages by name. */
-export function userDirectory(root: string, packages: readonly string[]): string {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-examples-'));
-  const modules = join(directory, 'node_modules');
-  mkdirSync(modules);
-  symlinkSync(root, join(modules, 'quorate'));
-  for (const name of packages) {
-    mkdirSync(dirname(join(modules, name)), { recursive: true });
-    symlinkSync(join(root, 'node_modules', name), join(modules, name));
-  }
-  return directory;
 }

@@ -1,10 +1,13 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { type Line, PeerProcess } from './peer-process.ts';
-import { freeAddress } from './ports.ts';
-import { waitFor } from './wait.ts';
+import { type Line, PeerProcess } from '../processes/cluster/peer-process.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
+import { STEADY } from '../processes/cluster/steady-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
 
 const run = promisify(execFile);
+const PEER_COMMAND =
+  /^(dev\/interop\/go\/bin\/peer|node dist\/dev\/processes\/peer\/main\.js) (.*)$/;
 
 /** The lines of every console of a page, in order. */
 export function consoleLines(page: string): string[] {
@@ -40,11 +43,12 @@ export class Terminals {
   }
 
   async #start(name: string, command: string): Promise<void> {
-    const [, program, args] = /^(interop\/go\/bin\/peer|node dist\/interop\/peer\.js) (.*)$/.exec(
-      command,
-    ) ?? [null, null, null];
-    if (!program || !args) throw new Error(`not a command of this page: ${command}`);
-    const peer = new PeerProcess(program.startsWith('node') ? 'ts' : 'go', args.split(' '));
+    const found = PEER_COMMAND.exec(command);
+    const [, program = '', args = ''] = found ?? [];
+    if (found === null) throw new Error(`not a command of this page: ${command}`);
+    const steady = ['--config', JSON.stringify(STEADY)];
+    const kind = program.startsWith('node') ? 'ts' : 'go';
+    const peer = new PeerProcess(kind, [...steady, ...args.split(' ')]);
     this.#peers.set(name, peer);
     await peer.ready();
   }
@@ -55,7 +59,7 @@ export class Terminals {
     if (peer === undefined) throw new Error(`nothing runs in ${name}`);
     const { op, ...fields } = JSON.parse(text);
     if (op === 'transfer') return this.#transfer(peer, fields);
-    const reply = await waitFor(text, () => peer.ask(op, fields), 30_000);
+    const reply = await waitFor(text, () => peer.ask(op, fields));
     if (op === 'shutdown') {
       const code = await peer.ended;
       if (code !== 0) throw new Error(`${name} ended with ${code}: ${peer.log}`);

@@ -1,17 +1,8 @@
 import { parseArgs } from 'node:util';
-import { asError } from '../../../raft/errors.ts';
-import type { NodeSpec } from '../cluster/process-cluster.ts';
-import { CONFIG } from '../torture/torture.ts';
+import { asError } from '../../raft/errors.ts';
 
 /** An argument that cannot be used; the text is meant for the terminal. */
 export class UsageError extends Error {}
-
-/** Nodes for a check; they are called n1, n2, … */
-export function nodes(count: number): NodeSpec[] {
-  return Array.from({ length: count }, (_, at) => {
-    return { id: `n${at + 1}`, kind: 'ts', config: CONFIG };
-  });
-}
 
 /** Throws unless `condition` holds. */
 export function check(condition: boolean, message: string): asserts condition {
@@ -19,7 +10,7 @@ export function check(condition: boolean, message: string): asserts condition {
 }
 
 /** Reads a whole number above 0. @throws UsageError */
-function wholeNumber(name: string, given: string): number {
+export function wholeNumber(name: string, given: string): number {
   if (/^[1-9]\d{0,9}$/.test(given)) return Number(given);
   throw new UsageError(`--${name}: expected a whole number above 0, got "${given}"`);
 }

@@ -1,7 +1,8 @@
 /**
  * Makes the playground, one page that needs nothing else, and serves it to this machine. With
- * `--build-only` it only makes the page.
+ * `--build-only` it only makes the page; with `--pictures` also those of docs/playground.md.
  */
+import { execSync } from 'node:child_process';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import process from 'node:process';
@@ -37,7 +38,11 @@ await mkdir(new URL('.', target), { recursive: true });
 await writeFile(target, page);
 console.log(`made ${fileURLToPath(target)} (${Math.ceil(page.length / 1024)} KiB)`);
 
-if (!process.argv.includes('--build-only')) {
+if (process.argv.includes('--pictures')) {
+  const options = { cwd: root, stdio: 'inherit', env: { ...process.env, KEEP_PICTURES: '1' } };
+  await import('./playground-picture.mjs');
+  execSync('npm run test:browser -- playground -t lesson', options);
+} else if (!process.argv.includes('--build-only')) {
   const server = createServer((_request, response) => {
     response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page);
   });

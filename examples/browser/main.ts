@@ -1,7 +1,7 @@
 /**
  * A shopping list that everybody edits: three servers have it, and each browser that shows the
- * page. `npm run example:browser` starts the servers and serves the page. Two arguments are the
- * port of the page, and the directory for the data.
+ * page. `npm run build && node dist/examples/browser/main.js` starts the servers and serves the
+ * page. Two arguments are the port of the page, and the directory for the data.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFile } from 'node:fs/promises';

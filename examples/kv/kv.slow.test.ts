@@ -3,11 +3,12 @@ import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { requestOf } from '../../dev/pages/commands.ts';
+import { requestOf } from '../../dev/pages/curl.ts';
+import { blocksOf } from '../../dev/pages/page-service.ts';
 import { killChildren } from '../../dev/processes/cluster/child-process.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
-import { blocksOf, example, ThreeProcesses } from '../../dev/processes/cluster/three-processes.ts';
+import { example, HTTPService } from '../../dev/processes/service/http-service.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);
@@ -16,7 +17,7 @@ describe('examples/kv', () => {
   it('is used by hand as the README says', async () => {
     const lines = blocksOf('README.md', 'sh').flatMap((text) => text.trimEnd().split('\n'));
     for (const name of 'abc') expect(lines).toContain(`node dist/examples/kv/server.js ${name}`);
-    await using servers = await ThreeProcesses.start(example('examples/kv/server.js'));
+    await using servers = await HTTPService.start(example('examples/kv/server.js'));
     const answers: string[] = [];
     for (const line of lines.filter((text) => text.startsWith('curl '))) {
       const { method, url, body } = requestOf(line);
@@ -31,7 +32,7 @@ describe('examples/kv', () => {
   });
 
   it('takes reads and writes on every server, and refuses web pages of other sites', async () => {
-    await using servers = await ThreeProcesses.start(example('examples/kv/server.js'));
+    await using servers = await HTTPService.start(example('examples/kv/server.js'));
     const ask = async (name: string, path: string, init: RequestInit = {}) => {
       const response = await fetch(servers.url(name) + path, init);
       return [response.status, await response.text()];

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { BROWSERS, newProfile, type Profile, type Tab } from '../../dev/browser/browser.ts';
+import { BROWSER, newProfile, type Profile, type Tab } from '../../dev/browser/profile.ts';
 import { runSimulation } from '../../dev/sim/raft/simulator.ts';
 import { lessons } from './world/lessons.ts';
 
@@ -67,12 +67,12 @@ const PICTURE_FEATURES = [
   { name: 'prefers-reduced-motion', value: 'reduce' },
 ];
 
-/** `npm run docs:pictures` sets this, and pictures of Chromium are kept for the documents. */
+/** `npm run play -- --pictures` sets this, and pictures of Chromium are kept for the documents. */
 const { KEEP_PICTURES } = process.env;
 
-describe.each(BROWSERS)('the playground in %s', (browser) => {
+describe(`the playground in ${BROWSER}`, () => {
   it('shows a cluster, and why most go on when the leader is cut off', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const page = await open(profile);
     expect(await read(page, '.card .title')).toMatch(/^n\d leads, and .* follow\.$/);
     await page.select('footer select', REAL_TIME);
@@ -87,9 +87,9 @@ describe.each(BROWSERS)('the playground in %s', (browser) => {
   });
 
   it.each(lessons)('plays the lesson $id to its end', async ({ id, scenes }) => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const page = await open(profile, PICTURE_PAGE_WIDTH);
-    const isKept = KEEP_PICTURES !== undefined && browser === 'chromium';
+    const isKept = KEEP_PICTURES !== undefined && BROWSER === 'chromium';
     if (isKept) await page.emulateMediaFeatures(PICTURE_FEATURES);
     await page.select('footer select', REAL_TIME);
     await click(page, `[data-lesson=${id}]`);
@@ -117,7 +117,7 @@ describe.each(BROWSERS)('the playground in %s', (browser) => {
   });
 
   it('opens a link where it was made, and says when one is damaged', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const page = await open(profile);
     const openLink = (hash: string) =>
       page.evaluate((to) => {
@@ -133,7 +133,7 @@ describe.each(BROWSERS)('the playground in %s', (browser) => {
   });
 
   it('shows a trace that the simulator has written', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const page = await open(profile);
     const { trace } = await runSimulation({ seed: 5, nodes: 3, traceLines: 100_000 });
     await page.evaluate((text) => {
@@ -152,7 +152,7 @@ describe.each(BROWSERS)('the playground in %s', (browser) => {
   });
 
   it('is used with keys alone', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const page = await open(profile);
     await page.select('footer select', REAL_TIME);
     // Servers are reached by the tab key, in their order.
@@ -175,7 +175,7 @@ describe.each(BROWSERS)('the playground in %s', (browser) => {
   });
 
   it('keeps the focus on the button that goes on', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const page = await open(profile);
     await page.select('footer select', REAL_TIME);
     await page.focus('.card .main');

@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest';
-import { BROWSERS, newProfile } from '../../dev/browser/browser.ts';
+import { BROWSER, newProfile } from '../../dev/browser/profile.ts';
 
 const path = 'dev/browser/pages/indexeddb.ts';
 type Pages = typeof import('../../dev/browser/pages/indexeddb.ts');
 
-describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
+describe(`IndexedDBStore in ${BROWSER}`, () => {
   it('keeps the contract of a log, a stable and a snapshot store', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<Pages>(path);
     const { count, failures } = await tab.call('runCases');
     expect(failures).toEqual([]);
@@ -14,7 +14,7 @@ describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
   });
 
   it('refuses a second tab, and says where the first one is', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const first = await profile.openTab<Pages>(path);
     expect(await first.call('open')).toBe(0);
     const second = await profile.openTab<Pages>(path);
@@ -26,7 +26,7 @@ describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
   });
 
   it('opens again at once after a reload', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<Pages>(path);
     for (let load = 0; load < 5; load += 1) {
       expect(await tab.call('open')).toBe(0);
@@ -35,7 +35,7 @@ describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
   });
 
   it('has all that was acknowledged when the tab is closed while it writes', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     for (let life = 1; life <= 5; life += 1) {
       const tab = await profile.openTab<Pages>(path);
       await tab.call('open');
@@ -57,7 +57,7 @@ describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
   });
 
   it('is not deleted while it is open', async () => {
-    await using profile = await newProfile(browser);
+    await using profile = await newProfile();
     const tab = await profile.openTab<Pages>(path);
     await tab.call('open');
     const other = await profile.openTab<Pages>(path);
@@ -70,9 +70,9 @@ describe.each(BROWSERS)('IndexedDBStore in %s', (browser) => {
   });
 });
 
-// Firefox has a quota for tests only as a setting of the whole browser.
-it('IndexedDBStore in chromium says that the quota is reached, and keeps all', async () => {
-  await using profile = await newProfile('chromium');
+it('IndexedDBStore says that the quota is reached, and keeps all', async ({ skip }) => {
+  skip(BROWSER !== 'chromium', 'needs chromium: Firefox has a quota only for the whole browser');
+  await using profile = await newProfile();
   const tab = await profile.openTab<Pages>(path);
   const devTools = await tab.page.createCDPSession();
   const { origin } = new URL(tab.page.url());

@@ -1,9 +1,9 @@
-import { type Member, type Ports, startMember } from './member.ts';
+import { type PageReplica, type Ports, startMember } from './member.ts';
 import type { Question } from './member-worker.ts';
 
 const WORKERS = ['worker-1', 'worker-2', 'worker-3'];
 
-let page: Member;
+let page: PageReplica;
 const workers = new Map<string, Worker>();
 
 /** Asks a worker; one question at a time. */

@@ -1,4 +1,4 @@
-import { type Member, type Ports, startMember } from './member.ts';
+import { type PageReplica, type Ports, startMember } from './member.ts';
 
 /** What the page asks of its worker. */
 export type Question =
@@ -6,7 +6,7 @@ export type Question =
   | { readonly kind: 'write'; readonly key: string; readonly value: number }
   | { readonly kind: 'read' };
 
-let member: Promise<Member>;
+let member: Promise<PageReplica>;
 
 async function answer(question: Question): Promise<unknown> {
   if (question.kind === 'start') {

@@ -31,4 +31,4 @@ export async function startMember(id: string, ports: Ports) {
   };
 }
 
-export type Member = Awaited<ReturnType<typeof startMember>>;
+export type PageReplica = Awaited<ReturnType<typeof startMember>>;

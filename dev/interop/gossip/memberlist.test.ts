@@ -1,9 +1,10 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { isLong } from '../../fixtures/tier.ts';
 import { killChildren } from '../../processes/cluster/child-process.ts';
 import { median } from './median.ts';
 import {
   type ClusterOptions,
-  type Member,
+  type GossipProcess,
   startMember,
   startMixedCluster,
   waitForEvent,
@@ -14,20 +15,26 @@ afterEach(killChildren);
 
 const key = (byte: number, length: number) => Buffer.alloc(length, byte).toString('base64');
 
-function kindsOf(members: readonly Member[]): Record<string, string> {
+function kindsOf(members: readonly GossipProcess[]): Record<string, string> {
   return Object.fromEntries(members.map(({ name, peer }) => [name, peer.kind]));
 }
 
 /** The event of a member that is gone. A memberlist program is not told why. */
-function goneEvent({ peer }: Member, name: string, reason: 'peer_left' | 'peer_failed'): object {
+function goneEvent(
+  { peer }: GossipProcess,
+  name: string,
+  reason: 'peer_left' | 'peer_failed',
+): object {
   return { event: peer.kind === 'go' ? 'gone' : reason, name };
 }
 
 const clusters: Record<string, ClusterOptions> = {
-  'plain messages': {},
-  compression: { compress: true },
-  encryption: { keys: [key(1, 32)] },
-  'a label': { label: 'blue' },
+  ...(isLong && {
+    'plain messages': {},
+    compression: { compress: true },
+    encryption: { keys: [key(1, 32)] },
+    'a label': { label: 'blue' },
+  }),
   'encryption, compression and a label': { keys: [key(1, 16)], compress: true, label: 'blue' },
 };
 
@@ -79,26 +86,28 @@ describe('three members on hashicorp/memberlist and three of ours', () => {
     await waitForTags([...members, late], 'kind', kindsOf([...members, late]));
   });
 
-  it('notice a killed process within the same time', async () => {
-    const members = await startMixedCluster({});
-    await waitForTags(members, 'kind', kindsOf(members));
-    const times = { go: [] as number[], ts: [] as number[] };
-    // As many watchers of each kind for both victims.
-    const watchers = members.slice(0, 4);
-    for (const victim of members.slice(4)) {
-      await victim.peer.kill();
-      await Promise.all(
-        watchers.map(async (member) => {
-          const event = { ...goneEvent(member, victim.name, 'peer_failed') };
-          const ms = await waitForEvent(member, event);
-          times[member.peer.kind === 'go' ? 'go' : 'ts'].push(ms);
-        }),
+  if (isLong) {
+    it('notice a killed process within the same time', async () => {
+      const members = await startMixedCluster({});
+      await waitForTags(members, 'kind', kindsOf(members));
+      const times = { go: [] as number[], ts: [] as number[] };
+      // As many watchers of each kind for both victims.
+      const watchers = members.slice(0, 4);
+      for (const victim of members.slice(4)) {
+        await victim.peer.kill();
+        await Promise.all(
+          watchers.map(async (member) => {
+            const event = { ...goneEvent(member, victim.name, 'peer_failed') };
+            const ms = await waitForEvent(member, event);
+            times[member.peer.kind === 'go' ? 'go' : 'ts'].push(ms);
+          }),
+        );
+      }
+      const [go, ts] = [median(times.go), median(times.ts)];
+      console.log(
+        `a killed process is noticed after ${Math.round(go)} ms by Go, ${Math.round(ts)} by ours`,
       );
-    }
-    const [go, ts] = [median(times.go), median(times.ts)];
-    console.log(
-      `a killed process is noticed after ${Math.round(go)} ms by Go, ${Math.round(ts)} by ours`,
-    );
-    expect(Math.abs(go - ts)).toBeLessThan(3000);
-  });
+      expect(Math.abs(go - ts)).toBeLessThan(3000);
+    });
+  }
 });

@@ -24,7 +24,7 @@ export interface MemberOptions extends ClusterOptions {
 }
 
 /** A member whose process the test drives. */
-export interface Member {
+export interface GossipProcess {
   readonly name: string;
   readonly address: string;
   readonly peer: PeerProcess;
@@ -43,7 +43,7 @@ export async function startMember(
   kind: 'go' | 'ts',
   name: string,
   options: MemberOptions,
-): Promise<Member> {
+): Promise<GossipProcess> {
   const { keys = [], label = '', compress = false, host = '127.0.0.1' } = options;
   const port = (options.address ?? (await freeAddress())).split(':').at(-1) ?? '';
   const args = ['--name', name, '--port', port, '--label', label, '--keys', keys.join(',')];
@@ -61,7 +61,7 @@ export async function startMember(
 }
 
 /** Three members on hashicorp/memberlist and three of ours, joined to the first one. */
-export async function startMixedCluster(options: ClusterOptions): Promise<Member[]> {
+export async function startMixedCluster(options: ClusterOptions): Promise<GossipProcess[]> {
   const kinds = ['go', 'ts', 'go', 'ts', 'go', 'ts'] as const;
   const members = await Promise.all(
     kinds.map((kind, i) => startMember(kind, `${kind}-${i}`, options)),
@@ -74,7 +74,7 @@ export async function startMixedCluster(options: ClusterOptions): Promise<Member
 
 /** Waits until each of `members` knows exactly `expected`, as names and the tag `field`. */
 export async function waitForTags(
-  members: readonly Member[],
+  members: readonly GossipProcess[],
   field: string,
   expected: Readonly<Record<string, string>>,
 ): Promise<void> {
@@ -96,7 +96,7 @@ export async function waitForTags(
 
 /** Resolves with the milliseconds until a member prints an event. */
 export async function waitForEvent(
-  { name, peer }: Member,
+  { name, peer }: GossipProcess,
   expected: Readonly<Record<string, unknown>>,
   limitMs = LIMIT_MS,
 ): Promise<number> {

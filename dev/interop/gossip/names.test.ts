@@ -1,14 +1,16 @@
+import { networkInterfaces } from 'node:os';
 import { afterEach, describe, expect, it } from 'vitest';
+import { isLong } from '../../fixtures/tier.ts';
 import { killChildren } from '../../processes/cluster/child-process.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
-import { LIMIT_MS, type Member, startMember, waitForEvent } from './members.ts';
+import { type GossipProcess, LIMIT_MS, startMember, waitForEvent } from './members.ts';
 import { SerfAgent } from './serf-agent.ts';
 
 afterEach(killChildren);
 
 const serf = { protocol: 'serf', compress: true } as const;
 
-function join(member: Member, agent: SerfAgent): Promise<unknown> {
+function join(member: GossipProcess, agent: SerfAgent): Promise<unknown> {
   return member.peer.ask('join', { address: agent.address });
 }
 
@@ -17,7 +19,7 @@ async function waitForAddress(
   name: string,
   address: string,
   agent: SerfAgent,
-  other: Member,
+  other: GossipProcess,
 ): Promise<number> {
   const startMs = performance.now();
   await waitFor(
@@ -52,39 +54,40 @@ describe('beside serf agents', () => {
     await next.command('join', agent.address);
     const ours = await startMember('ts', 'ts-1', serf);
     await join(ours, agent);
-    expect((await agent.members()).map(({ name }) => name).sort()).toEqual([
-      'go-1',
-      'go-2',
-      'ts-1',
-    ]);
+    const names = async () => (await agent.members()).map(({ name }) => name).sort();
+    await expect.poll(names, { timeout: LIMIT_MS }).toEqual(['go-1', 'go-2', 'ts-1']);
   });
 
-  it('a name is free at once after a farewell, and a minute after a death', async () => {
-    const agent = await SerfAgent.start('go-1', {});
-    const other = await startMember('ts', 'ts-1', serf);
-    const first = await startMember('ts', 'moving', serf);
-    await join(other, agent);
-    await join(first, agent);
-    await waitForEvent(other, { event: 'new_peer', name: 'moving' });
+  if (isLong) {
+    it('a name is free at once after a farewell, and a minute after a death', async () => {
+      const agent = await SerfAgent.start('go-1', {});
+      const other = await startMember('ts', 'ts-1', serf);
+      const first = await startMember('ts', 'moving', serf);
+      await join(other, agent);
+      await join(first, agent);
+      await waitForEvent(other, { event: 'new_peer', name: 'moving' });
 
-    await first.peer.ask('leave');
-    await first.peer.kill();
-    const second = await startMember('ts', 'moving', serf);
-    await join(second, agent);
-    const afterLeaving = await waitForAddress('moving', second.address, agent, other);
+      await first.peer.ask('leave');
+      await first.peer.kill();
+      const second = await startMember('ts', 'moving', serf);
+      await join(second, agent);
+      const afterLeaving = await waitForAddress('moving', second.address, agent, other);
 
-    await second.peer.kill();
-    await waitForEvent(other, { event: 'peer_failed', name: 'moving' });
-    const third = await startMember('ts', 'moving', { ...serf, seed: agent.address });
-    const afterDeath = await waitForAddress('moving', third.address, agent, other);
-    console.log(`a name is free ${afterLeaving} s after leaving, ${afterDeath} s after a death`);
-    expect(afterLeaving).toBeLessThan(5);
-    // Half a minute to a minute, says docs/discovery.md.
-    expect(afterDeath).toBeGreaterThan(20);
-    expect(afterDeath).toBeLessThan(90);
-  });
+      await second.peer.kill();
+      await waitForEvent(other, { event: 'peer_failed', name: 'moving' });
+      const third = await startMember('ts', 'moving', { ...serf, seed: agent.address });
+      const afterDeath = await waitForAddress('moving', third.address, agent, other);
+      console.log(`a name is free ${afterLeaving} s after leaving, ${afterDeath} s after a death`);
+      expect(afterLeaving).toBeLessThan(5);
+      // Half a minute to a minute, says docs/discovery.md.
+      expect(afterDeath).toBeGreaterThan(20);
+      expect(afterDeath).toBeLessThan(90);
+    });
+  }
 
-  it('members meet on IPv6', async () => {
+  it('members meet on IPv6', async ({ skip }) => {
+    const addresses = Object.values(networkInterfaces()).flat();
+    skip(!addresses.some((found) => found?.address === '::1'), 'needs IPv6 on loopback');
     const agent = await SerfAgent.start('go-1', { host: '[::1]' });
     const ours = await startMember('ts', 'ts-1', { ...serf, host: '[::1]' });
     await join(ours, agent);

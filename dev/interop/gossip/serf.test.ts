@@ -1,8 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { isLong } from '../../fixtures/tier.ts';
 import { killChildren } from '../../processes/cluster/child-process.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { median } from './median.ts';
-import { LIMIT_MS, type Member, startMember, waitForEvent, waitForTags } from './members.ts';
+import { type GossipProcess, LIMIT_MS, startMember, waitForEvent, waitForTags } from './members.ts';
 import { type AgentOptions, SerfAgent } from './serf-agent.ts';
 
 afterEach(killChildren);
@@ -11,7 +12,7 @@ const key = Buffer.alloc(32, 3).toString('base64');
 
 interface Mixed {
   readonly agents: readonly [SerfAgent, SerfAgent, SerfAgent];
-  readonly ours: readonly [Member, Member, Member];
+  readonly ours: readonly [GossipProcess, GossipProcess, GossipProcess];
 }
 
 async function startMixedCluster(options: AgentOptions): Promise<Mixed> {
@@ -59,9 +60,11 @@ async function waitForMembers(
 }
 
 const clusters: Record<string, AgentOptions> = {
-  'plain messages': { compress: false },
-  compression: {},
-  encryption: { key, compress: false },
+  ...(isLong && {
+    'plain messages': { compress: false },
+    compression: {},
+    encryption: { key, compress: false },
+  }),
   'encryption and compression': { key },
 };
 
@@ -90,7 +93,9 @@ describe('three serf agents and three of ours', () => {
     }
 
     // Ours pass it on, and do not answer.
-    expect(await agents[2].command('query', 'uptime')).toContain('Total Acks: 3');
+    await waitFor('three agents to acknowledge a query', async () =>
+      (await agents[2].command('query', 'uptime')).includes('Total Acks: 3'),
+    );
 
     await ours[2].peer.ask('leave');
     ours[2].peer.closeInput();
@@ -103,32 +108,34 @@ describe('three serf agents and three of ours', () => {
     for (const agent of agents.slice(0, 2)) await waitForMembers(agent, 'status', left);
   });
 
-  it('notice a killed process within the same time', async () => {
-    const { agents, ours } = await startMixedCluster({});
-    const alive = Object.fromEntries(ALL.map((name) => [name, 'alive']));
-    for (const agent of agents) await waitForMembers(agent, 'status', alive);
-    await waitForTags(ours, 'kind', kindsOf(ALL));
-    const times = { go: [] as number[], ts: [] as number[] };
-    const watchers = [...agents.slice(0, 2), ...ours.slice(0, 2)];
-    for (const [name, victim] of [
-      ['go-3', agents[2]],
-      ['ts-3', ours[2].peer],
-    ] as const) {
-      await victim.kill();
-      const startMs = performance.now();
-      await Promise.all(
-        watchers.map(async (watcher) => {
-          const isAgent = watcher instanceof SerfAgent;
-          if (isAgent) await watcher.waitForLine(new RegExp(`EventMemberFailed: ${name} `));
-          else await waitForEvent(watcher, { event: 'peer_failed', name });
-          times[isAgent ? 'go' : 'ts'].push(performance.now() - startMs);
-        }),
-      );
-    }
-    await agents[0].command('force-leave', 'ts-3');
-    await waitForEvent(ours[0], { event: 'peer_left', name: 'ts-3' });
-    const [go, ts] = [median(times.go), median(times.ts)].map(Math.round);
-    console.log(`a killed process is noticed after ${go} ms by serf, ${ts} ms by ours`);
-    expect(Math.abs(Number(go) - Number(ts))).toBeLessThan(3000);
-  });
+  if (isLong) {
+    it('notice a killed process within the same time', async () => {
+      const { agents, ours } = await startMixedCluster({});
+      const alive = Object.fromEntries(ALL.map((name) => [name, 'alive']));
+      for (const agent of agents) await waitForMembers(agent, 'status', alive);
+      await waitForTags(ours, 'kind', kindsOf(ALL));
+      const times = { go: [] as number[], ts: [] as number[] };
+      const watchers = [...agents.slice(0, 2), ...ours.slice(0, 2)];
+      for (const [name, victim] of [
+        ['go-3', agents[2]],
+        ['ts-3', ours[2].peer],
+      ] as const) {
+        await victim.kill();
+        const startMs = performance.now();
+        await Promise.all(
+          watchers.map(async (watcher) => {
+            const isAgent = watcher instanceof SerfAgent;
+            if (isAgent) await watcher.waitForLine(new RegExp(`EventMemberFailed: ${name} `));
+            else await waitForEvent(watcher, { event: 'peer_failed', name });
+            times[isAgent ? 'go' : 'ts'].push(performance.now() - startMs);
+          }),
+        );
+      }
+      await agents[0].command('force-leave', 'ts-3');
+      await waitForEvent(ours[0], { event: 'peer_left', name: 'ts-3' });
+      const [go, ts] = [median(times.go), median(times.ts)].map(Math.round);
+      console.log(`a killed process is noticed after ${go} ms by serf, ${ts} ms by ours`);
+      expect(Math.abs(Number(go) - Number(ts))).toBeLessThan(3000);
+    });
+  }
 });

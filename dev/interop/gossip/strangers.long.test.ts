@@ -7,7 +7,7 @@ import { killChildren } from '../../processes/cluster/child-process.ts';
 import type { Line } from '../../processes/cluster/peer-process.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
-import { type Member, startMember, waitForEvent, waitForTags } from './members.ts';
+import { type GossipProcess, startMember, waitForEvent, waitForTags } from './members.ts';
 import { SerfAgent } from './serf-agent.ts';
 import { Wiretap } from './wiretap.ts';
 
@@ -17,7 +17,7 @@ const key = Buffer.alloc(16, 5);
 const options = { keys: [key.toString('base64')], protocol: 'serf', compress: true } as const;
 
 /** Waits until `member` knows `value` in the state of the member `of`. */
-function waitForState(member: Member, of: string, value: string): Promise<unknown> {
+function waitForState(member: GossipProcess, of: string, value: string): Promise<unknown> {
   return waitFor(`${member.name} to know ${value}`, async () => {
     const { members } = await member.peer.ask('members');
     if (!Array.isArray(members)) return false;
@@ -48,8 +48,8 @@ function forgeries(): Uint8Array[] {
 /** A cluster in which each thing has happened that an old message could undo. */
 async function liveThrough(
   agent: SerfAgent,
-  first: Member,
-  tapped: Member,
+  first: GossipProcess,
+  tapped: GossipProcess,
   tap: Wiretap,
 ): Promise<void> {
   await Promise.all(

@@ -1,23 +1,18 @@
 import { readFileSync } from 'node:fs';
 import process from 'node:process';
 import fc from 'fast-check';
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { MsgpackError } from '../../internal/msgpack/error.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
-import { killChildren } from '../processes/cluster/child-process.ts';
-import { recordConversations } from '../processes/cluster/conversation.ts';
-import type { Recording } from '../processes/cluster/link-proxy.ts';
-import { rounds } from '../processes/cluster/long.ts';
-import {
-  READERS,
-  ReplyReaderOf,
-  RequestReader,
-  type StreamReader,
-} from '../processes/cluster/wire-reader.ts';
-import { collectGarbage } from '../processes/peer/memory.ts';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { MsgpackError } from '../../../internal/msgpack/error.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
+import { isLong, SEED } from '../../fixtures/tier.ts';
+import type { LinkRecording } from '../../processes/cluster/link-proxy.ts';
+import { closeClusters } from '../../processes/cluster/steady-cluster.ts';
+import { collectGarbage } from '../../processes/peer/memory.ts';
+import { recordConversations } from './conversation.ts';
+import { READERS, ReplyReaderOf, RequestReader, type StreamReader } from './wire-reader.ts';
 
-const FRAMES = rounds(1_000_000, 10_000_000);
+const FRAMES = isLong ? 1_000_000 : 100_000;
 const FRAMES_A_RUN = 1000;
 const LONGEST_SEED_BYTES = 2000;
 /** What a heap may differ by without anything having leaked. */
@@ -37,29 +32,32 @@ const BOMBS = [
 ];
 const bombs = BOMBS.map((hex) => new Uint8Array(Buffer.from(hex, 'hex')));
 
-let recordings: Recording[] = [];
+let recordings: LinkRecording[] = [];
 let seeds: Uint8Array[] = [];
 
 /** The frames that the Go program has written down. */
 function vectors(): Uint8Array[] {
-  const url = new URL('vectors/frames.json', import.meta.url);
+  const url = new URL('../vectors/frames.json', import.meta.url);
   const found: unknown = JSON.parse(readFileSync(url, 'utf8'));
   if (!Array.isArray(found)) throw new Error('expected a list of vectors');
   return found.flatMap(({ hex }) => (typeof hex === 'string' ? [Buffer.from(hex, 'hex')] : []));
 }
 
 /** What crossed on one connection. */
-function bytesOf({ chunks }: Recording): Uint8Array {
+function bytesOf({ chunks }: LinkRecording): Uint8Array {
   return new Uint8Array(Buffer.concat(chunks));
 }
 
-beforeAll(async () => {
+// Not `beforeAll`, which would also run when the tests are skipped.
+beforeEach(async () => {
+  if (recordings.length > 0) return;
   recordings = (await recordConversations()).filter(({ chunks }) => chunks.length > 0);
-  const recorded = recordings.flatMap(({ chunks }) => chunks);
+  // A recording differs from run to run.
+  const recorded = isLong ? recordings.flatMap(({ chunks }) => chunks) : [];
   seeds = [...vectors(), ...recorded].map((chunk) => chunk.subarray(0, LONGEST_SEED_BYTES));
-}, 120_000);
+});
 
-afterEach(killChildren);
+afterEach(closeClusters);
 
 function pick<T>(random: Random, items: readonly T[]): T {
   const item = items[randomInteger(random, 0, items.length - 1)];
@@ -128,13 +126,13 @@ describe('a mutated frame', () => {
         }
       });
       longestMs = Math.max(longestMs, ms);
-      return ms < LONGEST_RUN_MS;
+      return !isLong || ms < LONGEST_RUN_MS;
     });
-    // Half a million errors, of whose stacks nobody reads one.
+    // Many errors, of whose stacks nobody reads one.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     try {
-      fc.assert(property, { numRuns: FRAMES / FRAMES_A_RUN });
+      fc.assert(property, { numRuns: FRAMES / FRAMES_A_RUN, seed: SEED });
     } finally {
       Error.stackTraceLimit = stackTraceLimit;
     }
@@ -148,12 +146,12 @@ describe('a mutated frame', () => {
   });
 });
 
-const readerOf = ({ direction }: Recording): StreamReader =>
+const readerOf = ({ direction }: LinkRecording): StreamReader =>
   direction === 'requests' ? new RequestReader() : new ReplyReaderOf();
 
 /** The start of a stream, short enough to be cut at each of its bytes. */
-function startOf(recording: Recording): Uint8Array {
-  return bytesOf(recording).slice(0, rounds(3000, 20_000));
+function startOf(recording: LinkRecording): Uint8Array {
+  return bytesOf(recording).slice(0, isLong ? 3000 : 1000);
 }
 
 describe('a recorded conversation', () => {

@@ -11,7 +11,7 @@ export type LinkState =
   | 'stalled';
 
 /** One direction of one connection, from its first byte on. */
-export interface Recording {
+export interface LinkRecording {
   readonly direction: 'requests' | 'replies';
   readonly chunks: Uint8Array[];
 }
@@ -31,7 +31,7 @@ export class LinkProxy {
   #delayMs = 0;
   #isRecording = false;
   /** What was recorded. */
-  readonly recordings: Recording[] = [];
+  readonly recordings: LinkRecording[] = [];
 
   private constructor(address: string, target: string) {
     this.address = address;
@@ -79,9 +79,9 @@ export class LinkProxy {
     this.#carry(to, from, this.#recorder('replies'));
   }
 
-  #recorder(direction: Recording['direction']): (bytes: Uint8Array) => void {
+  #recorder(direction: LinkRecording['direction']): (bytes: Uint8Array) => void {
     if (!this.#isRecording) return () => {};
-    const recording: Recording = { direction, chunks: [] };
+    const recording: LinkRecording = { direction, chunks: [] };
     this.recordings.push(recording);
     return (bytes) => recording.chunks.push(Buffer.from(bytes));
   }

@@ -10,7 +10,7 @@ import { waitFor } from './wait.ts';
 const ASK_LIMIT_MS = 5000;
 const TERM_WATCH_MS = 30;
 
-/** Short enough for a quick suite, long enough for two busy cores. */
+/** Timeouts for programs that want many elections, or can cope with one that nobody asked for. */
 export const FAST = {
   heartbeatTimeout: 500,
   electionTimeout: 500,
@@ -30,7 +30,7 @@ export interface NodeSpec {
 }
 
 /** A node of the cluster, whether it runs or not. */
-export interface Node {
+export interface ClusterNode {
   spec: NodeSpec;
   readonly address: string;
   directory: string;
@@ -52,10 +52,12 @@ export function termsOfTwoLeaders(leaders: ReadonlyMap<number, ReadonlySet<strin
 
 /** Real processes on loopback, in a directory of their own. */
 export class ProcessCluster {
-  readonly nodes = new Map<string, Node>();
+  readonly nodes = new Map<string, ClusterNode>();
   /** Who led in which term, as far as anybody has seen. */
   readonly leaders = new Map<number, Set<string>>();
   readonly directory: string;
+  /** The config of nodes that start from now on, unless their spec says otherwise. */
+  config: object = FAST;
   readonly #links = new Map<string, LinkProxy>();
   readonly #withLinks: boolean;
   #watching: Promise<void> | null = null;
@@ -69,7 +71,7 @@ export class ProcessCluster {
 
   /** Makes the nodes known, and starts none. `withLinks` puts a proxy into every link. */
   static async make(specs: readonly NodeSpec[], withLinks = false): Promise<ProcessCluster> {
-    const directory = await mkdtemp(path.join(tmpdir(), 'quorate-interop-'));
+    const directory = await mkdtemp(path.join(tmpdir(), 'quorate-cluster-'));
     const cluster = new ProcessCluster(directory, withLinks);
     for (const spec of specs) await cluster.add(spec);
     if (withLinks) await cluster.#link();
@@ -90,7 +92,7 @@ export class ProcessCluster {
     return cluster;
   }
 
-  async add(spec: NodeSpec): Promise<Node> {
+  async add(spec: NodeSpec): Promise<ClusterNode> {
     const address = await freeAddress();
     const node = { spec, address, directory: this.#newDirectory(spec.id), process: null };
     this.nodes.set(spec.id, node);
@@ -104,7 +106,7 @@ export class ProcessCluster {
     node.directory = this.#newDirectory(id);
   }
 
-  node(id: string): Node {
+  node(id: string): ClusterNode {
     const node = this.nodes.get(id);
     if (node === undefined) throw new Error(`there is no node ${id}`);
     return node;
@@ -129,7 +131,7 @@ export class ProcessCluster {
     const addresses = this.#withLinks ? { addresses: this.#addressesFor(id) } : {};
     const process = new PeerProcess(spec.kind, [
       ...['--id', id, '--bind', address, '--data', directory],
-      ...['--config', JSON.stringify({ ...FAST, ...spec.config })],
+      ...['--config', JSON.stringify({ ...this.config, ...spec.config })],
       ...['--transport', JSON.stringify({ ...addresses, ...spec.transport })],
       ...(spec.args ?? []),
       ...extra,

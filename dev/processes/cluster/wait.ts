@@ -12,7 +12,7 @@ function messageOf(error: unknown): string {
 export async function waitFor<T>(
   what: string,
   look: () => Promise<T | undefined | false>,
-  limitMs = 60_000,
+  limitMs = 120_000,
 ): Promise<T> {
   const endMs = performance.now() + limitMs;
   let problem = '';

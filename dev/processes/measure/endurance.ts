@@ -1,12 +1,12 @@
 /**
- * As many commands as a busy day has, with snapshots all the while: `npm run e2e:endurance`, or
- * with `-- --applies 10000000`. Prints what the leader holds as it goes, and fails when that grows,
- * as the log still does in the first million.
+ * As many commands as a busy day has, with snapshots all the while:
+ * `node dist/dev/processes/measure/endurance.js [--applies 10000000]`. Prints what the leader holds
+ * as it goes, and fails when that grows, as the log still does in the first million.
  */
 import { join } from 'node:path';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
+import { check, numbersOf, runCheck } from '../command-line.ts';
 import { bytesBelow } from '../torture/small-disk.ts';
-import { check, numbersOf, runCheck } from './run-check.ts';
 
 const LOOKS = 20;
 const KEYS = 10_000;

@@ -1,7 +1,7 @@
 /**
  * What a snapshot of a large state does to the event loop and the writers of a server, encoded by a
- * worker and, beside it, on the main thread: `npm run e2e:snapshot [-- --keys 1000000]`. It
- * measures and judges nothing.
+ * worker and, beside it, on the main thread. It only measures:
+ * `node dist/dev/processes/measure/snapshot-delay.js [--keys 1000000]`.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -26,7 +26,7 @@ import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { workerSnapshot } from '../../../snapshot/worker/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
-import { numbersOf, runCheck } from './run-check.ts';
+import { numbersOf, runCheck } from '../command-line.ts';
 
 const VALUE_BYTES = 100;
 const WRITERS = 64;

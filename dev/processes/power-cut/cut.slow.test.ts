@@ -1,11 +1,12 @@
-import { spawnSync } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { SEED } from '../../fixtures/tier.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { cut } from '../power-cut/cut.ts';
-import { makeScratch, record } from '../power-cut/record.ts';
+import { cut } from './cut.ts';
+import { hasStrace, makeScratch, record } from './record.ts';
 
 const PROGRAM = 'dist/dev/processes/power-cut/recorded-node.js';
+const POINTS = 50;
 let scratch = '';
 
 beforeAll(buildFirst);
@@ -18,19 +19,16 @@ afterEach(async () => {
   await rm(scratch, { recursive: true, force: true });
 });
 
-if (spawnSync('strace', ['-V']).status === 0) {
-  /** A short form of `npm run power-cut`. */
-  describe.each(['leader', 'follower'] as const)('a %s whose power is cut', (role) => {
-    it('keeps what it has acknowledged; a disk that lies is found out', async () => {
-      const recording = await record(role, PROGRAM, scratch);
-      const result = await cut(recording, scratch, { points: 8, seed: 1 });
-      expect(result.failures).toEqual([]);
-      expect(result.disks).toBeGreaterThanOrEqual(24);
-      expect(result.acknowledgements).toBeGreaterThan(20);
-      const lied = await cut(recording, scratch, { points: 3, seed: 1, ignoresSyncs: true });
-      expect(lied.failures.length).toBeGreaterThanOrEqual(3);
-    });
+/** A short form of `npm run power-cut`. */
+describe.for(['leader', 'follower'] as const)('a %s whose power is cut', (role) => {
+  it('keeps what it has acknowledged; a disk that lies is found out', async ({ skip }) => {
+    skip(!hasStrace(), 'needs strace');
+    const recording = await record(role, PROGRAM, scratch);
+    const result = await cut(recording, scratch, { points: POINTS, seed: SEED });
+    expect(result.failures).toEqual([]);
+    expect(result.points).toBeGreaterThanOrEqual(POINTS);
+    expect(result.acknowledgements).toBeGreaterThan(20);
+    const lied = await cut(recording, scratch, { points: 3, seed: SEED, ignoresSyncs: true });
+    expect(lied.failures.length).toBeGreaterThanOrEqual(3);
   });
-} else {
-  console.warn('strace is not installed: what a power cut leaves is not looked at');
-}
+});

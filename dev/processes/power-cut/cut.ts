@@ -5,7 +5,7 @@ import { asError } from '../../../raft/errors.ts';
 import { Acknowledged, type Acknowledgement } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
 import { type Loss, RecordedDisk } from './disk.ts';
-import type { Recording } from './record.ts';
+import type { SystemCallTrace } from './record.ts';
 import { callsOf, type SystemCall, stringsOf } from './system-calls.ts';
 
 const LOSSES: readonly Loss[] = ['dropped', 'kept', 'torn'];
@@ -47,7 +47,10 @@ interface CutPoint {
 }
 
 /** Goes through a recording from the first request on. What it gives changes as it goes. */
-function* cutPointsOf({ trace, directory }: Recording, ignoresSyncs: boolean): Generator<CutPoint> {
+function* cutPointsOf(
+  { trace, directory }: SystemCallTrace,
+  ignoresSyncs: boolean,
+): Generator<CutPoint> {
   const disk = new RecordedDisk(directory, ignoresSyncs);
   const acknowledged = new Acknowledged();
   let hasBegun = false;
@@ -69,7 +72,7 @@ function* cutPointsOf({ trace, directory }: Recording, ignoresSyncs: boolean): G
  * one of them: nothing may be on its way to the disk then that it speaks of.
  */
 export async function cut(
-  recording: Recording,
+  recording: SystemCallTrace,
   scratch: string,
   { points, seed, ignoresSyncs = false }: CutOptions,
 ): Promise<CutResult> {

@@ -5,14 +5,15 @@
  */
 import { rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { check, numbersOf, runCheck } from '../e2e/run-check.ts';
+import { check, numbersOf, runCheck } from '../command-line.ts';
 import { cut } from './cut.ts';
-import { makeScratch, record } from './record.ts';
+import { hasStrace, makeScratch, record } from './record.ts';
 
 const MAX_FAILURES_SHOWN = 20;
 
 await runCheck('power cuts', async () => {
   const { points, seed } = numbersOf({ points: 600, seed: (Date.now() % 1_000_000) + 1 });
+  check(hasStrace(), 'needs strace (Debian: apt-get install strace)');
   const program = fileURLToPath(new URL('./recorded-node.js', import.meta.url));
   const scratch = await makeScratch();
   let [cuts, failed] = [0, 0];

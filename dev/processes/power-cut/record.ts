@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { access, constants, mkdir, mkdtemp, readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,14 +6,19 @@ import { join } from 'node:path';
 import { TRACED } from './system-calls.ts';
 
 /** What the recorded node plays. */
-export type Role = 'leader' | 'follower';
+export type RecordedRole = 'leader' | 'follower';
 
 /** The system calls of a node. */
-export interface Recording {
-  readonly role: Role;
+export interface SystemCallTrace {
+  readonly role: RecordedRole;
   /** The directory of its data. */
   readonly directory: string;
   readonly trace: string;
+}
+
+/** True when strace is installed and may trace a process. */
+export function hasStrace(): boolean {
+  return spawnSync('strace', ['-e', 'trace=none', 'true']).status === 0;
 }
 
 /**
@@ -22,7 +27,11 @@ export interface Recording {
  * @param program the built file of recorded-node.ts
  * @param scratch where its data and the trace may be written
  */
-export async function record(role: Role, program: string, scratch: string): Promise<Recording> {
+export async function record(
+  role: RecordedRole,
+  program: string,
+  scratch: string,
+): Promise<SystemCallTrace> {
   const directory = join(scratch, role);
   await mkdir(directory);
   const output = join(scratch, `${role}.trace`);

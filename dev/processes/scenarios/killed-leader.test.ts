@@ -1,20 +1,27 @@
-import { randomInteger } from '../../../internal/random.ts';
-import { faults } from '../torture/faults.ts';
-import { checkRules, underLoad } from '../torture/under-load.ts';
-import { nodes, numbersOf, runCheck } from './run-check.ts';
+import { beforeAll, expect, it } from 'vitest';
+import { SEED } from '../../fixtures/tier.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { catchUp } from '../torture/fault-context.ts';
+import { FREQUENT_SNAPSHOTS, underLoad } from '../torture/under-load.ts';
 
-await runCheck('kill -9', async () => {
-  const { rounds, seed } = numbersOf({ rounds: 50, seed: Math.floor(Math.random() * 2 ** 31) + 1 });
-  const { writes, reads } = await underLoad({ specs: nodes(3), seed }, async (setup) => {
-    const { cluster, clients, random } = setup;
-    for (let round = 1; round <= rounds; round += 1) {
-      await clients.progress(randomInteger(random, 1, 300));
-      const name = random.next() < 0.75 ? 'kill -9' : 'kill -9 of all';
-      await faults[name]?.(setup);
-      await checkRules(cluster, clients);
-      console.log(`round ${round} of ${rounds}: ${name}; ${clients.writes} writes, all there`);
-    }
-    return clients;
+const IDS = ['n1', 'n2', 'n3'];
+
+beforeAll(buildFirst);
+
+// `underLoad` reads every key again at the end, and throws unless all answers are linearizable.
+it('three processes keep all acknowledged writes when the leader is killed, then all', async () => {
+  const specs = IDS.map((id) => ({ id, kind: 'ts', config: FREQUENT_SNAPSHOTS }) as const);
+  await underLoad({ specs, seed: SEED }, async ({ cluster, clients }) => {
+    await clients.progress(200);
+    const killed = await cluster.leader();
+    await cluster.stop(killed);
+    await clients.progress(200);
+    await cluster.start(killed);
+    await catchUp(cluster, killed);
+
+    await Promise.all(IDS.map((id) => cluster.stop(id)));
+    await Promise.all(IDS.map((id) => cluster.start(id)));
+    await clients.progress(50);
+    expect(clients.writes).toBeGreaterThan(0);
   });
-  return `${rounds} rounds, ${writes} acknowledged writes, ${reads} linear reads, seed ${seed}`;
 });

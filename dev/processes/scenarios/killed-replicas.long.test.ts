@@ -1,41 +1,34 @@
+import { beforeAll, it } from 'vitest';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
-import { example, ThreeProcesses } from '../cluster/three-processes.ts';
-import { compare, HTTPWriters } from './http-writers.ts';
-import { numbersOf, runCheck } from './run-check.ts';
+import { SEED } from '../../fixtures/tier.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { example, HTTPService } from '../service/http-service.ts';
+import { compare, HTTPWriters } from '../service/http-writers.ts';
 
+const KILLS = 10;
 const WRITERS = 64;
-/** Commands that must be applied between two kills. */
-const MAX_WRITES_BETWEEN = 2000;
+const MAX_WRITES_BETWEEN_KILLS = 2000;
 
-await runCheck('kill -9 of replicas', async () => {
-  const { rounds, seed } = numbersOf({ rounds: 50, seed: Math.floor(Math.random() * 2 ** 31) + 1 });
-  const random = seededRandom(seed);
-  await using processes = await ThreeProcesses.start(
-    example('dev/processes/e2e/replica-server.js'),
-  );
-  const { names } = processes;
-  const writers = new HTTPWriters(processes, WRITERS);
+beforeAll(buildFirst);
+
+it('replicas that are killed under writes lose no command, and apply none twice', async () => {
+  const random = seededRandom(SEED);
+  await using service = await HTTPService.start(example('dev/processes/service/replica-server.js'));
+  const { names } = service;
+  const writers = new HTTPWriters(service, WRITERS);
   const writing = writers.run();
   try {
-    for (let round = 1; round <= rounds; round += 1) {
-      await writers.progress(randomInteger(random, 1, MAX_WRITES_BETWEEN));
+    for (let kill = 0; kill < KILLS; kill += 1) {
+      await writers.progress(randomInteger(random, 1, MAX_WRITES_BETWEEN_KILLS));
       const victim = names[randomInteger(random, 0, names.length - 1)] ?? '';
-      await processes.end(victim, 'SIGKILL');
-      processes.start(victim);
+      await service.end(victim, 'SIGKILL');
+      service.start(victim);
       // It has all that was written before when it answers.
-      await compare(processes, victim, writers);
-      console.log(
-        `round ${round} of ${rounds}: killed ${victim}; ${writers.applied.length} writes`,
-      );
+      await compare(service, victim, writers);
     }
   } finally {
     writers.end();
   }
   await writing;
-  for (const name of names) await compare(processes, name, writers);
-  const { applied, unknown, longestMs } = writers;
-  return (
-    `${rounds} rounds, ${applied.length} writes, 0 lost, 0 twice, ${unknown} without an answer, ` +
-    `longest wait ${longestMs.toFixed(0)} ms, seed ${seed}`
-  );
+  for (const name of names) await compare(service, name, writers);
 });

@@ -2,11 +2,11 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { buildFirst } from '../cluster/program.ts';
-import { example, ThreeProcesses } from '../cluster/three-processes.ts';
 import { waitFor } from '../cluster/wait.ts';
-import { compare, HTTPWriters } from './http-writers.ts';
+import { example, HTTPService } from '../service/http-service.ts';
+import { compare, HTTPWriters } from '../service/http-writers.ts';
 
-const PROGRAM = 'dev/processes/e2e/replica-server.js';
+const PROGRAM = 'dev/processes/service/replica-server.js';
 const WRITERS = 8;
 const PAUSE_MS = 50;
 /** Commands that are applied before the machine is lost, and after another one has its place. */
@@ -17,7 +17,7 @@ const REPLACED_MS = 150_000;
 beforeAll(buildFirst);
 
 it('a fresh machine takes the place of a lost one, under writes', async () => {
-  await using replicas = await ThreeProcesses.start(example(PROGRAM, 'found'));
+  await using replicas = await HTTPService.start(example(PROGRAM, 'found'));
   const writers = new HTTPWriters(replicas, WRITERS, PAUSE_MS);
   const writing = writers.run();
   try {

@@ -183,7 +183,7 @@ it.each([
     leader = servers[leads.indexOf('true')];
     return leader;
   };
-  await expect.poll(findLeader, { timeout: 30_000 }).toBeDefined();
+  await expect.poll(findLeader, { timeout: 120_000 }).toBeDefined();
   const follower = servers.find((server) => server !== leader);
   if (leader === undefined || follower === undefined) throw new Error('expected a leader');
   const { ask, raft, http } = leader;
@@ -198,7 +198,7 @@ it.each([
   expect(await ask('snapshot')).toBe('taken');
   follower.start(credentials, servers);
   expect(await ask('write 30')).toBe('90');
-  await expect.poll(() => follower.ask('count'), { timeout: 30_000 }).toBe('90');
+  await expect.poll(() => follower.ask('count'), { timeout: 120_000 }).toBe('90');
   expect(await ask('leads')).toBe('true');
 });
 

@@ -1,14 +1,18 @@
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { FAST, type ProcessCluster } from '../cluster/process-cluster.ts';
+import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { closeClusters, startCluster } from '../cluster/test-cluster.ts';
-import { addMember, removeMember } from '../torture/setup.ts';
+import { closeClusters, STEADY, startCluster } from '../cluster/steady-cluster.ts';
+import { addMember, removeMember } from '../torture/fault-context.ts';
 
 beforeAll(buildFirst);
 afterEach(closeClusters);
 
 const spec = (id: string) => {
-  return { id, kind: 'ts', config: { ...FAST, snapshotThreshold: 100, trailingLogs: 10 } } as const;
+  return {
+    id,
+    kind: 'ts',
+    config: { ...STEADY, snapshotThreshold: 100, trailingLogs: 10 },
+  } as const;
 };
 
 /** Applies 100 commands, and looks whether every server has all that there were. */

@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, expect, it } from 'vitest';
 import { buildFirst } from '../cluster/program.ts';
-import { closeClusters, startCluster } from '../cluster/test-cluster.ts';
+import { closeClusters, startCluster } from '../cluster/steady-cluster.ts';
 
 beforeAll(buildFirst);
 afterEach(closeClusters);

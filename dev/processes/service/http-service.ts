@@ -1,20 +1,17 @@
-import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { rm } from 'node:fs/promises';
 import process from 'node:process';
 import { findPorts } from '../../../examples/kv/servers.ts';
-import { readText } from '../../lint/source-tree.ts';
-import { codeBlocks } from '../../pages/code-blocks.ts';
-import { userDirectory } from '../../pages/examples.ts';
-import { ROOT } from '../../root.ts';
-import { type Program, startProgram } from './program.ts';
-import { waitFor } from './wait.ts';
+import { type Program, startProgram } from '../cluster/program.ts';
+import { waitFor } from '../cluster/wait.ts';
+import { userDirectory } from './user-directory.ts';
 
 /** HTTP is 1000 above: `fetch` refuses some ports, but none from 4200 to 5059. */
 const FIRST_PORT = 3200;
-const PORTS_OF_WORKER = 300;
+const WORKERS = 5;
+const PORTS_OF_WORKER = 160;
 
-/** One of three processes. */
-export interface Place {
+/** What the command line of one server is made from. */
+export interface ServerPlacement {
   readonly name: string;
   /** Counts them from 0. */
   readonly number: number;
@@ -25,7 +22,7 @@ export interface Place {
 }
 
 /** Gives a script and its arguments. */
-type CommandOf = (place: Place) => readonly string[] | Promise<readonly string[]>;
+export type CommandOf = (place: ServerPlacement) => readonly string[] | Promise<readonly string[]>;
 
 /** A program of this repository, such as `examples/kv/server.js`. */
 export function example(script: string, ...more: readonly string[]): CommandOf {
@@ -35,36 +32,18 @@ export function example(script: string, ...more: readonly string[]): CommandOf {
   ];
 }
 
-/** A program that a page shows; `adapt` changes what depends on the machine, such as paths. */
-export function ofPage(
-  program: string,
-  adapt: (program: string, place: Place) => string,
-): CommandOf {
-  return async (place) => {
-    const script = join(place.directory, `${place.name}.mjs`);
-    await writeFile(script, adapt(program, place));
-    return [script, place.name];
-  };
-}
-
-/** The blocks of a page that are in this language. */
-export function blocksOf(page: string, language: string): string[] {
-  const blocks = codeBlocks(page, readText(page));
-  return blocks.filter((block) => block.language === language).map(({ text }) => text);
-}
-
 /** Tests run side by side, so each worker looks for free ports in a range of its own. */
 function freePorts(): Promise<number> {
   const { VITEST_POOL_ID: worker = '0' } = process.env;
-  const start = 10 * Math.floor(Math.random() * 20);
-  return findPorts(FIRST_PORT + (Number(worker) % 3) * PORTS_OF_WORKER + start);
+  const start = 10 * Math.floor(Math.random() * 10);
+  return findPorts(FIRST_PORT + (Number(worker) % WORKERS) * PORTS_OF_WORKER + start);
 }
 
-/** Three servers of a service, each in a process of its own. */
-export class ThreeProcesses implements AsyncDisposable {
+/** The servers of an example or a page, each in a process of its own. Tests ask them over HTTP. */
+export class HTTPService implements AsyncDisposable {
   readonly names: string[] = [];
   readonly port: number;
-  readonly directory = userDirectory(ROOT, []);
+  readonly directory = userDirectory();
   readonly #commands = new Map<string, readonly string[]>();
   readonly #running = new Map<string, Program>();
   /** With those that have ended. */
@@ -75,10 +54,10 @@ export class ThreeProcesses implements AsyncDisposable {
   }
 
   /** Starts all three. */
-  static async start(commandOf: CommandOf, names = ['a', 'b', 'c']): Promise<ThreeProcesses> {
-    const processes = new ThreeProcesses(await freePorts());
-    for (const name of names) await processes.add(name, commandOf);
-    return processes;
+  static async start(commandOf: CommandOf, names = ['a', 'b', 'c']): Promise<HTTPService> {
+    const service = new HTTPService(await freePorts());
+    for (const name of names) await service.add(name, commandOf);
+    return service;
   }
 
   /** Starts one more. */

@@ -1,28 +1,24 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ThreeProcesses } from '../cluster/three-processes.ts';
-import { check } from './run-check.ts';
+import { check } from '../command-line.ts';
+import type { HTTPService } from './http-service.ts';
 
 /** A writer that got no answer asks another replica after this time, in milliseconds. */
 const RETRY_MS = 20;
 
 /** Clients that write to replicas over HTTP, each one command after the other. */
 export class HTTPWriters {
-  readonly #processes: ThreeProcesses;
+  readonly #service: HTTPService;
   readonly #count: number;
   readonly #pauseMs: number;
   /** Commands that were applied, as their clients were told. */
   readonly applied: string[] = [];
   /** Commands that were not. */
   readonly notApplied: string[] = [];
-  /** Commands with an unknown outcome. */
-  unknown = 0;
-  /** The longest time that a client waited for the answer to a command that was applied. */
-  longestMs = 0;
   #hasEnded = false;
 
   /** @param pauseMs how long each waits between two commands, in milliseconds */
-  constructor(processes: ThreeProcesses, count: number, pauseMs = 0) {
-    this.#processes = processes;
+  constructor(service: HTTPService, count: number, pauseMs = 0) {
+    this.#service = service;
     this.#count = count;
     this.#pauseMs = pauseMs;
   }
@@ -44,7 +40,7 @@ export class HTTPWriters {
   }
 
   async #write(writer: number): Promise<void> {
-    const { names } = this.#processes;
+    const { names } = this.#service;
     let server = writer;
     for (let number = 1; !this.#hasEnded; number += 1) {
       const name = names[server % names.length] ?? '';
@@ -58,18 +54,13 @@ export class HTTPWriters {
 
   /** False when the replica gave no answer. */
   async #send(name: string, command: string): Promise<boolean> {
-    const startMs = performance.now();
     try {
-      const response = await fetch(this.#processes.url(name), { method: 'POST', body: command });
+      const response = await fetch(this.#service.url(name), { method: 'POST', body: command });
       const answer = await response.text();
-      if (response.ok) {
-        this.applied.push(command);
-        this.longestMs = Math.max(this.longestMs, performance.now() - startMs);
-      } else if (answer === 'ERR_NOT_APPLIED') this.notApplied.push(command);
-      else this.unknown += 1;
+      if (response.ok) this.applied.push(command);
+      else if (answer === 'ERR_NOT_APPLIED') this.notApplied.push(command);
       return true;
     } catch {
-      this.unknown += 1;
       return false;
     }
   }
@@ -77,13 +68,13 @@ export class HTTPWriters {
 
 /** Throws unless a replica has applied what clients were told, each command once. */
 export async function compare(
-  processes: ThreeProcesses,
+  service: HTTPService,
   name: string,
   { applied, notApplied }: HTTPWriters,
 ): Promise<void> {
   // Clients write on while the replica answers.
   const [before, after] = [applied.length, notApplied.length];
-  const commands = (await processes.ask(name, '/')).split('\n');
+  const commands = (await service.ask(name, '/')).split('\n');
   const found = new Set(commands);
   const lost = applied.slice(0, before).filter((command) => !found.has(command));
   check(lost.length === 0, `${name} has lost ${lost.length} commands, such as ${lost[0]}`);

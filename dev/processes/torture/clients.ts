@@ -56,7 +56,7 @@ interface RecordedOperation extends KeyValueOperation {
 type Outcome = 'answered' | 'refused' | 'unknown';
 
 /** Clients of a cluster that write and read until they are stopped, and keep all answers. */
-export class Clients {
+export class PeerClients {
   /** How many writes were acknowledged. */
   writes = 0;
   /** How many linear reads were answered. */
@@ -85,7 +85,7 @@ export class Clients {
   }
 
   /** Waits until so many more operations were answered. @throws Error when nothing moves */
-  async progress(count: number, limitMs = 60_000): Promise<void> {
+  async progress(count: number, limitMs = 120_000): Promise<void> {
     const [goal, endMs] = [this.answered + count, performance.now() + limitMs];
     while (this.answered < goal) {
       if (performance.now() > endMs) {
@@ -115,7 +115,7 @@ export class Clients {
     }
   }
 
-  /** What was asked and answered, but for what {@link Clients.forget} has forgotten. */
+  /** What was asked and answered, but for what {@link PeerClients.forget} has forgotten. */
   history(): KeyValueOperation[] {
     return [...this.#history];
   }

@@ -12,7 +12,7 @@ import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
 import { temporaryDirectory } from '../../fixtures/machine.ts';
 import { logOf } from '../../fixtures/runtime.ts';
-import { flipBit, recordsOf, snapshotsOf, type Target } from './damage.ts';
+import { type DamageTarget, flipBit, recordsOf, snapshotsOf } from './damage.ts';
 import { SmallDisk } from './small-disk.ts';
 
 let directory = '';
@@ -38,7 +38,7 @@ async function snapshot(index: number): Promise<void> {
   await sink.close();
 }
 
-const neededOf = (targets: readonly Target[]) =>
+const neededOf = (targets: readonly DamageTarget[]) =>
   targets.filter(({ isNeeded }) => isNeeded).map(({ name }) => name);
 
 describe('damage', () => {

@@ -10,7 +10,7 @@ import { readSegment, seedOf } from '../../../store/wal/segment-frame.ts';
 import { runProgram } from '../cluster/program.ts';
 
 /** Something on the disk of a node that does not run. */
-export interface Target {
+export interface DamageTarget {
   /** What it is called by those who find it damaged. */
   readonly name: string;
   readonly file: string;
@@ -50,11 +50,11 @@ async function firstOfLastWrite(file: string): Promise<number> {
  * Every live record of the log that is known to be acknowledged, and the term: not what stale pages
  * still have of them.
  */
-export async function recordsOf(directory: string): Promise<Target[]> {
+export async function recordsOf(directory: string): Promise<DamageTarget[]> {
   const covered = await newestSnapshot(directory);
   const path = join(directory, DATABASE);
   const file = await LMDBFile.open(path);
-  const targets: Target[] = [];
+  const targets: DamageTarget[] = [];
   let newest = path;
   try {
     for await (const { file: where, key, record } of entriesOnDisk(file, path, refuseAt)) {
@@ -75,7 +75,7 @@ export async function recordsOf(directory: string): Promise<Target[]> {
 }
 
 /** Every snapshot; a node needs one when its log does not reach down to another. */
-export async function snapshotsOf(directory: string): Promise<Target[]> {
+export async function snapshotsOf(directory: string): Promise<DamageTarget[]> {
   const { good } = await readSnapshots(join(directory, 'snapshots'));
   const log = await readLog(join(directory, DATABASE), ({ what }) => refuse(what));
   const first = log?.runs[0]?.first ?? Number.POSITIVE_INFINITY;
@@ -87,7 +87,7 @@ export async function snapshotsOf(directory: string): Promise<Target[]> {
 }
 
 /** Turns one bit of a target, wherever its bytes are in the file. */
-export async function flipBit({ file, bytes }: Target, random: Random): Promise<void> {
+export async function flipBit({ file, bytes }: DamageTarget, random: Random): Promise<void> {
   const content = await readFile(file);
   const length = bytes?.length ?? content.length;
   const at = randomInteger(random, 0, length - 1);

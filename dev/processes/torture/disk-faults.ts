@@ -7,19 +7,19 @@ import { randomInteger } from '../../../internal/random.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
-import { flipBit, recordsOf, runVerify, snapshotsOf, type Target } from './damage.ts';
-import { checkDamage } from './rules.ts';
+import { type DamageTarget, flipBit, recordsOf, runVerify, snapshotsOf } from './damage.ts';
 import {
   catchUp,
-  type Fault,
+  type FaultContext,
   OUTAGE_MS,
   ofOurs,
+  type ProcessFault,
   replaceMember,
   restart,
-  type Setup,
   shuffled,
   startError,
-} from './setup.ts';
+} from './fault-context.ts';
+import { checkDamage } from './rules.ts';
 import { bytesBelow, SmallDisk } from './small-disk.ts';
 
 /** What a small disk has beside room for what a node has already. */
@@ -31,7 +31,7 @@ const APPLY_LIMIT_MS = 2000;
 const STOP_LIMIT_MS = 30_000;
 
 /** Lets no file of a node grow: as a disk without room, where nobody may mount a small one. */
-export async function limitFiles({ cluster }: Setup, id: string): Promise<void> {
+async function limitFiles({ cluster }: FaultContext, id: string): Promise<void> {
   const { pid } = cluster.peer(id);
   await promisify(execFile)('prlimit', [`--fsize=${FILE_LIMIT_BYTES}`, '--pid', `${pid}`]);
 }
@@ -62,7 +62,7 @@ function needsSnapshot(log: string): boolean {
  * One that needs a snapshot goes on, and says that there is no room for it.
  * Small ones would find room in what the log has freed.
  */
-async function growUntilStopped({ cluster }: Setup, id: string): Promise<void> {
+async function growUntilStopped({ cluster }: FaultContext, id: string): Promise<void> {
   let sizeBytes = 64 * 1024;
   const seen: string[] = [];
   const hasStopped = async () => {
@@ -84,17 +84,17 @@ async function growUntilStopped({ cluster }: Setup, id: string): Promise<void> {
   if (!/no space left/i.test(log)) throw new Error(`${id} does not say what is full: ${log}`);
 }
 
-async function fullDisk(setup: Setup): Promise<void> {
-  const { cluster, clients, note } = setup;
-  const id = await ofOurs(setup);
+async function fullDisk(context: FaultContext): Promise<void> {
+  const { cluster, clients, note } = context;
+  const id = await ofOurs(context);
   const home = cluster.node(id).directory;
   const sizeBytes = (await bytesBelow(home)) + SPARE_DISK_BYTES;
   const disk = await SmallDisk.mount(`${home}-small`, sizeBytes);
   if (disk === null) {
     note('this process may not mount a small disk: files may not grow');
-    await limitFiles(setup, id);
-    await growUntilStopped(setup, id);
-    await restart(setup, id);
+    await limitFiles(context, id);
+    await growUntilStopped(context, id);
+    await restart(context, id);
     return;
   }
   try {
@@ -103,7 +103,7 @@ async function fullDisk(setup: Setup): Promise<void> {
     // One that is behind needs a snapshot; that it has no room for one does not stop it.
     await catchUp(cluster, id);
     const bytes = await disk.fill();
-    await growUntilStopped(setup, id);
+    await growUntilStopped(context, id);
     await cluster.stop(id);
     await disk.drain();
     const { code, out } = await runVerify(disk.path);
@@ -124,7 +124,7 @@ async function fullDisk(setup: Setup): Promise<void> {
 }
 
 /** Waits until a node has stopped; gives what it said of damage, `null` if it goes on. */
-async function stopReason({ cluster }: Setup, id: string): Promise<string | null> {
+async function stopReason({ cluster }: FaultContext, id: string): Promise<string | null> {
   const hasStopped = async () => (await cluster.ask(id, 'state')).state === 'Shutdown';
   try {
     await waitFor(`${id} to stop`, hasStopped, STOP_LIMIT_MS);
@@ -137,13 +137,13 @@ async function stopReason({ cluster }: Setup, id: string): Promise<string | null
 /**
  * Damages the data of a stopped node, then checks `verify`, its start and the rest of the cluster.
  */
-async function damage(setup: Setup, id: string, target: Target): Promise<string> {
-  const { cluster, clients, random, note } = setup;
+async function damage(context: FaultContext, id: string, target: DamageTarget): Promise<string> {
+  const { cluster, clients, random, note } = context;
   await flipBit(target, random);
   const verify = await runVerify(cluster.node(id).directory);
   // An entry may be read only when it is applied.
   const refusal =
-    (await startError(setup, id)) ?? (target.isNeeded ? await stopReason(setup, id) : null);
+    (await startError(context, id)) ?? (target.isNeeded ? await stopReason(context, id) : null);
   const start = refusal === null ? 'goes on without it' : 'stops';
   note(`${target.name} of ${id}: verify ends with ${verify.code}, the node ${start}`);
   checkDamage({ ...target, verify, refusal });
@@ -152,9 +152,9 @@ async function damage(setup: Setup, id: string, target: Target): Promise<string>
 }
 
 /** The log, or what a node knows of terms and votes: each kind as often as the others. */
-async function damagedRecord(setup: Setup): Promise<void> {
-  const { cluster, random } = setup;
-  const id = await ofOurs(setup);
+async function damagedRecord(context: FaultContext): Promise<void> {
+  const { cluster, random } = context;
+  const id = await ofOurs(context);
   await cluster.stop(id);
   const targets = await recordsOf(cluster.node(id).directory);
   const kinds = [
@@ -165,13 +165,13 @@ async function damagedRecord(setup: Setup): Promise<void> {
   const [kind = []] = shuffled(kinds, random);
   const [target] = shuffled(kind, random);
   if (target === undefined) throw new Error(`${id} has no records`);
-  await damage(setup, id, target);
-  await replaceMember(setup, id);
+  await damage(context, id, target);
+  await replaceMember(context, id);
 }
 
-async function damagedSnapshot(setup: Setup): Promise<void> {
-  const { cluster, random, note } = setup;
-  const id = await ofOurs(setup);
+async function damagedSnapshot(context: FaultContext): Promise<void> {
+  const { cluster, random, note } = context;
+  const id = await ofOurs(context);
   await cluster.stop(id);
   const { directory } = cluster.node(id);
   const [target] = shuffled(await snapshotsOf(directory), random);
@@ -180,9 +180,9 @@ async function damagedSnapshot(setup: Setup): Promise<void> {
     await cluster.start(id);
     return;
   }
-  const advice = await damage(setup, id, target);
+  const advice = await damage(context, id, target);
   if (!advice.includes('Move the directory of that snapshot away')) {
-    await replaceMember(setup, id);
+    await replaceMember(context, id);
     return;
   }
   if (cluster.running().includes(id)) await cluster.stop(id);
@@ -200,18 +200,18 @@ async function damagedSnapshot(setup: Setup): Promise<void> {
 }
 
 /** What disks do, by its name. */
-export const diskFaults: Readonly<Record<string, Fault>> = {
-  'a slow disk': async (setup) => {
-    const id = await ofOurs(setup);
-    await setup.cluster.ask(id, 'disk', { mode: 'slow', delayMs: 400 });
+export const diskFaults: Readonly<Record<string, ProcessFault>> = {
+  'a slow disk': async (context) => {
+    const id = await ofOurs(context);
+    await context.cluster.ask(id, 'disk', { mode: 'slow', delayMs: 400 });
     await sleep(OUTAGE_MS);
-    await setup.cluster.ask(id, 'disk', { mode: 'good' });
+    await context.cluster.ask(id, 'disk', { mode: 'good' });
   },
-  'a broken disk': async (setup) => {
-    const id = await ofOurs(setup);
-    await setup.cluster.ask(id, 'disk', { mode: 'broken' });
+  'a broken disk': async (context) => {
+    const id = await ofOurs(context);
+    await context.cluster.ask(id, 'disk', { mode: 'broken' });
     await sleep(OUTAGE_MS);
-    await restart(setup, id);
+    await restart(context, id);
   },
   'a full disk': fullDisk,
   'a damaged record': damagedRecord,

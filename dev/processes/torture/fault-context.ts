@@ -1,19 +1,19 @@
 import type { Random } from '../../../internal/random.ts';
 import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
-import type { Clients } from './clients.ts';
+import type { PeerClients } from './clients.ts';
 
 /** Where faults happen. */
-export interface Setup {
+export interface FaultContext {
   readonly cluster: ProcessCluster;
-  readonly clients: Clients;
+  readonly clients: PeerClients;
   readonly random: Random;
   /** Notes what happened, for the report. */
   note(text: string): void;
 }
 
 /** Something that goes wrong and is mended again before it returns. */
-export type Fault = (setup: Setup) => Promise<void>;
+export type ProcessFault = (context: FaultContext) => Promise<void>;
 
 /** How long a fault lasts: longer than an election takes. */
 export const OUTAGE_MS = 2500;
@@ -23,21 +23,21 @@ export function shuffled<T>(items: readonly T[], random: Random): T[] {
   return keyed.sort((a, b) => a.at - b.at).map(({ item }) => item);
 }
 
-export function some({ cluster, random }: Setup, count: number): string[] {
+export function some({ cluster, random }: FaultContext, count: number): string[] {
   return shuffled(cluster.running(), random).slice(0, count);
 }
 
-export async function leaderOrAny(setup: Setup): Promise<string> {
-  const leader = setup.random.next() < 0.6 ? await setup.cluster.leaderNow() : undefined;
-  return leader ?? some(setup, 1)[0] ?? 'n1';
+export async function leaderOrAny(context: FaultContext): Promise<string> {
+  const leader = context.random.next() < 0.6 ? await context.cluster.leaderNow() : undefined;
+  return leader ?? some(context, 1)[0] ?? 'n1';
 }
 
 /** A node that is no Go. */
-export async function ofOurs(setup: Setup): Promise<string> {
-  const isOurs = (id: string) => setup.cluster.node(id).spec.kind === 'ts';
-  const chosen = await leaderOrAny(setup);
+export async function ofOurs(context: FaultContext): Promise<string> {
+  const isOurs = (id: string) => context.cluster.node(id).spec.kind === 'ts';
+  const chosen = await leaderOrAny(context);
   if (isOurs(chosen)) return chosen;
-  return shuffled(setup.cluster.running().filter(isOurs), setup.random)[0] ?? chosen;
+  return shuffled(context.cluster.running().filter(isOurs), context.random)[0] ?? chosen;
 }
 
 export async function removeMember(cluster: ProcessCluster, id: string): Promise<void> {
@@ -60,7 +60,7 @@ export async function addMember(cluster: ProcessCluster, id: string): Promise<vo
 }
 
 /** Replaces a member: removes the server, and adds it again with an empty disk. */
-export async function replaceMember({ cluster }: Setup, id: string): Promise<void> {
+export async function replaceMember({ cluster }: FaultContext, id: string): Promise<void> {
   if (cluster.running().includes(id)) await cluster.stop(id);
   await removeMember(cluster, id);
   cluster.replace(id, cluster.node(id).spec.kind);
@@ -78,13 +78,13 @@ export async function catchUp(cluster: ProcessCluster, id: string): Promise<void
 }
 
 /** Starts a node again, whether its process is still there or not. */
-export async function restart({ cluster }: Setup, id: string): Promise<void> {
+export async function restart({ cluster }: FaultContext, id: string): Promise<void> {
   if (cluster.running().includes(id)) await cluster.stop(id);
   await cluster.start(id);
 }
 
 /** Tries to start a node; gives what it said when it did not start. */
-export async function startError({ cluster }: Setup, id: string): Promise<string | null> {
+export async function startError({ cluster }: FaultContext, id: string): Promise<string | null> {
   try {
     await cluster.start(id);
     return null;

@@ -7,11 +7,11 @@ afterEach(killChildren);
 
 const torture = (...args: string[]) => runProgram('dist/dev/processes/torture/main.js', args);
 
-/** What `npm run torture` does at length. */
 describe('torture', () => {
   it.each([
     [['--only', 'rain'], 'no fault is called "rain"'],
     [['--minutes', '0'], 'expected --minutes above 0'],
+    [['--rounds', 'many'], '--rounds: expected a whole number'],
     [['--seed', 'x'], 'a whole number for --seed'],
   ])('refuses %j', async (args, text) => {
     const { code, out } = await torture(...args);

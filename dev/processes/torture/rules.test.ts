@@ -5,12 +5,12 @@ import type {
   KeyValueOutput,
 } from '../../../testing/check/index.ts';
 import {
+  BrokenRule,
   checkDamage,
   checkHistory,
   checkLeaders,
   checkStates,
   type DamageReport,
-  Violation,
 } from './rules.ts';
 
 const asked = (
@@ -38,7 +38,7 @@ describe('the history of clients', () => {
     ],
     ['a value that nobody wrote', [asked(get, 1, 2, 'a')]],
   ])('is broken by %s', (_, history) => {
-    expect(() => checkHistory(history)).toThrow(Violation);
+    expect(() => checkHistory(history)).toThrow(BrokenRule);
     expect(() => checkHistory(history)).toThrow(/^linearizable-history: no order of operations/);
   });
 
@@ -55,7 +55,7 @@ describe('the history of clients', () => {
       thrown = error;
     }
     expect(thrown).toMatchObject({ message: expect.stringMatching(/^nobody can judge/) });
-    expect(thrown).not.toBeInstanceOf(Violation);
+    expect(thrown).not.toBeInstanceOf(BrokenRule);
   });
 });
 
@@ -109,6 +109,6 @@ describe('damage', () => {
     ['a node names another entry', { refusal: 'log 77 is damaged on disk' }],
     ['a node does not say what is wrong', { refusal: 'ended with 1', isNeeded: false }],
   ])('is not handled when %s', (_, change) => {
-    expect(() => checkDamage({ ...seen, ...change })).toThrow(Violation);
+    expect(() => checkDamage({ ...seen, ...change })).toThrow(BrokenRule);
   });
 });

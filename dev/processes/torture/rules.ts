@@ -7,7 +7,7 @@ import {
 import { termsOfTwoLeaders } from '../cluster/process-cluster.ts';
 
 /** What must hold of real processes, whatever happens to them. */
-export type Rule =
+export type TortureRule =
   | 'linearizable-history'
   | 'one-leader-a-term'
   | 'equal-states'
@@ -16,10 +16,10 @@ export type Rule =
   | 'one-process-a-directory';
 
 /** A rule of Raft is broken: more than a fault, a crash or a limit of the machine. */
-export class Violation extends Error {
-  readonly rule: Rule;
+export class BrokenRule extends Error {
+  readonly rule: TortureRule;
 
-  constructor(rule: Rule, message: string) {
+  constructor(rule: TortureRule, message: string) {
     super(`${rule}: ${message}`);
     this.rule = rule;
   }
@@ -35,22 +35,22 @@ export interface StateView {
 }
 
 /**
- * @throws Violation when no order of operations explains what clients were told, Error when it
+ * @throws BrokenRule when no order of operations explains what clients were told, Error when it
  *   cannot be found out
  */
 export function checkHistory(history: readonly KeyValueOperation[], options?: CheckOptions): void {
   const { result, message } = checkLinearizable(history, keyValueModel, options);
-  if (result === 'broken') throw new Violation('linearizable-history', message);
+  if (result === 'broken') throw new BrokenRule('linearizable-history', message);
   if (result === 'undecided') throw new Error(`nobody can judge this history: ${message}`);
 }
 
-/** @throws Violation when two nodes led in one term */
+/** @throws BrokenRule when two nodes led in one term */
 export function checkLeaders(leaders: ReadonlyMap<number, ReadonlySet<string>>): void {
   const [wrong] = termsOfTwoLeaders(leaders);
-  if (wrong !== undefined) throw new Violation('one-leader-a-term', wrong);
+  if (wrong !== undefined) throw new BrokenRule('one-leader-a-term', wrong);
 }
 
-/** @throws Violation when two nodes have applied up to one index and are in different states */
+/** @throws BrokenRule when two nodes have applied up to one index and are in different states */
 export function checkStates(views: readonly StateView[]): void {
   const byIndex = new Map<number, StateView>();
   for (const view of views) {
@@ -58,7 +58,7 @@ export function checkStates(views: readonly StateView[]): void {
     byIndex.set(view.index, other);
     if (other.rest === view.rest) continue;
     const text = `at index ${view.index} ${other.id} has ${other.rest}, ${view.id} ${view.rest}`;
-    throw new Violation('equal-states', text);
+    throw new BrokenRule('equal-states', text);
   }
 }
 
@@ -74,9 +74,9 @@ export interface DamageReport {
   readonly refusal: string | null;
 }
 
-/** @throws Violation when damage is not seen, or not said where it is */
+/** @throws BrokenRule when damage is not seen, or not said where it is */
 export function checkDamage({ name, isNeeded, verify, refusal }: DamageReport): void {
-  const broken = (text: string) => new Violation('damage-is-named', text);
+  const broken = (text: string) => new BrokenRule('damage-is-named', text);
   const lines = verify.out.split('\n');
   if (verify.code !== 1 || !lines.some((line) => line.startsWith('bad: ') && named(line, name))) {
     throw broken(`verify ends with ${verify.code} and does not name ${name}: ${verify.out}`);

@@ -5,13 +5,13 @@ import { asError } from '../../../raft/errors.ts';
 import { DATA_FILE } from '../../../store/data-files.ts';
 import { PeerProcess } from '../cluster/peer-process.ts';
 import { freeAddress } from '../cluster/ports.ts';
-import { Violation } from './rules.ts';
-import { type Fault, ofOurs, type Setup } from './setup.ts';
+import { type FaultContext, ofOurs, type ProcessFault } from './fault-context.ts';
+import { BrokenRule } from './rules.ts';
 
 const PAGE_BYTES = 4096;
 
 /** Starts another process on some data, which reaches no member; says why it does not start. */
-async function refusalOn({ cluster }: Setup, id: string, directory: string) {
+async function refusalOn({ cluster }: FaultContext, id: string, directory: string) {
   const nowhere = await freeAddress();
   const addresses = Object.fromEntries([...cluster.nodes.keys()].map((other) => [other, nowhere]));
   const second = new PeerProcess('ts', [
@@ -21,13 +21,20 @@ async function refusalOn({ cluster }: Setup, id: string, directory: string) {
   const refusal = await second.ready().then(() => null, asError);
   if (refusal === null) await second.kill();
   else if ((await second.ended) === null) {
-    throw new Violation('damage-is-named', `a process crashed on ${directory}: ${refusal.message}`);
+    throw new BrokenRule(
+      'damage-is-named',
+      `a process crashed on ${directory}: ${refusal.message}`,
+    );
   }
   return refusal;
 }
 
 /** Makes a copy what a slow one would be: the end of the file is newer than its beginning. */
-async function tear({ clients, random }: Setup, copy: string, source: string): Promise<void> {
+async function tear(
+  { clients, random }: FaultContext,
+  copy: string,
+  source: string,
+): Promise<void> {
   const older = await readFile(copy);
   await clients.progress(200);
   const newer = await readFile(source);
@@ -40,21 +47,21 @@ async function tear({ clients, random }: Setup, copy: string, source: string): P
  * Copying a file drops the locks that POSIX gives a process on it, and a copy of files that change
  * may be torn. The directory stays locked, and nothing crashes on the copy.
  */
-export const secondProcess: Fault = async (setup) => {
-  const { cluster, clients, note } = setup;
-  const id = await ofOurs(setup);
+export const secondProcess: ProcessFault = async (context) => {
+  const { cluster, clients, note } = context;
+  const id = await ofOurs(context);
   const { directory } = cluster.node(id);
   const copy = path.join(cluster.directory, `copy-of-${path.basename(directory)}`);
   await cluster.ask(id, 'copyData', { path: copy });
-  const refusal = await refusalOn(setup, id, directory);
+  const refusal = await refusalOn(context, id, directory);
   if (refusal?.message.includes('it is open in another process') !== true) {
     const text = `a second process on the data of ${id} ${refusal?.message ?? 'starts'}`;
-    throw new Violation('one-process-a-directory', text);
+    throw new BrokenRule('one-process-a-directory', text);
   }
   const { state } = await cluster.ask(id, 'state');
-  if (state === 'Shutdown') throw new Violation('one-process-a-directory', `${id} has stopped`);
-  await tear(setup, path.join(copy, 'raft', DATA_FILE), path.join(directory, 'raft', DATA_FILE));
-  const answer = await refusalOn(setup, id, copy);
+  if (state === 'Shutdown') throw new BrokenRule('one-process-a-directory', `${id} has stopped`);
+  await tear(context, path.join(copy, 'raft', DATA_FILE), path.join(directory, 'raft', DATA_FILE));
+  const answer = await refusalOn(context, id, copy);
   note(`a copy of ${id} ${answer === null ? 'starts' : `is refused: ${answer.message.trim()}`}`);
   await rm(copy, { recursive: true });
   await clients.progress(20);

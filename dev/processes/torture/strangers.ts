@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Violation } from './rules.ts';
-import type { Fault } from './setup.ts';
+import type { ProcessFault } from './fault-context.ts';
+import { BrokenRule } from './rules.ts';
 
 /** More than a node has room for. */
 const STRANGERS = 600;
@@ -25,7 +25,7 @@ async function crowd(address: string): Promise<Set<net.Socket>> {
 }
 
 /** Members serve on, and no node gives strangers all that they want. */
-export const strangersAtThePorts: Fault = async ({ cluster, clients }) => {
+export const strangersAtThePorts: ProcessFault = async ({ cluster, clients }) => {
   const ours = cluster.running().filter((id) => cluster.node(id).spec.kind === 'ts');
   const crowds = await Promise.all(ours.map((id) => crowd(cluster.node(id).address)));
   try {
@@ -34,7 +34,7 @@ export const strangersAtThePorts: Fault = async ({ cluster, clients }) => {
     for (const { size } of crowds) {
       if (size <= MAX_CONNECTIONS) continue;
       const text = `${size} strangers are connected to one node, at most ${MAX_CONNECTIONS}`;
-      throw new Violation('bounded-connections', text);
+      throw new BrokenRule('bounded-connections', text);
     }
   } finally {
     for (const open of crowds) for (const socket of open) socket.destroy();

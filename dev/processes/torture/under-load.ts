@@ -1,9 +1,16 @@
 import { seededRandom } from '../../../internal/random.ts';
 import { killChildren } from '../cluster/child-process.ts';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
-import { Clients } from './clients.ts';
+import { PeerClients } from './clients.ts';
+import type { FaultContext } from './fault-context.ts';
 import { checkHistory, checkLeaders, checkStates, type StateView } from './rules.ts';
-import type { Setup } from './setup.ts';
+
+/** A config with which faults hit snapshots as well. */
+export const FREQUENT_SNAPSHOTS = {
+  snapshotInterval: 400,
+  snapshotThreshold: 100,
+  trailingLogs: 50,
+};
 
 const ASK_LIMIT_MS = 3000;
 /**
@@ -27,16 +34,16 @@ async function viewsOf(cluster: ProcessCluster): Promise<StateView[]> {
   return views.filter((view) => view !== null);
 }
 
-/** Compares what clients and nodes have seen so far. @throws Violation */
-export async function checkRules(cluster: ProcessCluster, clients: Clients): Promise<void> {
+/** Compares what clients and nodes have seen so far. @throws BrokenRule */
+export async function checkRules(cluster: ProcessCluster, clients: PeerClients): Promise<void> {
   checkHistory(clients.history());
   clients.forget();
   checkLeaders(cluster.leaders);
   checkStates(await viewsOf(cluster));
 }
 
-/** Stops the clients, and waits until all nodes have the same state. @throws Violation */
-export async function settle(cluster: ProcessCluster, clients: Clients): Promise<void> {
+/** Stops the clients, and waits until all nodes have the same state. @throws BrokenRule */
+export async function settle(cluster: ProcessCluster, clients: PeerClients): Promise<void> {
   // A Go follower can keep entries that conflict with its snapshot. Then it refuses all that
   // follows until a newer snapshot comes, so there must be writes meanwhile (hashicorp/raft#697).
   await cluster.progress();
@@ -52,25 +59,23 @@ export async function settle(cluster: ProcessCluster, clients: Clients): Promise
 export interface LoadOptions {
   readonly specs: readonly NodeSpec[];
   readonly seed: number;
-  /** How many clients write and read; 6 unless told otherwise. */
-  readonly clients?: number;
 }
 
 /**
  * Starts a cluster of real processes with clients, and lets `play` harm it. What clients and nodes
  * have seen is judged at the end.
  *
- * @throws Violation when a rule of Raft is broken, Error when something else goes wrong
+ * @throws BrokenRule when a rule of Raft is broken, Error when something else goes wrong
  */
 export async function underLoad<T>(
-  { specs, seed, clients: count }: LoadOptions,
-  play: (setup: Setup) => Promise<T>,
+  { specs, seed }: LoadOptions,
+  play: (context: FaultContext) => Promise<T>,
 ): Promise<T> {
   const ready = specs.map((spec) =>
     spec.kind === 'go' ? { ...spec, transport: { ...ONE_AT_A_TIME, ...spec.transport } } : spec,
   );
   const cluster = await ProcessCluster.started(ready, true);
-  const clients = new Clients(cluster, seededRandom(seed + 1), count);
+  const clients = new PeerClients(cluster, seededRandom(seed + 1));
   let isGood = false;
   try {
     await cluster.leader();

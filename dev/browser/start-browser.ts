@@ -1,0 +1,68 @@
+import { access, constants } from 'node:fs/promises';
+import { delimiter, resolve } from 'node:path';
+import process from 'node:process';
+import puppeteer, { type LaunchOptions } from 'puppeteer-core';
+import { BROWSER, ENDPOINT_VARIABLE } from './profile.ts';
+
+const START_LIMIT_MS = 120_000;
+
+interface Executable {
+  /** Names and paths of the program on Linux and macOS, the first that starts is used. */
+  readonly commands: readonly string[];
+  readonly options: LaunchOptions;
+}
+
+const programs: Readonly<Record<typeof BROWSER, Executable>> = {
+  chromium: {
+    commands: [
+      'chromium',
+      'chromium-browser',
+      'google-chrome',
+      '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
+    ],
+    // Chromium has no sandbox for root, and then refuses to start with one.
+    options: { browser: 'chrome', args: process.getuid?.() === 0 ? ['--no-sandbox'] : [] },
+  },
+  firefox: {
+    commands: ['firefox', 'firefox-esr', '/Applications/Firefox.app/Contents/MacOS/firefox'],
+    options: { browser: 'firefox' },
+  },
+};
+
+/** Gives `null` when the browser is not installed. */
+async function findExecutable(): Promise<string | null> {
+  const { commands } = programs[BROWSER];
+  const variable = `${BROWSER.toUpperCase()}_PATH`;
+  const given = process.env[variable];
+  const folders = (process.env['PATH'] ?? '').split(delimiter);
+  const candidates = commands.flatMap((command) =>
+    folders.map((folder) => resolve(folder, command)),
+  );
+  for (const path of given === undefined ? candidates : [given]) {
+    const isExecutable = access(path, constants.X_OK).then(
+      () => true,
+      () => false,
+    );
+    if (await isExecutable) return path;
+  }
+  if (given === undefined) return null;
+  throw new Error(`${variable} is ${given}, which cannot be executed.`);
+}
+
+/** Starts the browser for a run of the test runner; it calls the result at the end. */
+export default async function startBrowser(): Promise<() => Promise<void>> {
+  const executablePath = await findExecutable();
+  if (executablePath === null) return async () => {};
+  const { options } = programs[BROWSER];
+  const browser = await puppeteer.launch({ ...options, executablePath, timeout: START_LIMIT_MS });
+  process.env[ENDPOINT_VARIABLE] = browser.wsEndpoint();
+  // Firefox serves one client at a time: from here on, the process that runs the tests.
+  await browser.disconnect();
+  return async () => {
+    const child = browser.process();
+    if (child === null || child.exitCode !== null) return;
+    const ended = new Promise((resolve) => child.once('exit', resolve));
+    child.kill();
+    await ended;
+  };
+}

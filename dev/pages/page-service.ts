@@ -1,0 +1,23 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { readText } from '../lint/source-tree.ts';
+import type { CommandOf, ServerPlacement } from '../processes/service/http-service.ts';
+import { codeBlocks } from './code-blocks.ts';
+
+/** A program that a page shows; `adapt` changes what depends on the machine, such as paths. */
+export function ofPage(
+  program: string,
+  adapt: (program: string, place: ServerPlacement) => string,
+): CommandOf {
+  return async (place) => {
+    const script = join(place.directory, `${place.name}.mjs`);
+    await writeFile(script, adapt(program, place));
+    return [script, place.name];
+  };
+}
+
+/** The blocks of a page that are in this language. */
+export function blocksOf(page: string, language: string): string[] {
+  const blocks = codeBlocks(page, readText(page));
+  return blocks.filter((block) => block.language === language).map(({ text }) => text);
+}

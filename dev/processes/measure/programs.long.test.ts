@@ -1,0 +1,15 @@
+import { afterEach, beforeAll, expect, it } from 'vitest';
+import { killChildren } from '../cluster/child-process.ts';
+import { buildFirst, runProgram } from '../cluster/program.ts';
+
+beforeAll(buildFirst);
+afterEach(killChildren);
+
+it.each([
+  ['dist/dev/processes/measure/endurance.js', ['--applies', '5000000']],
+  ['dist/dev/processes/measure/snapshot-delay.js', ['--keys', '10000']],
+])('%s holds with %j', async (program, args) => {
+  const { code, out } = await runProgram(program, args);
+  expect(out).toMatch(/^ok: /m);
+  expect(code).toBe(0);
+});

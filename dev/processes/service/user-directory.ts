@@ -1,0 +1,17 @@
+import { mkdirSync, mkdtempSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { ROOT } from '../../root.ts';
+
+/** A new directory in which a user's program finds the package, and other packages by name. */
+export function userDirectory(packages: readonly string[] = []): string {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-examples-'));
+  const modules = join(directory, 'node_modules');
+  mkdirSync(modules);
+  symlinkSync(ROOT, join(modules, 'quorate'));
+  for (const name of packages) {
+    mkdirSync(dirname(join(modules, name)), { recursive: true });
+    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+  }
+  return directory;
+}
