@@ -136,7 +136,7 @@ export class NodeState {
   refusedSnapshots: RefusedSnapshots | null = null;
   readonly addresses = new Addresses();
   /** For errors about messages, which their senders repeat. */
-  readonly limitedLog: LimitedLogger;
+  readonly limitedLogger: LimitedLogger;
   /** A leader asked this server to take over, and is being asked to confirm it. */
   transferOffer: TransferOffer | null = null;
   /** When contact resumed after a silence in which another leader may have been elected. */
@@ -147,7 +147,7 @@ export class NodeState {
     this.config = config;
     this.random = random;
     this.log = log;
-    this.limitedLog = new LimitedLogger(log);
+    this.limitedLogger = new LimitedLogger(log);
     this.currentTerm = initial.currentTerm;
     this.vote = initial.vote;
     this.terms = initial.terms;

@@ -29,7 +29,7 @@ export function validateHistory(
       : snapshotConflict(node, request);
   if (error === null) return null;
   const { id, address } = senderOf(node.self, request);
-  node.limitedLog.error(
+  node.limitedLogger.error(
     error.code,
     nowMs,
     { leader: id, 'leader-address': address, term: request.term, error },

@@ -75,7 +75,7 @@ export function compareEntries(
         'to change its cluster must be stopped, and its data removed, before it is added',
     );
     const text = 'rejecting messages of another cluster';
-    node.limitedLog.error('other entries', nowMs, { error }, text);
+    node.limitedLogger.error('other entries', nowMs, { error }, text);
     return error;
   }
   return null;

@@ -70,7 +70,12 @@ function otherClusterError(
       'address that leads from one to the other; a server that is to change its cluster must be ' +
       'stopped, and its data removed, before it is added',
   );
-  node.limitedLog.error('other cluster', nowMs, { error }, 'rejecting messages of another cluster');
+  node.limitedLogger.error(
+    'other cluster',
+    nowMs,
+    { error },
+    'rejecting messages of another cluster',
+  );
   return error;
 }
 
@@ -104,7 +109,7 @@ export function validateRequest(node: NodeState, request: RPCRequest, nowMs: num
     return validateTerm(node, term, sender.id, nowMs);
   }
   // Fault: a request with this server's own id
-  node.limitedLog.error(
+  node.limitedLogger.error(
     self.id,
     nowMs,
     { id: self.id, address: self.address, from: sender.address },
@@ -149,7 +154,7 @@ function validateReply(
   const address = node.addresses.of({ id: asked, address: configured });
   if (isForeign) return otherClusterError(node, { id, address }, header, nowMs);
   const isMember = inConfiguration(node.configurations.latest, id);
-  node.limitedLog.error(
+  node.limitedLogger.error(
     asked,
     nowMs,
     { address, expected: asked, answered: id },

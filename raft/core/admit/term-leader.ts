@@ -28,7 +28,7 @@ export function validateLeader(
   }
   // Two leaders in one term.
   const { address } = senderOf(node.self, request);
-  node.limitedLog.error(
+  node.limitedLogger.error(
     'term leader',
     nowMs,
     { term, leader: known.id, rival: id, 'rival-address': address },

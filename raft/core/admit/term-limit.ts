@@ -29,6 +29,6 @@ export function validateTerm(
       'or it is no server of this cluster',
   );
   const text = 'rejecting a message with a term that no election can have reached';
-  node.limitedLog.error(error.code, nowMs, { error }, text);
+  node.limitedLogger.error(error.code, nowMs, { error }, text);
   return error;
 }
