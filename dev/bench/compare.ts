@@ -2,16 +2,16 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import process from 'node:process';
 import { killChildren } from '../processes/cluster/child-process.ts';
-import { type ContenderName, contenders } from './contenders.ts';
-import { DISCOVERY, measureDiscovery } from './discovery.ts';
-import { roundsOf, secondsOf } from './estimate.ts';
-import { lookAtMachine } from './machine.ts';
-import { newRunner, type Runner, type Sample } from './measure.ts';
-import { DISCOVERY_FACTOR, type Plan, planOf, secondsOfRun, USAGE } from './plan.ts';
+import { type ContenderName, contenders } from './plan/contenders.ts';
+import { DISCOVERY, measureDiscovery } from './measure/discovery.ts';
+import { roundsOf, secondsOf } from './plan/estimate.ts';
+import { lookAtMachine } from './measure/machine.ts';
+import { newRunner, type Runner, type Sample } from './measure/runners.ts';
+import { DISCOVERY_FACTOR, type Plan, planOf, secondsOfRun, USAGE } from './plan/plan.ts';
 import { detailsOf, originOf, summaryOf } from './report/report.ts';
 import type { Results, RowResult } from './report/results.ts';
-import type { Row } from './rows.ts';
-import { checkSameResults } from './same-results.ts';
+import type { Row } from './plan/rows.ts';
+import { checkSameResults } from './measure/same-results.ts';
 
 const MAX_REPEATS = 3;
 

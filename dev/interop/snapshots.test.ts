@@ -2,7 +2,7 @@ import { copyFile, cp, mkdir, readdir, readFile, truncate, writeFile } from 'nod
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
-import { costOf } from '../bench/process-cost.ts';
+import { costOf } from '../bench/measure/process-cost.ts';
 import { isLong } from '../fixtures/tier.ts';
 import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';

@@ -1,8 +1,8 @@
-import type { Line } from '../processes/cluster/peer-process.ts';
-import { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { waitFor } from '../processes/cluster/wait.ts';
-import type { Contender, LogLength } from './contenders.ts';
-import type { Runner } from './measure.ts';
+import type { Line } from '../../processes/cluster/peer-process.ts';
+import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
+import type { Contender, LogLength } from '../plan/contenders.ts';
+import type { Runner } from './runners.ts';
 
 /** hashicorp's defaults: the suite's own are shorter. */
 const DEFAULT_TIMING = {

@@ -2,12 +2,12 @@ import { Socket } from 'node:dgram';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createGossip, type Gossip } from '../../gossip/index.ts';
-import type { WireOptions } from '../../gossip/messages.ts';
-import { nodeCipher } from '../../gossip/wire/node-cipher.ts';
-import { decodePacket, encodePacket } from '../../gossip/wire/packet.ts';
-import { silentLogger } from '../../internal/log/logger.ts';
-import { SimulatedGossip } from '../sim/gossip/simulated-gossip.ts';
+import { createGossip, type Gossip } from '../../../gossip/index.ts';
+import type { WireOptions } from '../../../gossip/messages.ts';
+import { nodeCipher } from '../../../gossip/wire/node-cipher.ts';
+import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { SimulatedGossip } from '../../sim/gossip/simulated-gossip.ts';
 
 /** What the row is called. */
 export const DISCOVERY = 'discovery with 10 members, and with 100 and 500 simulated ones';

@@ -1,7 +1,7 @@
 import process from 'node:process';
-import { silentLogger } from '../../internal/log/logger.ts';
-import { startReplica } from '../../replica/index.ts';
-import { type LoadResult, measureLoad } from '../processes/peer/bench.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { startReplica } from '../../../replica/index.ts';
+import { type LoadResult, measureLoad } from '../../processes/peer/bench.ts';
 
 /** What a {@link ReplicaProcess} is asked: to measure writes. */
 export interface Order {

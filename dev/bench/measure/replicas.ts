@@ -4,11 +4,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freeAddress } from '../processes/cluster/ports.ts';
-import type { Contender } from './contenders.ts';
-import type { Length, Runner } from './measure.ts';
+import { freeAddress } from '../../processes/cluster/ports.ts';
+import type { Contender } from '../plan/contenders.ts';
+import type { Length, Runner } from './runners.ts';
 import type { News, Order } from './replica-process.ts';
-import type { LoadRow } from './rows.ts';
+import type { LoadRow } from '../plan/rows.ts';
 
 const NAMES = ['a', 'b', 'c'];
 

@@ -1,13 +1,13 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
-import { waitFor } from '../processes/cluster/wait.ts';
-import type { Contender } from './contenders.ts';
-import { besideRounds, caughtUp, fill, numberIn, startCluster } from './contest.ts';
+import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
+import type { Contender } from '../plan/contenders.ts';
+import { besideRounds, caughtUp, fill, numberIn, startCluster } from './cluster.ts';
 import { failoverRunner } from './failover.ts';
 import { costOf } from './process-cost.ts';
 import { replicaRunner } from './replicas.ts';
-import type { CatchUpRow, InstallRow, LoadRow, RestartRow, Row } from './rows.ts';
+import type { CatchUpRow, InstallRow, LoadRow, RestartRow, Row } from '../plan/rows.ts';
 
 /** What one round came to. `value` is what medians and ratios are made of. */
 export interface Sample {

@@ -1,5 +1,5 @@
-import { type ContenderName, contenders } from './contenders.ts';
-import { startCluster } from './contest.ts';
+import { type ContenderName, contenders } from '../plan/contenders.ts';
+import { startCluster } from './cluster.ts';
 
 const COMMANDS = 500;
 

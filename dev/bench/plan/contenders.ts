@@ -1,4 +1,4 @@
-import type { Kind } from '../processes/cluster/peer-process.ts';
+import type { Kind } from '../../processes/cluster/peer-process.ts';
 
 /** A kind of node with a kind of store and settings. */
 export interface Contender {

@@ -1,5 +1,5 @@
 import { type ContenderName, contenders } from './contenders.ts';
-import type { Length } from './measure.ts';
+import type { Length } from '../measure/runners.ts';
 import type { Row } from './rows.ts';
 
 // What two cores of a virtual machine needed; a faster one is ready earlier.

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { DISCOVERY } from './discovery.ts';
+import { DISCOVERY } from '../measure/discovery.ts';
 import { type Effort, secondsOf } from './estimate.ts';
 import { allRows, quickRows, type Row } from './rows.ts';
 

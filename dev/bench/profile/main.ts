@@ -4,12 +4,12 @@ import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { startChild } from '../processes/cluster/child-process.ts';
-import { contenders } from './contenders.ts';
-import { newRunner, type Runner } from './measure.ts';
-import { planOf } from './plan.ts';
-import { ACTIVITIES, sharesOf } from './profile-shares.ts';
-import { rivalOf } from './report/results.ts';
+import { startChild } from '../../processes/cluster/child-process.ts';
+import { contenders } from '../plan/contenders.ts';
+import { newRunner, type Runner } from '../measure/runners.ts';
+import { planOf } from '../plan/plan.ts';
+import { ACTIVITIES, sharesOf } from './shares.ts';
+import { rivalOf } from '../report/results.ts';
 
 const MAX_REPORT_BYTES = 2 ** 28;
 

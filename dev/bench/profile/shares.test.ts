@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ACTIVITIES, sharesOf } from './profile-shares.ts';
+import { ACTIVITIES, sharesOf } from './shares.ts';
 
 it('counts each line of a report for one activity', () => {
   const report = [

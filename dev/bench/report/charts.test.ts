@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { allRows } from '../rows.ts';
+import { allRows } from '../plan/rows.ts';
 import { chartsOf } from './charts.ts';
 import { measuredOf, rowsPageOf, withMeasured } from './performance-page.ts';
 import { comparisonsOf, type RowResult } from './results.ts';

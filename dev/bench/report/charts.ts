@@ -1,6 +1,6 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
-import { type ContenderName, contenders } from '../contenders.ts';
+import { type ContenderName, contenders } from '../plan/contenders.ts';
 import { comparisonsOf, type RowResult, valuesOf } from './results.ts';
 import { median } from './statistics.ts';
 

@@ -1,5 +1,5 @@
-import { contenders } from '../contenders.ts';
-import { DISCOVERY, type DiscoveryCost } from '../discovery.ts';
+import { contenders } from '../plan/contenders.ts';
+import { DISCOVERY, type DiscoveryCost } from '../measure/discovery.ts';
 import {
   comparisonsOf,
   type Results,

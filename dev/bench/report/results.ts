@@ -1,8 +1,8 @@
-import { type ContenderName, contenders } from '../contenders.ts';
-import type { DiscoveryCost } from '../discovery.ts';
-import type { Machine } from '../machine.ts';
-import type { Sample } from '../measure.ts';
-import type { Row } from '../rows.ts';
+import { type ContenderName, contenders } from '../plan/contenders.ts';
+import type { DiscoveryCost } from '../measure/discovery.ts';
+import type { Machine } from '../measure/machine.ts';
+import type { Sample } from '../measure/runners.ts';
+import type { Row } from '../plan/rows.ts';
 import { type Interval, median, ratioOfMedians } from './statistics.ts';
 
 /** The rounds of a row, in the order in which they were made; an aborted one is not among them. */
