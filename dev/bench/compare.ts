@@ -2,16 +2,17 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import process from 'node:process';
 import { killChildren } from '../processes/cluster/child-process.ts';
-import { type ContenderName, contenders } from './plan/contenders.ts';
-import { DISCOVERY, measureDiscovery } from './measure/discovery.ts';
-import { roundsOf, secondsOf } from './plan/estimate.ts';
+import { measureDiscovery } from './measure/discovery.ts';
 import { lookAtMachine } from './measure/machine.ts';
-import { newRunner, type Runner, type Sample } from './measure/runners.ts';
-import { DISCOVERY_FACTOR, type Plan, planOf, secondsOfRun, USAGE } from './plan/plan.ts';
+import type { Runner, Sample } from './measure/round.ts';
+import { newRunner } from './measure/runners.ts';
+import { checkSameResults } from './measure/same-results.ts';
+import { type ContenderName, contenders } from './plan/contenders.ts';
+import { roundsOf, secondsOf } from './plan/estimate.ts';
+import { DISCOVERY_FACTOR, type Plan, planOf, secondsOfRun } from './plan/plan.ts';
+import { DISCOVERY, type Row } from './plan/rows.ts';
 import { detailsOf, originOf, summaryOf } from './report/report.ts';
 import type { Results, RowResult } from './report/results.ts';
-import type { Row } from './plan/rows.ts';
-import { checkSameResults } from './measure/same-results.ts';
 
 const MAX_REPEATS = 3;
 
@@ -61,14 +62,15 @@ function announce(name: string, seconds: number): void {
   console.error(`${time} ${name}: about ${length}`);
 }
 
-async function main(): Promise<void> {
-  const args = process.argv.slice(2);
-  if (args.includes('--help')) return console.log(USAGE);
+/** Measures the rows that `args` ask for, and prints their tables. */
+export async function run(args: string[]): Promise<void> {
   let plan: Plan;
   try {
     plan = planOf(args);
   } catch (error) {
-    console.error(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
+    console.error(
+      `${error instanceof Error ? error.message : String(error)}\n\nSee npm run bench -- --help`,
+    );
     process.exitCode = 2;
     return;
   }
@@ -103,5 +105,3 @@ async function main(): Promise<void> {
   const results = await report(discovery);
   console.log([originOf(results), summaryOf(results), detailsOf(results)].join('\n\n'));
 }
-
-await main();

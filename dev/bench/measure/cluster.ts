@@ -2,7 +2,7 @@ import type { Line } from '../../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import type { Contender, LogLength } from '../plan/contenders.ts';
-import type { Runner } from './runners.ts';
+import type { Runner } from './round.ts';
 
 /** hashicorp's defaults: the suite's own are shorter. */
 const DEFAULT_TIMING = {
@@ -12,6 +12,8 @@ const DEFAULT_TIMING = {
   commitTimeout: 50,
 };
 const KEEP_ALL = { trailingLogs: 2 ** 31, snapshotThreshold: 2 ** 31, snapshotInterval: 3_600_000 };
+/** The size of the `LogCache` in Consul, Nomad and Vault. */
+const GO_CACHED_ENTRIES = 512;
 const NODE_NAMES = ['a', 'b', 'c', 'd', 'e'];
 const MAX_FILLERS = 1024;
 const BYTES_IN_FLIGHT = 2 ** 22;
@@ -28,13 +30,16 @@ export function numberIn(line: Line, field: string): number {
 
 /** Starts a cluster of one kind on empty disks; its logs stay whole unless `config` says. */
 export function startCluster(
-  { kind, store, config: own }: Contender,
+  { kind, store, config: own, cachedEntries = GO_CACHED_ENTRIES }: Contender,
   nodes: number,
   config: object = {},
 ): Promise<ProcessCluster> {
   const snapshots = store === 'inmem' ? 'inmem' : 'file';
   const args = ['--store', store, '--snapshots', snapshots];
-  const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...own, ...config };
+  if (kind === 'go' && store !== 'inmem') args.push('--log-cache', String(cachedEntries));
+  // By default, Go reports each request to a follower twice.
+  const metrics = kind === 'go' ? { noLegacyTelemetry: true } : {};
+  const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...own, ...config };
   const specs = NODE_NAMES.slice(0, nodes).map((id) => ({ id, kind, args, config: all }));
   return ProcessCluster.started(specs);
 }

@@ -9,9 +9,6 @@ import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { SimulatedGossip } from '../../sim/gossip/simulated-gossip.ts';
 
-/** What the row is called. */
-export const DISCOVERY = 'discovery with 10 members, and with 100 and 500 simulated ones';
-
 const REAL_SIZE = 10;
 const SIMULATED_SIZES = [100, 500];
 const key = new Uint8Array(32);

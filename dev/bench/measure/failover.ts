@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import type { Contender } from '../plan/contenders.ts';
-import { besideRounds, startCluster } from './cluster.ts';
-import type { Runner } from './runners.ts';
 import type { FailoverRow } from '../plan/rows.ts';
+import { besideRounds, startCluster } from './cluster.ts';
+import type { Runner } from './round.ts';
 
 const CLIENTS = 3;
 const ASK_AGAIN_MS = 2;

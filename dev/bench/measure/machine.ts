@@ -3,7 +3,7 @@ import { mkdtemp, open, rm } from 'node:fs/promises';
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { median } from '../report/statistics.ts';
+import { median } from '../statistics.ts';
 
 const SYNCS = 200;
 const BLOCK_BYTES = 4096;

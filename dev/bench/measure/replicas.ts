@@ -6,9 +6,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freeAddress } from '../../processes/cluster/ports.ts';
 import type { Contender } from '../plan/contenders.ts';
-import type { Length, Runner } from './runners.ts';
-import type { News, Order } from './replica-process.ts';
+import type { Length } from '../plan/estimate.ts';
 import type { LoadRow } from '../plan/rows.ts';
+import type { News, Order } from './replica-process.ts';
+import type { Runner } from './round.ts';
 
 const NAMES = ['a', 'b', 'c'];
 

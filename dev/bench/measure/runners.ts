@@ -3,38 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import type { Contender } from '../plan/contenders.ts';
+import type { Length } from '../plan/estimate.ts';
+import type { CatchUpRow, InstallRow, LoadRow, RestartRow, Row } from '../plan/rows.ts';
 import { besideRounds, caughtUp, fill, numberIn, startCluster } from './cluster.ts';
 import { failoverRunner } from './failover.ts';
 import { costOf } from './process-cost.ts';
 import { replicaRunner } from './replicas.ts';
-import type { CatchUpRow, InstallRow, LoadRow, RestartRow, Row } from '../plan/rows.ts';
-
-/** What one round came to. `value` is what medians and ratios are made of. */
-export interface Sample {
-  /** Operations a second of a load, MiB of the leader when idle, else milliseconds. */
-  readonly value: number;
-  readonly p50Ms?: number;
-  readonly p99Ms?: number;
-  /** Processor time for one operation, of each node: the leader first. */
-  readonly cpuMicroseconds?: readonly number[];
-  readonly peakBytes?: readonly number[];
-}
-
-/** How long the rounds of a load are. */
-export interface Length {
-  readonly warmUpSeconds: number;
-  readonly seconds: number;
-  /** Without a warm-up, from the start of the processes on. */
-  readonly coldSeconds: number;
-}
-
-/** Somebody who takes part in a row, and can be asked for one round after the other. */
-export interface Runner {
-  round(): Promise<Sample>;
-  /** The ends of what its nodes have logged. */
-  logs(): string;
-  close(): Promise<void>;
-}
+import type { Runner, Sample } from './round.ts';
 
 const LONG_MS = 240_000;
 const IDLE_MS = 3000;
@@ -232,7 +207,7 @@ function alwaysNew(round: () => Promise<Sample>): Runner {
   return { round, logs: () => '', close: async () => {} };
 }
 
-/** Makes somebody ready to take part in a row. */
+/** Makes a contender ready for the rounds of a row. */
 export async function newRunner(row: Row, who: Contender, length: Length): Promise<Runner> {
   switch (row.kind) {
     case 'load':

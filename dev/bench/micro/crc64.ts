@@ -1,7 +1,3 @@
-/**
- * How fast the checksum of a snapshot is computed, on this thread: `npm run bench:crc64`. What it
- * says is no promise but a measure of this machine.
- */
 import { Crc64 } from '../../../internal/checksum/crc64.ts';
 
 const ROUNDS = 9;
@@ -17,9 +13,12 @@ function round(): number {
   return (CHUNKS * chunk.length) / 1e3 / (performance.now() - startMs);
 }
 
-round();
-const speeds = Array.from({ length: ROUNDS }, round).sort((a, b) => a - b);
-const [slowest = 0] = speeds;
-const median = speeds[Math.floor(ROUNDS / 2)] ?? 0;
-const all = `slowest ${slowest.toFixed(0)}, fastest ${(speeds.at(-1) ?? 0).toFixed(0)}`;
-console.log(`CRC-64: ${median.toFixed(0)} MB/s (median of ${ROUNDS} rounds; ${all})`);
+/** Prints how fast this thread computes the checksum of a snapshot. */
+export function run(): void {
+  round();
+  const speeds = Array.from({ length: ROUNDS }, round).sort((a, b) => a - b);
+  const [slowest = 0] = speeds;
+  const median = speeds[Math.floor(ROUNDS / 2)] ?? 0;
+  const all = `slowest ${slowest.toFixed(0)}, fastest ${(speeds.at(-1) ?? 0).toFixed(0)}`;
+  console.log(`CRC-64: ${median.toFixed(0)} MB/s (median of ${ROUNDS} rounds; ${all})`);
+}

@@ -1,11 +1,6 @@
-/**
- * What the parts of a write cost on this thread, by the entry, each for batches of 64 entries of
- * 256 B: `npm run bench:micro`. No promise, but a measure to hold a change against.
- */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import process from 'node:process';
 import { Bench } from 'tinybench';
 import { Channel } from '../../../internal/channel.ts';
 import { Decoder } from '../../../internal/msgpack/decode.ts';
@@ -91,7 +86,8 @@ function newPositions(): () => number {
   };
 }
 
-async function main(): Promise<void> {
+/** Prints what the parts of a write cost on this thread, by the entry, in batches of 64. */
+export async function run(): Promise<void> {
   const directory = await mkdtemp(path.join(tmpdir(), 'quorate-micro-'));
   const lmdb = await newLMDBStore({ path: path.join(directory, 'raft') });
   const bench = new Bench({ time: 1000, warmupTime: 300 });
@@ -117,8 +113,3 @@ async function main(): Promise<void> {
     console.log(`${name.padEnd(42)} ${perEntry(p50)} ns an entry, p99 ${perEntry(p99)}`);
   }
 }
-
-main().catch((error: unknown) => {
-  console.error(error);
-  process.exitCode = 1;
-});

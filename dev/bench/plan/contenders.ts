@@ -6,6 +6,8 @@ export interface Contender {
   readonly kind: Kind;
   readonly store: string;
   readonly config: object;
+  /** Entries in the `LogCache` of a Go node, if not as many as Go services have. */
+  readonly cachedEntries?: number;
   /** What its log holds before anything is measured. */
   readonly log?: LogLength;
   /** In each round a follower has lost its disk, and gets the log again. */
@@ -65,7 +67,14 @@ const all = {
     config: {},
     transfersFirst: true,
   },
-  walBest: { name: 'Go, raft-wal, best', kind: 'go', store: 'wal', config: BEST },
+  walBest: {
+    name: 'Go, raft-wal, best',
+    kind: 'go',
+    store: 'wal',
+    config: BEST,
+    // The usual cache is smaller than one batch of these settings.
+    cachedEntries: 8 * BEST.maxAppendEntries,
+  },
   bolt: { name: 'Go, BoltDB', kind: 'go', store: 'boltdb', config: {} },
   goInMemory: { name: 'Go, in memory', kind: 'go', store: 'inmem', config: {} },
 } as const satisfies Record<string, Contender>;

@@ -1,5 +1,4 @@
 import { type ContenderName, contenders } from './contenders.ts';
-import type { Length } from '../measure/runners.ts';
 import type { Row } from './rows.ts';
 
 // What two cores of a virtual machine needed; a faster one is ready earlier.
@@ -10,6 +9,14 @@ const CAUGHT_UP_PER_SECOND = 60_000;
 const INSTALLED_BYTES_PER_SECOND = 120e6;
 /** Its failovers take seconds, and fewer say as much. */
 const MAX_TIMES_OF_GO = 4;
+
+/** How long the rounds of a load are. */
+export interface Length {
+  readonly warmUpSeconds: number;
+  readonly seconds: number;
+  /** Without a warm-up, from the start of the processes on. */
+  readonly coldSeconds: number;
+}
 
 /** How often, and how long, rows are measured. */
 export interface Effort {

@@ -1,16 +1,6 @@
 import { parseArgs } from 'node:util';
-import { DISCOVERY } from '../measure/discovery.ts';
 import { type Effort, secondsOf } from './estimate.ts';
-import { allRows, quickRows, type Row } from './rows.ts';
-
-/** How the command is used. */
-export const USAGE = `npm run bench -- [OPTIONS]
-
-  --quick      small rows, in two minutes: shows that the harness works, measures nothing
-  --only TEXT  only rows with this text in their name, or with one of several such texts
-  --rounds N   rounds of each contender, 5 by default; up to ten times as many failovers
-  --seconds N  length of a round under load, 5 by default, 10 with processes that just started
-  --json FILE  where the figures go, by default those of a whole run to dev/bench/results/DATE.json`;
+import { allRows, DISCOVERY, quickRows, type Row } from './rows.ts';
 
 const QUICK_SECONDS = 0.5;
 /** To see that ours and Go's come to the same results. */
@@ -23,7 +13,7 @@ const DISCOVERY_SECONDS = { full: 20, quick: 2 };
 /** What a run is to do. */
 export interface Plan extends Effort {
   readonly rows: readonly Row[];
-  /** Seconds for {@link measureDiscovery}; 0 to leave it out. */
+  /** Seconds for the row of discovery; 0 to leave it out. */
   readonly discoverySeconds: number;
   readonly json: string | null;
 }

@@ -59,6 +59,9 @@ export type Row = (LoadRow | FailoverRow | CatchUpRow | RestartRow | InstallRow 
   readonly limitMs?: number;
 };
 
+/** The name of the row that measures gossip; it has no contenders. */
+export const DISCOVERY = 'discovery with 10 members, and with 100 and 500 simulated ones';
+
 type Aims = Row['aims'];
 
 const PAIR = ['ours', 'wal'] as const;

@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
 import { startChild } from '../../processes/cluster/child-process.ts';
+import type { Runner } from '../measure/round.ts';
+import { newRunner } from '../measure/runners.ts';
 import { contenders } from '../plan/contenders.ts';
-import { newRunner, type Runner } from '../measure/runners.ts';
 import { planOf } from '../plan/plan.ts';
-import { ACTIVITIES, sharesOf } from './shares.ts';
 import { rivalOf } from '../report/results.ts';
+import { ACTIVITIES, sharesOf } from './shares.ts';
 
 const MAX_REPORT_BYTES = 2 ** 28;
 
@@ -32,9 +33,8 @@ async function profileRound(runner: Runner, file: string): Promise<string> {
   return execFileSync('perf', report, { encoding: 'utf8', maxBuffer: MAX_REPORT_BYTES });
 }
 
-/** Prints what the processors do during a round of quorate, for each row of the benchmark. */
-async function main(): Promise<void> {
-  const { rows, length } = planOf(process.argv.slice(2));
+async function profileRows(args: string[]): Promise<void> {
+  const { rows, length } = planOf(args);
   const directory = await mkdtemp(path.join(tmpdir(), 'quorate-profile-'));
   console.log(`| | ${ACTIVITIES.join(' | ')} |\n|${' --- |'.repeat(1 + ACTIVITIES.length)}`);
   const runs = rows.flatMap((row) => {
@@ -57,9 +57,12 @@ async function main(): Promise<void> {
   console.log(`\nThe functions of the first row: perf report -i ${directory}/1.data`);
 }
 
-try {
-  await main();
-} catch (error) {
-  console.error(`no profile (it needs Linux and perf): ${String(error)}`);
-  process.exitCode = 1;
+/** Prints what the processors do during a round of quorate, for each row of the benchmark. */
+export async function run(args: string[]): Promise<void> {
+  try {
+    await profileRows(args);
+  } catch (error) {
+    console.error(`no profile (it needs Linux and perf): ${String(error)}`);
+    process.exitCode = 1;
+  }
 }

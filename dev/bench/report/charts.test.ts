@@ -93,6 +93,13 @@ describe('the page', () => {
     expect(() => withMeasured('no marks', measured)).toThrow('expected <!-- measured');
   });
 
+  it('shows the caveat of a run above its tables, and none for another run', () => {
+    const doubted = { ...run, caveat: 'It was\nunfair.' };
+    expect(measuredOf(doubted, [])).toBe(`> It was\n> unfair.\n\n${measuredOf(run, [])}`);
+    expect(rowsPageOf(doubted)).toMatch(/^[^|]*\n> It was\n> unfair\.\n/);
+    expect(rowsPageOf(run)).not.toContain('\n> ');
+  });
+
   it('of all rows has what each contender cost', () => {
     const page = rowsPageOf(run);
     expect(page).toContain('| quorate | 2,000 | 1 | 2 | 30, 20 | – |  |');

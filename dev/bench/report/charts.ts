@@ -1,8 +1,8 @@
 import * as Plot from '@observablehq/plot';
 import { parseHTML } from 'linkedom';
 import { type ContenderName, contenders } from '../plan/contenders.ts';
+import { median } from '../statistics.ts';
 import { comparisonsOf, type RowResult, valuesOf } from './results.ts';
-import { median } from './statistics.ts';
 
 /** A chart and the name of its file. */
 export interface Chart {

@@ -2,7 +2,7 @@ import type { Chart } from './charts.ts';
 import { detailsOf, originOf, summaryOf } from './report.ts';
 import type { Results } from './results.ts';
 
-const BEGIN = '<!-- measured: written by npm run bench:publish -->';
+const BEGIN = '<!-- measured: written by dev/bench/report/publish.ts -->';
 const END = '<!-- end of what was measured -->';
 
 /** The page with another text between its two marks. @throws Error when the marks are not there */
@@ -13,10 +13,15 @@ export function withMeasured(page: string, text: string): string {
   return `${page.slice(0, start)}${BEGIN}\n\n${text.trim()}\n\n${page.slice(end)}`;
 }
 
+function caveatOf({ caveat }: Results): string[] {
+  return caveat === undefined ? [] : [caveat.replaceAll(/^/gm, '> ')];
+}
+
 /** What docs/performance.md shows of a run. */
 export function measuredOf(results: Results, charts: readonly Chart[]): string {
   const images = charts.map(({ title, file }) => `![${title}](performance/${file})`);
   return [
+    ...caveatOf(results),
     summaryOf(results),
     'Every row, with processor time and memory, is in [all rows](performance/rows.md).',
     ...images,
@@ -28,5 +33,6 @@ export function measuredOf(results: Results, charts: readonly Chart[]): string {
 export function rowsPageOf(results: Results): string {
   const title = '# All rows of the benchmark';
   const back = '[Performance](../performance.md) says how they were measured.';
-  return `${[title, back, originOf(results), detailsOf(results)].join('\n\n').trim()}\n`;
+  const parts = [title, back, ...caveatOf(results), originOf(results), detailsOf(results)];
+  return `${parts.join('\n\n').trim()}\n`;
 }

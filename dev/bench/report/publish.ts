@@ -1,10 +1,5 @@
-/**
- * Puts the newest run in dev/bench/results into docs/performance.md, with its charts and all rows:
- * `npm run bench:publish`, or with the name of another run's file.
- */
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import process from 'node:process';
 import { chartsOf } from './charts.ts';
 import { measuredOf, rowsPageOf, withMeasured } from './performance-page.ts';
 import type { Results } from './results.ts';
@@ -22,12 +17,15 @@ async function newestRun(): Promise<string> {
   return path.join(RESULTS, newest);
 }
 
-const file = process.argv[2] ?? (await newestRun());
-const results: Results = JSON.parse(await readFile(file, 'utf8'));
-const charts = chartsOf(results.rows);
-await mkdir(CHARTS, { recursive: true });
-for (const chart of charts) await writeFile(path.join(CHARTS, chart.file), chart.svg);
-await writeFile(path.join(CHARTS, 'rows.md'), rowsPageOf(results));
-const page = await readFile(PAGE, 'utf8');
-await writeFile(PAGE, withMeasured(page, measuredOf(results, charts)));
-console.log(`${PAGE} shows ${file}, with ${charts.length} charts`);
+/** Puts the newest run, or the one in the file `named`, into the pages on performance. */
+export async function run([named]: string[]): Promise<void> {
+  const file = named ?? (await newestRun());
+  const results: Results = JSON.parse(await readFile(file, 'utf8'));
+  const charts = chartsOf(results.rows);
+  await mkdir(CHARTS, { recursive: true });
+  for (const chart of charts) await writeFile(path.join(CHARTS, chart.file), chart.svg);
+  await writeFile(path.join(CHARTS, 'rows.md'), rowsPageOf(results));
+  const page = await readFile(PAGE, 'utf8');
+  await writeFile(PAGE, withMeasured(page, measuredOf(results, charts)));
+  console.log(`${PAGE} shows ${file}, with ${charts.length} charts`);
+}

@@ -1,5 +1,7 @@
+import type { DiscoveryCost } from '../measure/discovery.ts';
 import { contenders } from '../plan/contenders.ts';
-import { DISCOVERY, type DiscoveryCost } from '../measure/discovery.ts';
+import { DISCOVERY } from '../plan/rows.ts';
+import { type Interval, median } from '../statistics.ts';
 import {
   comparisonsOf,
   type Results,
@@ -8,7 +10,6 @@ import {
   unitOf,
   valuesOf,
 } from './results.ts';
-import { type Interval, median } from './statistics.ts';
 
 const MIB = 2 ** 20;
 

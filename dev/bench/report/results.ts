@@ -1,9 +1,9 @@
-import { type ContenderName, contenders } from '../plan/contenders.ts';
 import type { DiscoveryCost } from '../measure/discovery.ts';
 import type { Machine } from '../measure/machine.ts';
-import type { Sample } from '../measure/runners.ts';
+import type { Sample } from '../measure/round.ts';
+import { type ContenderName, contenders } from '../plan/contenders.ts';
 import type { Row } from '../plan/rows.ts';
-import { type Interval, median, ratioOfMedians } from './statistics.ts';
+import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 
 /** The rounds of a row, in the order in which they were made; an aborted one is not among them. */
 export interface RowResult {
@@ -18,6 +18,8 @@ export interface Results {
   readonly date: string;
   readonly command: string;
   readonly machine: Machine;
+  /** What was later found to be wrong with the run. The pages show it above their tables. */
+  readonly caveat?: string;
   readonly rows: readonly RowResult[];
   /** Runs before 2026-12-20 have none, nor have those without that row. */
   readonly discovery?: readonly DiscoveryCost[];

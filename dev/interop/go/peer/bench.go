@@ -51,13 +51,18 @@ func closedLoop(clients int, limit time.Duration, act func() error) ([]float64, 
 		group.Add(1)
 		go func() {
 			defer group.Done()
-			for start := time.Now(); start.Before(end); start = time.Now() {
-				if failures[client] = act(); failures[client] != nil {
-					return
+			// The shared slices are written once: clients would contend for their cache lines.
+			var own []float64
+			for start := time.Now(); start.Before(end); {
+				if err := act(); err != nil {
+					failures[client] = err
+					break
 				}
-				ms := float64(time.Since(start)) / float64(time.Millisecond)
-				times[client] = append(times[client], ms)
+				now := time.Now()
+				own = append(own, float64(now.Sub(start))/float64(time.Millisecond))
+				start = now
 			}
+			times[client] = own
 		}()
 	}
 	group.Wait()

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
+	"go.etcd.io/bbolt"
 )
 
 const snapshotsRetained = 2
@@ -53,9 +54,19 @@ func openStore(kind, dir string, newTimes bool) (store, error) {
 	case "boltdb":
 		return raftboltdb.New(raftboltdb.Options{
 			Path: dir + ".bolt", MsgpackUseNewTimeFormat: newTimes,
+			// As in Vault: the freelist is rebuilt at the start, not written with each commit.
+			BoltOptions: &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType},
 		})
 	}
 	return nil, fmt.Errorf("--store must be boltdb, inmem or wal, got %q", kind)
+}
+
+// cached puts a LogCache before a store. The cache passes IsMonotonic on, which raft-wal needs.
+func cached(entries int, logs raft.LogStore) (raft.LogStore, error) {
+	if entries == 0 {
+		return logs, nil
+	}
+	return raft.NewLogCache(entries, logs)
 }
 
 func openSnapshots(kind, dir string, logger hclog.Logger) (raft.SnapshotStore, error) {
@@ -167,7 +178,11 @@ func startNode(o *options) (*node, error) {
 	if t.Gzip {
 		transport = newCompressing(n.transport)
 	}
-	n.raft, err = raft.NewRaft(config, fsm, n.store, n.store, snapshots, transport)
+	logs, err := cached(o.logCache, n.store)
+	if err != nil {
+		return nil, err
+	}
+	n.raft, err = raft.NewRaft(config, fsm, logs, n.store, snapshots, transport)
 	return n, err
 }
 

@@ -16,6 +16,7 @@ type options struct {
 	id, bind, advertise, peersJSON, data string
 	store, snapshots, fsm, logLevel      string
 	config, transport                    string
+	logCache                             int
 	observe                              bool
 }
 
@@ -28,6 +29,7 @@ func parseOptions(arguments []string) (*options, error) {
 	flags.StringVar(&o.peersJSON, "peers-json", "", "recover with the configuration in this file")
 	flags.StringVar(&o.data, "data", "", "directory for log, stable store and snapshots")
 	flags.StringVar(&o.store, "store", "boltdb", "boltdb, inmem or wal")
+	flags.IntVar(&o.logCache, "log-cache", 0, "entries in a LogCache before the store; 0 for none")
 	flags.StringVar(&o.snapshots, "snapshots", "file", "file, inmem or discard")
 	flags.StringVar(&o.config, "config", "{}", "fields of Config, in camelCase")
 	flags.StringVar(&o.transport, "transport", "{}", "fields of the transport, in camelCase")
