@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { GENEROUS_MS } from '../dev/fixtures/machine.ts';
 import { needs } from '../dev/fixtures/needs.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { parseAddress } from './core/address.ts';
@@ -17,12 +18,12 @@ async function start(options: Partial<GossipOptions> & { name: string }): Promis
     profile: 'local',
     logger: silentLogger,
     ...options,
-    // Fast, but a busy machine must not look like a dead member.
+    // Fast, but a suspect has minutes to refute: a busy machine must not look like a dead member.
     config: {
       probeInterval: 200,
       probeTimeout: 100,
       gossipInterval: 20,
-      suspicionMult: 10,
+      suspicionMult: 1000,
       ...options.config,
     },
   });
@@ -81,16 +82,20 @@ describe('createGossip', () => {
   it('tells a member that leaves from one that fails', async () => {
     const a = await start({ name: 'a' });
     const b = await start({ name: 'b', seeds: [a.address] });
-    const c = await start({ name: 'c', seeds: [a.address] });
-    await Promise.all([told(a, 'new_peer'), told(b, 'new_peer'), told(c, 'new_peer')]);
+    await Promise.all([told(a, 'new_peer'), told(b, 'new_peer')]);
     const left = told(a, 'peer_left');
     await b.leave();
     await b.close();
     expect(await left).toBe('b');
-    const failed = told(a, 'peer_failed');
-    await c.close();
-    expect(await failed).toBe('c');
-    expect(a.members().map(({ status }) => status)).toEqual(['alive', 'left', 'failed']);
+    expect(a.members().map(({ status }) => status)).toEqual(['alive', 'left']);
+
+    const c = await start({ name: 'c', config: { suspicionMult: 1 } });
+    const failed = told(c, 'peer_failed');
+    const d = await start({ name: 'd', seeds: [c.address] });
+    await told(c, 'new_peer');
+    await d.close();
+    expect(await failed).toBe('d');
+    await expect.poll(() => c.members().map(({ status }) => status)).toEqual(['alive', 'failed']);
   });
 
   it('changes the key while it runs', async () => {
@@ -130,7 +135,7 @@ describe('createGossip', () => {
     const answer = await new StreamClient(wire).request(
       { addr: parseAddress(host), port },
       { kind: 'pushPull', join: false, nodes: [], userState: new Uint8Array(0) },
-      60_000,
+      GENEROUS_MS,
     );
     const [self] = answer.kind === 'pushPull' ? answer.nodes : [];
     expect(self?.incarnation).toBeGreaterThanOrEqual(startedS);

@@ -3,7 +3,8 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { freeAddress } from '../dev/processes/cluster/ports.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { newMux } from '../transport/stream/mux.ts';
@@ -18,16 +19,8 @@ beforeEach(async () => {
   directory = await temporaryDirectory(onTestFinished);
 });
 
-/** Ports that were free a moment ago. */
 async function freePeers(...ids: string[]): Promise<Record<string, string>> {
-  const servers = ids.map(() => net.createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => new Promise((done) => server.once('listening', done))));
-  const ports = servers.map((server) => {
-    const address = server.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
-  });
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return Object.fromEntries(ids.map((id, i) => [id, `127.0.0.1:${ports[i]}`]));
+  return Object.fromEntries(await Promise.all(ids.map(async (id) => [id, await freeAddress()])));
 }
 
 function start(id: string, peers: Record<string, string>, map: ReplicatedMap<string, number>) {
@@ -44,20 +37,22 @@ describe('three replicas on disks and sockets', () => {
       Promise.all(ids.map((id, i) => start(id, peers, maps[i] ?? replicatedMap<string, number>())));
     let replicas = await open();
     for (const [i, replica] of replicas.entries()) {
-      expect(await replica.apply({ set: ['visits', i] })).toBe(i === 0 ? undefined : i - 1);
+      expect(await replica.apply({ set: ['visits', i] }, GENEROUS_MS)).toBe(
+        i === 0 ? undefined : i - 1,
+      );
       expect(maps[i]?.get('visits')).toBe(i);
     }
     for (const [i, replica] of replicas.entries()) {
-      await replica.sync();
+      await replica.sync(GENEROUS_MS);
       expect(maps[i]?.get('visits')).toBe(2);
       // On a busy machine an election may be under way.
       const healthy = { id: ids[i], live: true, waitsFor: null };
-      await expect.poll(() => replica.status(), { timeout: 10_000 }).toMatchObject(healthy);
+      await expect.poll(() => replica.status()).toMatchObject(healthy);
     }
     await Promise.all(replicas.map((replica) => replica.close()));
     expect(await Promise.all(replicas.map(({ stopped }) => stopped))).toEqual([null, null, null]);
     replicas = await open();
-    await replicas[0]?.sync();
+    await replicas[0]?.sync(GENEROUS_MS);
     expect(maps[0]?.get('visits')).toBe(2);
     await Promise.all(replicas.map((replica) => replica.close()));
   });
@@ -79,7 +74,7 @@ describe('startReplica', () => {
         }),
       ),
     );
-    for (const replica of replicas) await replica.apply({ set: ['secret', 1] });
+    for (const replica of replicas) await replica.apply({ set: ['secret', 1] }, GENEROUS_MS);
 
     const other = await TestAuthority.create('strangers');
     const stranger = { ...(await other.member()), ca: authority.pem };
@@ -89,7 +84,7 @@ describe('startReplica', () => {
     ]) {
       const layer = newMux(port).layer(PROTOCOL_HEADER);
       const client = new PeerClient({ layer, clock: systemClock, maxFrameBytes: 1000 });
-      const asking = client.call(peers['a'] ?? '', RequestKind.Hello, { process: '' }, 5000);
+      const asking = client.call(peers['a'] ?? '', RequestKind.Hello, { process: '' }, GENEROUS_MS);
       await expect(asking).rejects.toThrow('without an answer');
       await client.close();
       await layer.close();

@@ -1,5 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
+import { GENEROUS_MS } from '../dev/fixtures/machine.ts';
 import { needs } from '../dev/fixtures/needs.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { supportsClose } from '../raft/ports/transport.ts';
@@ -15,9 +16,6 @@ import type { StreamLayer } from './stream/stream-layer.ts';
 import { newTCPTransport, newTCPTransportWithConfig } from './stream/tcp-stream-layer.ts';
 import { newTLSTransport, type TLSCredentials } from './stream/tls-stream-layer.ts';
 
-/** No case waits for it to pass. */
-const TIMEOUT_MS = 60_000;
-
 async function close({ caller, server }: TransportPair): Promise<void> {
   for (const end of [caller, server]) if (supportsClose(end)) await end.close();
 }
@@ -30,8 +28,8 @@ function hold(factory: TransportFactory): void {
 describe('InmemTransport', () => {
   hold({
     open() {
-      const [, caller] = newInmemTransportWithTimeout('', TIMEOUT_MS);
-      const [address, server] = newInmemTransportWithTimeout('', TIMEOUT_MS);
+      const [, caller] = newInmemTransportWithTimeout('', GENEROUS_MS);
+      const [address, server] = newInmemTransportWithTimeout('', GENEROUS_MS);
       caller.connect(address, server);
       return { caller, server };
     },
@@ -43,8 +41,8 @@ describe.each(['127.0.0.1:0', '[::1]:0'])('NetworkTransport over TCP on %s', (ad
   if (address.startsWith('[')) beforeEach((context) => needs(context, 'IPv6'));
   hold({
     async open() {
-      const caller = await newTCPTransport(address, null, 3, TIMEOUT_MS, silentLogger);
-      const server = await newTCPTransport(address, null, 3, TIMEOUT_MS, silentLogger);
+      const caller = await newTCPTransport(address, null, 3, GENEROUS_MS, silentLogger);
+      const server = await newTCPTransport(address, null, 3, GENEROUS_MS, silentLogger);
       return { caller, server };
     },
     close,
@@ -55,7 +53,7 @@ describe('NetworkTransport with an address provider, many in flight, and the new
   let lookUps = 0;
   hold({
     async open() {
-      const config = { maxPool: 3, timeout: TIMEOUT_MS, logger: silentLogger };
+      const config = { maxPool: 3, timeout: GENEROUS_MS, logger: silentLogger };
       const server = await newTCPTransportWithConfig('127.0.0.1:0', null, config);
       const caller = await newTCPTransportWithConfig('127.0.0.1:0', null, {
         ...config,
@@ -85,7 +83,7 @@ describe('NetworkTransport over TLS', () => {
       const open = () =>
         newTLSTransport('127.0.0.1:0', null, credentials, {
           maxPool: 3,
-          timeout: TIMEOUT_MS,
+          timeout: GENEROUS_MS,
           logger: silentLogger,
         });
       return { caller: await open(), server: await open() };
@@ -105,7 +103,7 @@ describe.each([256, 65_536])(
         serving.connect(port1);
         await calling.connect(port2, { maxPayloadBytes }).opened;
         const transportOver = (layer: StreamLayer) =>
-          newNetworkTransport(layer, 3, TIMEOUT_MS, silentLogger);
+          newNetworkTransport(layer, 3, GENEROUS_MS, silentLogger);
         return { caller: transportOver(calling), server: transportOver(serving) };
       },
       close,

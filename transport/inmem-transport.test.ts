@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { GENEROUS_MS } from '../dev/fixtures/machine.ts';
 import { VirtualTime } from '../dev/fixtures/runtime.ts';
 import { seededRandom } from '../internal/random.ts';
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
@@ -28,7 +29,7 @@ import {
 const request = new AppendEntriesRequest({ term: 10, prevLogEntry: 100 });
 const response = new AppendEntriesResponse({ term: 4, lastLog: 90, success: true });
 
-function newPair(timeout = 5000, consumerCapacity = 16): [InmemTransport, InmemTransport] {
+function newPair(timeout = GENEROUS_MS, consumerCapacity = 16): [InmemTransport, InmemTransport] {
   const [, caller] = newInmemTransportWithTimeout('', timeout);
   const [address, server] = newInmemTransportWithTimeout('', timeout, { consumerCapacity });
   caller.connect(address, server);

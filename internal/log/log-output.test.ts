@@ -21,6 +21,10 @@ const writers = {
     const log = (text) => logger.info({}, text);`,
 };
 
+/** Slows the clock: a process waits only half a second for a reader of its last lines. */
+const PATIENT = `const [nowMs, now] = [performance.now(), performance.now.bind(performance)];
+  performance.now = () => nowMs + (now() - nowMs) / 100;`;
+
 /** A program that logs more than a pipe and the memory for lines hold, and then says `alive`. */
 function programOf(end: string, writer: keyof typeof writers = 'output'): Promise<string> {
   return bundleProgram(`${writers[writer]}
@@ -47,7 +51,7 @@ describe('standard error that nobody reads', () => {
   ] as const)(
     'does not stop the process, and its last lines come out at %s',
     async (end, writer) => {
-      const child = start(await programOf(end, writer), 'pipe');
+      const child = start(await programOf(PATIENT + end, writer), 'pipe');
       expect(await firstLineOf(child)).toBe('alive\n');
       let log = '';
       child.stderr?.on('data', (bytes) => {
@@ -64,7 +68,7 @@ describe('standard error that nobody reads', () => {
   it('may be a pipe of a shell', async (context) => {
     needs(context, 'sh');
     const script = '"$0" "$1" 2>&1 >/dev/null | { sleep 0.2; tail -n 1; }';
-    const program = await programOf('process.exit()');
+    const program = await programOf(`${PATIENT} process.exit()`);
     const child = spawn('sh', ['-c', script, process.execPath, program]);
     children.push(child);
     child.stdin.write('end');

@@ -1,5 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
+import { seeds } from '../../dev/fixtures/tier.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { newDeferred } from '../../internal/deferred.ts';
@@ -45,7 +46,7 @@ function working(seed: number) {
 }
 
 it('a job runs on one replica at a time, and goes on elsewhere', async () => {
-  for (let seed = 1; seed <= 2; seed += 1) {
+  for (const seed of seeds(1)) {
     const { replicas, jobs, active } = working(seed);
     replicas.start();
     await replicas.allReady();

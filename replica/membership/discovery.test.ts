@@ -23,7 +23,5 @@ it('lets a member speak for no replica but itself', async () => {
   const seeds = [stranger.address];
   const discovery = await GossipDiscovery.open('a', 'a:1', { ...options, seeds });
   onTestFinished(() => discovery.close());
-  await expect
-    .poll(() => [...discovery.others()], { timeout: 10_000 })
-    .toEqual([['x', 'stranger:1']]);
+  await expect.poll(() => [...discovery.others()]).toEqual([['x', 'stranger:1']]);
 });

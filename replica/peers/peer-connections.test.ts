@@ -1,6 +1,7 @@
 import net from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { receivedError } from '../../internal/raft-error.ts';
@@ -75,7 +76,7 @@ async function open(handle: RequestHandler) {
   const client = new PeerClient(options);
   ends.push(server, client);
   const socket = () => net.connect(Number(layer.addr().split(':')[1]), '127.0.0.1');
-  const call = (body: unknown, timeoutMs = 5000) =>
+  const call = (body: unknown, timeoutMs = GENEROUS_MS) =>
     client.call(layer.addr(), RequestKind.Hello, body, timeoutMs);
   return { call, client, layer, mux, socket, warnings };
 }
@@ -123,11 +124,11 @@ describe('requests between replicas', () => {
     const raft = newNetworkTransport(
       await newTCPStreamLayer('127.0.0.1:0', null),
       1,
-      1000,
+      GENEROUS_MS,
       silentLogger,
     );
     ends.push(raft);
-    const calling = client.call(raft.localAddr(), RequestKind.Hello, null, 5000);
+    const calling = client.call(raft.localAddr(), RequestKind.Hello, null, GENEROUS_MS);
     await expect(calling).rejects.toThrow(/without an answer. Is it a Go server/);
   });
 

@@ -230,12 +230,13 @@ describe('FileSnapshotStore', () => {
     expect(most - before).toBeLessThan(8 * 1024 * 1024);
     await sink.close();
     let turns = 0;
-    const turning = setInterval(() => {
+    let turning = setImmediate(function turn() {
       turns += 1;
-    }, 1);
+      turning = setImmediate(turn);
+    });
     const { reader } = await store.open(sink.id());
-    clearInterval(turning);
-    expect(turns).toBeGreaterThan(2);
+    clearImmediate(turning);
+    expect(turns).toBeGreaterThan(16);
     let bytes = 0;
     for await (const part of reader) bytes += part.length;
     expect(bytes).toBe(64 * 1024 * 1024);

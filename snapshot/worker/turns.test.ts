@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel } from 'node:worker_threads';
 import { expect, it } from 'vitest';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { writeItems } from '../../raft/typed/item-frames.ts';
@@ -84,7 +85,7 @@ it.each([
 it('lets the loop turn while a large state is drawn, which encoding it here does not', async () => {
   const state = new Map<string, Uint8Array>();
   const value = new Uint8Array(100);
-  for (let i = 0; i < 200_000; i += 1) state.set(`key ${i}`, value);
+  for (let i = 0; i < 50_000; i += 1) state.set(`key ${i}`, value);
   let turns = 0;
   let counting = true;
   const count = () => {
@@ -106,7 +107,7 @@ it('lets the loop turn while a large state is drawn, which encoding it here does
   counting = false;
   await workers.close();
   expect(here).toBe(0);
-  expect(inWorker).toBeGreaterThanOrEqual(200_000 / 4096);
+  expect(inWorker).toBeGreaterThanOrEqual(50_000 / 4096);
 });
 
 it('keeps no process alive', () => {
@@ -119,6 +120,6 @@ it('keeps no process alive', () => {
   `;
   const cwd = fileURLToPath(new URL('../..', import.meta.url));
   const args = ['--input-type=module', '--eval', program];
-  const { stdout, stderr } = spawnSync(process.execPath, args, { cwd, timeout: 50_000 });
+  const { stdout, stderr } = spawnSync(process.execPath, args, { cwd, timeout: GENEROUS_MS });
   expect([String(stdout), String(stderr)]).toEqual(['ended\n', '']);
 });

@@ -2,6 +2,7 @@ import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { until } from '../../dev/fixtures/machine.ts';
 import { typedFSM } from '../../index.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
@@ -212,11 +213,12 @@ it('gives the loop a turn after each slice of applied items', async () => {
 describe('a pool of workers', () => {
   it('says that it is closed, and fails what is under way', async () => {
     const store = newInmemSnapshotStore();
+    let drawn = 0;
     const source = function* () {
-      for (;;) yield 1;
+      for (; ; drawn += 1) yield 1;
     };
     const running = codeOf(take(store, source()));
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(() => drawn > 0);
     await workers.close();
     expect(await running).toBe('ERR_SNAPSHOT_WORKER');
     expect(await codeOf(take(store, [1]))).toBe('ERR_SNAPSHOT_WORKER');

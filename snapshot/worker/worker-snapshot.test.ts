@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { until } from '../../dev/fixtures/machine.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError, receivedError } from '../../internal/raft-error.ts';
@@ -184,12 +185,13 @@ describe.each([
 describe('a file store', () => {
   it('stops the worker when its sink is cancelled', async () => {
     const sink = await begin(await fileStore());
+    let drawn = 0;
     const source = function* () {
-      for (;;) yield new Uint8Array(1000);
+      for (; ; drawn += 1) yield new Uint8Array(1000);
     };
     const persisted = workerSnapshot({ source: source(), workers }).persist(sink);
     const code = codeOf(Promise.resolve(persisted));
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await until(() => drawn > 0);
     await sink.cancel();
     expect(await code).toBe('ERR_SNAPSHOT_CANCELLED');
     expect((await readdir(join(base, 'snapshots'))).join()).not.toContain(sink.id());

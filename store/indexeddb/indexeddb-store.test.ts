@@ -87,7 +87,7 @@ describe('a store that is open elsewhere', () => {
   it('is refused, with the place where it is open', async () => {
     const first = await open();
     const second = open();
-    await vi.waitFor(() => expect(AbortSignal.timeout).toHaveBeenCalledTimes(2));
+    await expect.poll(() => AbortSignal.timeout).toHaveBeenCalledTimes(2);
     timeout.abort();
     await expect(second).rejects.toEqual(
       coded('ERR_STORE_LOCKED', /another tab or worker .*: https:..example.org.game since 2/),
@@ -99,7 +99,7 @@ describe('a store that is open elsewhere', () => {
   it('is opened once the other tab has ended, as after a reload', async () => {
     await open();
     const second = open();
-    await vi.waitFor(() => expect(AbortSignal.timeout).toHaveBeenCalledTimes(2));
+    await expect.poll(() => AbortSignal.timeout).toHaveBeenCalledTimes(2);
     locks.endTabs();
     await (await second).close();
   });

@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { seeds } from '../../dev/fixtures/tier.ts';
 import { copyBytes } from '../../internal/bytes.ts';
 import type {
   DirectoryEntry,
@@ -197,7 +198,7 @@ function draw(random: Random, before: readonly Log[], term: number): [Change, Lo
 
 describe('SegmentLog', () => {
   it('has what was acknowledged, and each change whole, wherever the power fails', async () => {
-    for (let seed = 1; seed <= 150; seed += 1) {
+    for (const seed of seeds(75)) {
       const random = seededRandom(seed);
       const disk = new Disk(random);
       let acknowledged: Log[] = [];

@@ -34,15 +34,6 @@ async function logBytes(): Promise<number> {
   return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0);
 }
 
-/** Files go once no read uses them, soon after the deletion. */
-async function untilBelow(limitBytes: number): Promise<number> {
-  for (const untilMs = performance.now() + 20_000; performance.now() < untilMs; ) {
-    if ((await logBytes()) < limitBytes) break;
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
-  return logBytes();
-}
-
 async function flood(store: WALStore, count: number, size: number): Promise<void> {
   for (let i = 0; i < count; i += 1) await store.storeLog(logOf(store.lastIndex() + 1, 1, size));
 }
@@ -54,7 +45,8 @@ it('a log shrinks to what is left of it, and a segment', async () => {
   await flood(store, 10, 1000);
   expect(await logBytes()).toBeGreaterThan(17_000_000);
   await store.deleteRange(1, 105);
-  expect(await untilBelow(LEFT_BYTES)).toBeLessThan(LEFT_BYTES);
+  // Files go once no read uses them, soon after the deletion.
+  await expect.poll(logBytes).toBeLessThan(LEFT_BYTES);
   await store.close();
   const again = await newWALStore({ path, segmentBytes: SEGMENT_BYTES });
   expect([again.firstIndex(), again.lastIndex()]).toEqual([106, 111]);
@@ -69,7 +61,7 @@ it('a log of two entries shrinks to two files when they are in different ones', 
   for (let round = 0; round < 3; round += 1) {
     await flood(store, 10, 100_000);
     await store.deleteRange(1, store.lastIndex() - 2);
-    expect(await untilBelow(LEFT_BYTES)).toBeLessThan(LEFT_BYTES);
+    await expect.poll(logBytes).toBeLessThan(LEFT_BYTES);
   }
   await store.close();
 });
@@ -98,7 +90,7 @@ it('a node gives back the space of many writes when it has taken a snapshot', as
   }
   expect(await logBytes()).toBeGreaterThan(10_000_000);
   await raft.snapshot();
-  expect(await untilBelow(LEFT_BYTES)).toBeLessThan(LEFT_BYTES);
+  await expect.poll(logBytes).toBeLessThan(LEFT_BYTES);
   expect(store.lastIndex() - store.firstIndex()).toBe(8);
   await raft.shutdown();
   await store.close();

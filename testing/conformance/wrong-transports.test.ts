@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import {
@@ -62,8 +63,8 @@ afterEach(async () => {
 });
 
 function open(wrong: Wrong): TransportPair {
-  const [, caller] = newInmemTransportWithTimeout('', 5000);
-  const [address, server] = newInmemTransportWithTimeout('', 5000);
+  const [, caller] = newInmemTransportWithTimeout('', GENEROUS_MS);
+  const [address, server] = newInmemTransportWithTimeout('', GENEROUS_MS);
   opened.push(caller, server);
   caller.connect(address, server);
   const change = wrong(caller, server);

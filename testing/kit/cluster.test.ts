@@ -27,10 +27,18 @@ function commandsOf(cluster: Cluster, at: number): string[] {
 }
 
 describe('a cluster', () => {
-  it('elects a leader and replicates, on real time, and leaves no directory behind', async () => {
-    const cluster = await makeCluster(3);
-    expect(cluster.dirs).toHaveLength(3);
-    expect(cluster.dirs.every(existsSync)).toBe(true);
+  // Of three nodes, a busy machine could depose the leader.
+  it('runs on real time by default, and leaves no directory behind', async () => {
+    const cluster = await makeCluster(1);
+    expect(cluster.dirs.map(existsSync)).toEqual([true]);
+    expect(await (await cluster.leader()).apply(utf8('x'))).toBe(1);
+    await cluster.waitForReplication(1);
+    await cluster.close();
+    expect(cluster.dirs.map(existsSync)).toEqual([false]);
+  });
+
+  it('elects a leader and replicates', async () => {
+    const cluster = await makeCluster(3, virtual());
     const leader = await cluster.leader();
     expect(await leader.apply(utf8('x'), 1000)).toBe(1);
     await cluster.waitForReplication(1);
@@ -40,7 +48,6 @@ describe('a cluster', () => {
     await leader.snapshot();
     expect(await cluster.snaps[cluster.indexOf(leader)]?.list()).toHaveLength(1);
     await cluster.close();
-    expect(cluster.dirs.some(existsSync)).toBe(false);
     expect(cluster.rafts.map((raft) => raft.state())).toEqual([3, 3, 3]);
     await cluster.close();
   });

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
 import { Receiver } from '../../dev/fixtures/stream.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { isRefusal, type StreamConnection, type StreamLayer } from '../stream/stream-layer.ts';
@@ -31,7 +32,7 @@ async function newPair(channels: readonly ChannelLike[] = Object.values(new Mess
 
 /** Sends a question from one layer to the other, and the answer back, both to their end. */
 async function exchange(from: StreamLayer, to: StreamLayer): Promise<void> {
-  const asking = await from.dial(to.addr(), 5000);
+  const asking = await from.dial(to.addr(), GENEROUS_MS);
   const answering = await to.accept();
   const [question, answer] = [new Receiver(answering), new Receiver(asking)];
   asking.write(utf8(`${from.addr()} asks`));
@@ -90,7 +91,7 @@ describe('each side can dial the other over', () => {
     const layer = newLayer('main');
     const link = layer.connect(worker);
     expect(await link.opened).toBe('worker');
-    const stream = await layer.dial('worker', 5000);
+    const stream = await layer.dial('worker', GENEROUS_MS);
     const echo = new Receiver(stream);
     stream.write(utf8('hello'));
     stream.endWriting?.();
@@ -125,10 +126,10 @@ describe('a layer with several ways', () => {
 
   it('says that a page has no channel, not that its name is no address', async () => {
     const server = newLayer('server', await newTCPStreamLayer('127.0.0.1:0', null));
-    await expect(server.dial('page', 5000)).rejects.toThrow(
+    await expect(server.dial('page', GENEROUS_MS)).rejects.toThrow(
       'dial page: there is no channel to this address',
     );
-    await expect(server.dial('127.0.0.1:1', 5000)).rejects.toThrow('ECONNREFUSED');
+    await expect(server.dial('127.0.0.1:1', GENEROUS_MS)).rejects.toThrow('ECONNREFUSED');
   });
 
   it('uses the newest of several channels, and an older one when that is closed', async () => {
@@ -139,7 +140,7 @@ describe('a layer with several ways', () => {
     links[0].close();
     await exchange(a, b);
     newer.close();
-    await expect(a.dial('b', 5000)).rejects.toMatchObject({ code: 'ERR_DIAL' });
+    await expect(a.dial('b', GENEROUS_MS)).rejects.toMatchObject({ code: 'ERR_DIAL' });
   });
 
   it('tells the listeners of a BroadcastChannel apart', async () => {
@@ -165,7 +166,7 @@ class LosingChannel extends BroadcastChannel {
 /** Dials until the greetings have arrived. */
 async function dialSoon(layer: StreamLayer, address: string): Promise<StreamConnection> {
   for (;;) {
-    const stream = await layer.dial(address, 5000).catch(() => null);
+    const stream = await layer.dial(address, GENEROUS_MS).catch(() => null);
     if (stream !== null) return stream;
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -178,7 +179,7 @@ it('two listeners of a BroadcastChannel meet again after a lost message', async 
   c.connect(new BroadcastChannel('lossy'));
   const kept = await dialSoon(c, 'b');
   channel.loses = 1;
-  const dials = [a.dial('b', 5000), a.dial('b', 5000)];
+  const dials = [a.dial('b', GENEROUS_MS), a.dial('b', GENEROUS_MS)];
   for (const dial of dials)
     await expect(dial).rejects.toThrow(/dial b: .*expected number 1, got 2/);
   const again = await dialSoon(a, 'b');
@@ -194,7 +195,7 @@ describe('a dial', () => {
   it('is refused when the other side has closed its layer', async () => {
     const { a, b } = await newPair();
     await b.close();
-    const error = await a.dial('b', 5000).catch((thrown) => thrown);
+    const error = await a.dial('b', GENEROUS_MS).catch((thrown) => thrown);
     expect(error).toMatchObject({ code: 'ERR_DIAL' });
     expect(error.message).toBe('dial b: connection refused: the other side listens no more');
     expect(isRefusal(error)).toBe(true);
@@ -202,10 +203,10 @@ describe('a dial', () => {
 
   it('is refused while an older connection keeps the channel open', async () => {
     const { a, b, links } = await newPair();
-    const stream = await a.dial('b', 5000);
+    const stream = await a.dial('b', GENEROUS_MS);
     const accepted = await b.accept();
     await b.close();
-    expect(isRefusal(await a.dial('b', 5000).catch((thrown) => thrown))).toBe(true);
+    expect(isRefusal(await a.dial('b', GENEROUS_MS).catch((thrown) => thrown))).toBe(true);
     accepted.destroy();
     expect(await new Receiver(stream).text).toBe('');
     await links[1].closed;
@@ -216,16 +217,18 @@ describe('a dial', () => {
     const { a, links } = await newPair([socket, accepted]);
     Reflect.get(accepted, 'terminate').call(accepted);
     await links[0].closed;
-    const error = await a.dial('b', 5000).catch((thrown) => thrown);
+    const error = await a.dial('b', GENEROUS_MS).catch((thrown) => thrown);
     expect(error.message).toBe('dial b: the channel was closed');
     expect(isRefusal(error)).toBe(false);
   });
 
   it('fails without a channel, after its time limit, and when it is aborted', async () => {
     const { a } = await newPair();
-    await expect(a.dial('c', 5000)).rejects.toThrow('dial c: there is no channel to this address');
+    await expect(a.dial('c', GENEROUS_MS)).rejects.toThrow(
+      'dial c: there is no channel to this address',
+    );
     // The event loop is not reached before the answer would come.
-    await expect(a.dial('b', 5000, AbortSignal.abort())).rejects.toThrow(
+    await expect(a.dial('b', GENEROUS_MS, AbortSignal.abort())).rejects.toThrow(
       'dial b: operation was canceled',
     );
   });

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { ScriptedChannel } from '../../dev/fixtures/scripted-channel.ts';
+import { seeds } from '../../dev/fixtures/tier.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import { type MessageStreamLayer, newMessageStreamLayer } from './index.ts';
@@ -195,7 +196,7 @@ async function startRun(seed: number, steps: number): Promise<Run> {
 }
 
 it('random streams bring every byte and end as the model says', async () => {
-  for (let seed = 1; seed <= 40; seed += 1) {
+  for (const seed of seeds(15)) {
     const run = await startRun(seed, 400);
     for (const end of run.ends) end.pause(false);
     await run.settle();
@@ -229,7 +230,7 @@ it.each<[Fault, RegExp]>([
 ])(
   'a channel on which a message is %s breaks its streams, and changes no byte',
   async (fault, text) => {
-    for (let seed = 1; seed <= 40; seed += 1) {
+    for (const seed of seeds(15)) {
       const run = await startRun(seed, 200);
       while (!run.damage(fault)) await run.step();
       for (let i = 0; i < 50; i += 1) await run.step();

@@ -3,6 +3,7 @@ import { Duplex } from 'node:stream';
 import tls from 'node:tls';
 import { afterEach, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
 import { Channel } from '../../internal/channel.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
@@ -51,7 +52,7 @@ async function newLayer(
 }
 
 function transportOver(layer: StreamLayer, log = silentLogger): NetworkTransport {
-  const transport = newNetworkTransport(layer, 3, 5000, log);
+  const transport = newNetworkTransport(layer, 3, GENEROUS_MS, log);
   ends.push(transport);
   return transport;
 }

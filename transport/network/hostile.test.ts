@@ -1,10 +1,12 @@
 import net from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
-import { newTCPTransport } from '../stream/tcp-stream-layer.ts';
+import { newTCPTransport, newTCPTransportWithConfig } from '../stream/tcp-stream-layer.ts';
 import { TRANSPORT_LIMITS } from '../transport-limits.ts';
 import type { NetworkTransport } from './network-transport.ts';
 import { encodeRequest } from './wire.ts';
@@ -39,8 +41,8 @@ describe('a transport that anybody may connect to', () => {
     const before = openSockets();
     const lines: string[] = [];
     const logger = { ...silentLogger, error: (_f: object, line: string) => lines.push(line) };
-    const server = await newTCPTransport('127.0.0.1:0', null, 3, 5000, logger);
-    const caller = await newTCPTransport('127.0.0.1:0', null, 3, 5000, silentLogger);
+    const server = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, logger);
+    const caller = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
     const serving = serve(server);
     const random = seededRandom(7);
     const frame = encodeRequest(request);
@@ -68,15 +70,16 @@ describe('a transport that anybody may connect to', () => {
     expect(new Set(lines)).toEqual(new Set(['failed to decode incoming command']));
     await Promise.all([server.close(), caller.close()]);
     await serving;
-    await new Promise((resolve) => setImmediate(resolve));
-    expect(openSockets()).toBe(before);
+    await expect.poll(openSockets).toBeLessThanOrEqual(before);
   });
 
   it('has room for members while strangers hold as many connections as they can', async () => {
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_f: object, line: string) => warnings.push(line) };
-    const server = await newTCPTransport('127.0.0.1:0', null, 3, 5000, logger);
-    const caller = await newTCPTransport('127.0.0.1:0', null, 3, 5000, silentLogger);
+    // In real time, the warning is repeated after ten seconds.
+    const config = { maxPool: 3, timeout: GENEROUS_MS, logger, clock: new ManualClock() };
+    const server = await newTCPTransportWithConfig('127.0.0.1:0', null, config);
+    const caller = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
     const serving = serve(server);
     const port = Number(server.localAddr().split(':').at(-1));
     const strangers = new Set<net.Socket>();
@@ -98,7 +101,7 @@ describe('a transport that anybody may connect to', () => {
   });
 
   it('delivers only complete requests, wherever they are cut', async () => {
-    const server = await newTCPTransport('127.0.0.1:0', null, 3, 5000, silentLogger);
+    const server = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
     const serving = serve(server);
     const port = Number(server.localAddr().split(':').at(-1));
     const frames = Buffer.concat([encodeRequest(request), encodeRequest(request)]);

@@ -1,9 +1,11 @@
 import net from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
 import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { MsgpackError } from '../../internal/msgpack/error.ts';
-import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import { systemClock } from '../../internal/time/clock.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import {
   AppendEntriesRequest,
@@ -36,7 +38,7 @@ afterEach(async () => {
 async function newTransport(
   config: Partial<NetworkTransportConfig> = {},
 ): Promise<NetworkTransport> {
-  const all = { maxPool: 3, timeout: 5000, logger: silentLogger, ...config };
+  const all = { maxPool: 3, timeout: GENEROUS_MS, logger: silentLogger, ...config };
   const transport = await newTCPTransportWithConfig('127.0.0.1:0', null, all);
   open.push(transport);
   return transport;
@@ -198,25 +200,23 @@ describe('limits of time', () => {
   });
 
   it('hold for each answer in a pipeline (S181)', async () => {
-    const caller = await newTransport({ timeout: 50, maxRPCsInFlight: 10 });
+    const clock = new ManualClock();
+    const caller = await newTransport({ clock, maxRPCsInFlight: 10 });
     const server = await newTransport();
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
     const answered = await pipeline.appendEntries(request);
     (await next(server)).respond(response, null);
     expect(await answered.error()).toBeNull();
     const silent = await pipeline.appendEntries(request);
+    await next(server);
+    clock.advance(GENEROUS_MS);
     expect(await silent.error()).toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
     await expect(pipeline.appendEntries(request)).rejects.toThrow('i/o timeout');
     await pipeline.close();
   });
 
   it('are none when the timeout is 0 (S181)', async () => {
-    const delays: number[] = [];
-    const setTimer: Clock['setTimer'] = (delayMs, fire) => {
-      delays.push(delayMs);
-      return systemClock.setTimer(delayMs, fire);
-    };
-    const clock = { ...systemClock, setTimer };
+    const clock = new ManualClock();
     const [caller, server] = [await newTransport({ timeout: 0, clock }), await newTransport()];
     const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
     const calls = [
@@ -228,7 +228,7 @@ describe('limits of time', () => {
     for (const _call of calls) await next(server);
     await caller.close();
     await outcomes;
-    expect(delays).toEqual([]);
+    expect(clock.delays).toEqual([]);
   });
 });
 

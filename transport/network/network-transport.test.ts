@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS, until } from '../../dev/fixtures/machine.ts';
+import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { type Clock, systemClock, type TimerHandle } from '../../internal/time/clock.ts';
 import {
   ErrPipelineReplicationNotSupported,
   ErrPipelineShutdown,
@@ -23,7 +23,7 @@ const open: NetworkTransport[] = [];
 async function newTransport(
   config: Partial<NetworkTransportConfig> = {},
 ): Promise<NetworkTransport> {
-  const defaults = { maxPool: 3, timeout: 5000, logger: silentLogger };
+  const defaults = { maxPool: 3, timeout: GENEROUS_MS, logger: silentLogger };
   const transport = await newTCPTransportWithConfig('127.0.0.1:0', null, {
     ...defaults,
     ...config,
@@ -57,35 +57,6 @@ async function fillPool(caller: NetworkTransport, server: NetworkTransport): Pro
   while (requests.length < calls.length) requests.push(await next(server));
   for (const rpc of requests) rpc.respond(response, null);
   await Promise.all(calls);
-}
-
-/** Time that passes only when told to. */
-class ManualClock implements Clock {
-  nowMs = 0;
-  readonly delays: number[] = [];
-  #timers: { at: number; fire: () => void }[] = [];
-  monotonicMs = () => this.nowMs;
-  wallTime = () => systemClock.wallTime();
-  afterIO = (resume: () => void) => systemClock.afterIO(resume);
-  setTimer(delayMs: number, fire: () => void): TimerHandle {
-    const timer = { at: this.nowMs + delayMs, fire };
-    this.delays.push(delayMs);
-    this.#timers.push(timer);
-    return {
-      cancel: () => {
-        this.#timers = this.#timers.filter((other) => other !== timer);
-      },
-    };
-  }
-  get pending(): number {
-    return this.#timers.length;
-  }
-  advance(byMs: number): void {
-    this.nowMs += byMs;
-    const due = this.#timers.filter(({ at }) => at <= this.nowMs);
-    this.#timers = this.#timers.filter(({ at }) => at > this.nowMs);
-    for (const { fire } of due) fire();
-  }
 }
 
 describe('connections', () => {
@@ -249,7 +220,7 @@ describe('pipelines', () => {
     await pipeline.appendEntries(request);
     const stuck = pipeline.appendEntries(request);
     await until(() => clock.delays.length >= 2);
-    clock.advance(5000);
+    clock.advance(GENEROUS_MS);
     await expect(stuck).rejects.toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
     await pipeline.close();
   });
@@ -280,8 +251,8 @@ describe('time limits', () => {
     const [caller, server] = [await newTransport({ clock }), await newTransport()];
     const call = caller.appendEntries('id', server.localAddr(), request);
     const late = await next(server);
-    clock.advance(5000);
-    await expect(call).rejects.toThrow(/i\/o timeout: expected a reply of .* within 5000 ms/);
+    clock.advance(GENEROUS_MS);
+    await expect(call).rejects.toThrow(/i\/o timeout: expected a reply of .* within 60000 ms/);
     expect(caller.pooledConnections(server.localAddr())).toBe(0);
     expect(clock.pending).toBe(0);
     late.respond(response, null);
@@ -297,8 +268,8 @@ describe('time limits', () => {
     }
     const call = caller.installSnapshot('id', server.localAddr(), args, state());
     await next(server);
-    expect(clock.delays).toEqual([15_000]);
-    clock.advance(15_000);
+    expect(clock.delays).toEqual([3 * GENEROUS_MS]);
+    clock.advance(3 * GENEROUS_MS);
     await expect(call).rejects.toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
   });
 
@@ -312,7 +283,7 @@ describe('time limits', () => {
     const args = new InstallSnapshotRequest({ size: 2 });
     const call = caller.installSnapshot('id', server.localAddr(), args, state());
     await next(server);
-    clock.advance(5000);
+    clock.advance(GENEROUS_MS);
     await expect(call).rejects.toMatchObject({ code: 'ERR_TRANSPORT_TIMEOUT' });
   });
 });

@@ -1,31 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { until } from '../../dev/fixtures/machine.ts';
+import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
 import { Channel } from '../../internal/channel.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { NetworkTransport } from './network-transport.ts';
 import { newNetworkTransport, newNetworkTransportWithConfig } from './new-network-transport.ts';
-
-/** Timers that fire when told to. */
-class ManualClock implements Clock {
-  readonly delays: number[] = [];
-  readonly fires = new Set<() => void>();
-  monotonicMs = () => 0;
-  wallTime = () => systemClock.wallTime();
-  afterIO = (resume: () => void) => systemClock.afterIO(resume);
-  setTimer(delayMs: number, fire: () => void): { cancel(): void } {
-    this.delays.push(delayMs);
-    this.fires.add(fire);
-    return { cancel: () => this.fires.delete(fire) };
-  }
-  ringAll(): void {
-    for (const fire of this.fires) {
-      this.fires.delete(fire);
-      fire();
-    }
-  }
-}
 
 describe('listening', () => {
   it('failures to accept are retried after 5 ms, doubled up to 1 s (S188, test 137)', async () => {
@@ -52,12 +32,12 @@ describe('listening', () => {
     for (let i = 0; i < 11; i += 1) {
       await refusing.receive();
       await until(() => clock.delays.length === i + 1);
-      clock.ringAll();
+      clock.advance(1000);
     }
     expect(clock.delays).toEqual([5, 10, 20, 40, 80, 160, 320, 640, 1000, 1000, 1000]);
     expect(lines).toEqual(Array.from({ length: 11 }, () => 'failed to accept connection'));
     await transport.close();
-    expect(clock.fires.size).toBe(0);
+    expect(clock.pending).toBe(0);
   });
 
   it('one that succeeds resets the pauses (S188)', async () => {
@@ -89,7 +69,7 @@ describe('listening', () => {
     });
     for (let i = 1; i <= 6; i += 1) {
       await until(() => clock.delays.length === i);
-      clock.ringAll();
+      clock.advance(1000);
     }
     expect(clock.delays).toEqual([5, 10, 20, 5, 10, 20]);
     await transport.close();

@@ -1,6 +1,7 @@
 import net from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
+import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
@@ -24,7 +25,7 @@ function closedAtTheEnd<T extends { close(): unknown }>(end: T): T {
 const openMux = async (): Promise<Mux> => newMux(await newTCPStreamLayer('127.0.0.1:0', null));
 
 function transportOver(stream: StreamLayer): NetworkTransport {
-  return closedAtTheEnd(newNetworkTransport(stream, 3, 5000, silentLogger));
+  return closedAtTheEnd(newNetworkTransport(stream, 3, GENEROUS_MS, silentLogger));
 }
 
 async function call(caller: NetworkTransport, server: NetworkTransport): Promise<void> {
@@ -64,7 +65,7 @@ describe('a mux', () => {
     const own = closedAtTheEnd(far.layer(0x71));
     expect(own.addr()).toBe(server.localAddr());
     await call(caller, server);
-    const client = await near.layer(0x71).dial(own.addr(), 1000);
+    const client = await near.layer(0x71).dial(own.addr(), GENEROUS_MS);
     client.write(Buffer.from('a greeting'));
     client.end();
     expect(await listenTo(await own.accept())).toBe('a greeting');
@@ -110,7 +111,7 @@ describe('a mux', () => {
     await turn();
     await own.close();
     await closedBy(silent);
-    await expect(own.dial(own.addr(), 1000)).rejects.toThrow('ECONNREFUSED');
+    await expect(own.dial(own.addr(), GENEROUS_MS)).rejects.toThrow('ECONNREFUSED');
   });
 
   it('has room for those who speak, however many are silent', async () => {
@@ -167,7 +168,7 @@ describe('a mux', () => {
 
 describe('a transport with a header', () => {
   const open = async (header?: number) => {
-    const config = { maxPool: 3, timeout: 5000, logger: silentLogger };
+    const config = { maxPool: 3, timeout: GENEROUS_MS, logger: silentLogger };
     const options = header === undefined ? config : { ...config, header };
     return closedAtTheEnd(await newTCPTransportWithConfig('127.0.0.1:0', null, options));
   };

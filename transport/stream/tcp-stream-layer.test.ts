@@ -1,5 +1,6 @@
 import net from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
+import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
 import { HostLookup, SLOW_MS } from './host-lookup.ts';
@@ -68,14 +69,18 @@ describe('an address', () => {
 
   it('whose name no server answers for is given up, and says that it was the name', async () => {
     const given: AbortSignal[] = [];
-    const names = new HostLookup({
-      system: () => new Promise(() => {}),
-      direct: (_name, signal) => new Promise(() => given.push(signal)),
-    });
-    const layer = new TCPStreamLayer(net.createServer(), 'nowhere:1', names);
-    await expect(layer.dial('dead:7000', SLOW_MS + 100)).rejects.toThrow(
-      'dial tcp dead:7000: lookup dead: i/o timeout',
+    const clock = new ManualClock();
+    const names = new HostLookup(
+      {
+        system: () => new Promise(() => {}),
+        direct: (_name, signal) => new Promise(() => given.push(signal)),
+      },
+      clock,
     );
+    const layer = new TCPStreamLayer(net.createServer(), 'nowhere:1', names);
+    const dialling = layer.dial('dead:7000', 20);
+    clock.advance(SLOW_MS);
+    await expect(dialling).rejects.toThrow('dial tcp dead:7000: lookup dead: i/o timeout');
     expect(given).toHaveLength(1);
   });
 

@@ -2,7 +2,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { TestAuthority } from '../../dev/fixtures/certificates.ts';
-import { until } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS, until } from '../../dev/fixtures/machine.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
 import type { NetworkTransport } from '../network/network-transport.ts';
@@ -51,7 +51,7 @@ async function newNode(
     '127.0.0.1:0',
     null,
     { ...credentials, ...options },
-    { maxPool: 3, timeout: 5000, logger },
+    { maxPool: 3, timeout: GENEROUS_MS, logger },
   );
   open.push(transport);
   return { transport, lines };
@@ -150,7 +150,7 @@ describe('members of one authority', () => {
     const layer = await newLayer();
     const address = theirServer.address();
     if (address === null || typeof address === 'string') expect.fail();
-    const dialled = await layer.dial(`127.0.0.1:${address.port}`, 5000);
+    const dialled = await layer.dial(`127.0.0.1:${address.port}`, GENEROUS_MS);
     dialled.destroy();
     const host = '127.0.0.1';
     const socket = tls.connect({ host, port: portOf(layer), ca, cert, key, ALPNProtocols });
@@ -267,7 +267,8 @@ describe('a peer gets nowhere', () => {
     ['that speaks no TLS', 'tls: wrong version number', Uint8Array.of(0, 0x81, 1, 2, 3, 4, 5, 6)],
     ['that says nothing within the time', 'TLS handshake timeout', new Uint8Array(0)],
   ])('%s', async (_how, reason, bytes) => {
-    const server = await newNode(member, { handshakeTimeout: 50 });
+    const handshakeTimeout = bytes.length === 0 ? 50 : GENEROUS_MS;
+    const server = await newNode(member, { handshakeTimeout });
     const socket = net.connect(portOf(server.transport), '127.0.0.1', () => socket.write(bytes));
     await bytesGiven(socket);
     expect(await refusal(server.lines)).toBe(reason);
@@ -314,7 +315,7 @@ describe('a server is not believed', () => {
   ])('with a certificate %s', async (_how, credentials, options, reason) => {
     const server = await newLayer(await credentials());
     const caller = await newLayer(options);
-    await expect(caller.dial(server.addr(), 5000)).rejects.toMatchObject({
+    await expect(caller.dial(server.addr(), GENEROUS_MS)).rejects.toMatchObject({
       code: 'ERR_DIAL',
       message: expect.stringMatching(reason),
     });
@@ -342,7 +343,7 @@ it('believes no stranger where the environment tells Node to believe everybody',
   const caller = await newLayer();
   vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
   try {
-    await expect(caller.dial(server.addr(), 5000)).rejects.toThrow(/certificate/);
+    await expect(caller.dial(server.addr(), GENEROUS_MS)).rejects.toThrow(/certificate/);
   } finally {
     vi.unstubAllEnvs();
   }
@@ -354,7 +355,7 @@ describe('close', () => {
     const port = portOf(layer);
     const silent = net.connect(port, '127.0.0.1');
     const closed = bytesGiven(silent);
-    const waiting = await (await newLayer()).dial(layer.addr(), 5000);
+    const waiting = await (await newLayer()).dial(layer.addr(), GENEROUS_MS);
     waiting.start({ received() {}, ended: () => waiting.destroy(), drained() {}, failed() {} });
     await layer.close();
     await closed;

@@ -14,6 +14,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { bootstrapCluster, Channel, Configuration, defaultConfig, newRaft } from 'quorate';
+import { AppendEntriesRequest, TimeoutNowRequest } from 'quorate';
 import { newObserver } from 'quorate/observer';
 import { newFileSnapshotStore } from 'quorate/snapshot';
 import { newWALStore } from 'quorate/store/wal';
@@ -27,25 +28,31 @@ const home = await mkdtemp(join(tmpdir(), 'quorate-end-'));
 const quiet = { write() {} };
 const parts = [];
 for (const id of ['a', 'b', 'c']) {
-  const trans = await newTCPTransport('127.0.0.1:0', null, 2, 10_000, quiet);
+  const trans = await newTCPTransport('127.0.0.1:0', null, 2, 30_000, quiet);
   const store = await newWALStore({ path: join(home, id, 'raft') });
   const snaps = await newFileSnapshotStore(join(home, id), 2, quiet);
   parts.push({ id, trans, store, snaps });
 }
 const servers = parts.map(({ id, trans }) => ({ suffrage: 0, id, address: trans.localAddr() }));
+// No stall of the machine costs the leader its lease.
+const timeouts = { heartbeatTimeout: 30_000, electionTimeout: 30_000, leaderLeaseTimeout: 30_000 };
 const nodes = [];
 for (const { id, trans, store, snaps } of parts) {
-  const config = { ...defaultConfig(), localID: id, logOutput: quiet };
+  const config = { ...defaultConfig(), ...timeouts, localID: id, logOutput: quiet };
   await bootstrapCluster(config, store, store, snaps, trans, new Configuration(servers));
   const raft = await newRaft(config, new MockFSM(), store, store, snaps, trans);
   raft.registerObserver(newObserver(new Channel(1000), false, null));
   nodes.push(raft);
 }
-const led = nodes.map((raft) => (async () => {
-  for await (const leads of raft.leaderCh()) if (leads) return raft;
-})());
-const leader = await Promise.race(led);
-for (let i = 0; i < 100; i += 1) await leader.apply(new Uint8Array(100), 10_000);
+// A server campaigns at once if the leader that it follows asks it to.
+const [leader] = nodes;
+const bytesOf = (text) => new TextEncoder().encode(text);
+const rpcHeader = { protocolVersion: 3, id: bytesOf('b'), addr: bytesOf(servers[1].address) };
+const { address } = servers[0];
+await parts[1].trans.appendEntries('a', address, new AppendEntriesRequest({ rpcHeader, term: 1 }));
+await parts[1].trans.timeoutNow('a', address, new TimeoutNowRequest({ rpcHeader }));
+for await (const leads of leader.leaderCh()) if (leads) break;
+for (let i = 0; i < 100; i += 1) await leader.apply(new Uint8Array(100));
 await leader.snapshot();
 const busy = process.getActiveResourcesInfo().sort();
 

@@ -22,10 +22,7 @@ beforeEach(async () => {
 
 /** Waits until a text was written. */
 async function until(message: string): Promise<string[]> {
-  const limitMs = performance.now() + 20_000;
-  while (log.of(message).length === 0 && performance.now() < limitMs) {
-    await new Promise((resume) => setTimeout(resume, 5));
-  }
+  await expect.poll(() => log.of(message)).not.toEqual([]);
   return log.shapesOf(message);
 }
 

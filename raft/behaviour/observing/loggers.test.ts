@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../../../dev/fixtures/machine.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/machine.ts';
 import { type Config, defaultConfig, newRaft, type Raft } from '../../../index.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
@@ -21,10 +21,12 @@ afterEach(async () => {
 
 /** A node as a new user makes it; something that does not speak Raft then comes to its port. */
 async function disturbedNode(config: Partial<Config>): Promise<void> {
-  const transport = await newTCPTransport('127.0.0.1:0', null, 3, 1000);
+  const transport = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS);
   const snapshots = await newFileSnapshotStore(directory, 1);
   const store = newInmemStore();
-  const conf = { ...defaultConfig(), localID: 'a', ...config };
+  // After its heartbeat timeout, the node would warn that it knows no servers.
+  const timeouts = { heartbeatTimeout: GENEROUS_MS, electionTimeout: GENEROUS_MS };
+  const conf = { ...defaultConfig(), ...timeouts, localID: 'a', ...config };
   node = await newRaft(conf, new MockFSM(), store, store, snapshots, transport);
   await mkdir(join(directory, 'snapshots/1-1-1'));
   await writeFile(join(directory, 'snapshots/1-1-1/meta.json'), '{');

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { voters } from '../../../dev/fixtures/core.ts';
+import { GENEROUS_MS } from '../../../dev/fixtures/machine.ts';
 import { setUp } from '../../../dev/fixtures/startup.ts';
 import {
   bootstrapCluster,
@@ -22,7 +23,13 @@ import { newInmemTransport, newTCPTransport } from '../../../transport/index.ts'
 import { encodeConfiguration } from '../../configuration-codec.ts';
 import { InstallSnapshotRequest } from '../../ports/messages.ts';
 
-/** A service that adds up numbers, and a node of it that leads alone over TCP. */
+const SOON_MS = 100;
+
+function timeoutsOf(ms: number) {
+  return { heartbeatTimeout: ms, electionTimeout: ms };
+}
+
+/** A service that adds up numbers: one node over TCP, which campaigns only during `leads`. */
 async function startService(directory: string) {
   let sum = 0;
   const machine = typedFSM({
@@ -36,10 +43,11 @@ async function startService(directory: string) {
       for await (const item of items) sum += item;
     },
   });
-  const trans = await newTCPTransport('127.0.0.1:0', null, 3, 1000, silentLogger);
+  const trans = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
   const errors: string[] = [];
   const logger = { ...silentLogger, error: (_: object, line: string) => void errors.push(line) };
-  const conf = { ...defaultConfig(), localID: 'a', logger };
+  const timeouts = { ...timeoutsOf(GENEROUS_MS), leaderLeaseTimeout: SOON_MS };
+  const conf = { ...defaultConfig(), ...timeouts, localID: 'a', logger };
   const store = newInmemStore();
   const snaps = await newFileSnapshotStore(directory, 1);
   const address = trans.localAddr();
@@ -47,7 +55,9 @@ async function startService(directory: string) {
   await bootstrapCluster(conf, store, store, snaps, trans, alone);
   const raft = await newRaft(conf, machine, store, store, snaps, trans);
   const leads = async () => {
-    for await (const isLeader of raft.leaderCh()) if (isLeader) return;
+    raft.reloadConfig({ ...raft.reloadableConfig(), ...timeoutsOf(SOON_MS) });
+    for await (const isLeader of raft.leaderCh()) if (isLeader) break;
+    raft.reloadConfig({ ...raft.reloadableConfig(), ...timeoutsOf(GENEROUS_MS) });
   };
   return { raft, machine, snaps, address, alone, errors, leads, sum: () => sum };
 }
@@ -58,7 +68,7 @@ it('a user restore of a snapshot that no state machine can read changes nothing'
   const { raft, machine, alone } = service;
   try {
     await service.leads();
-    await typed(raft, machine).apply(5, 1000);
+    await typed(raft, machine).apply(5);
     const state = utf8('not what this service writes');
     async function* data() {
       yield state;
@@ -69,7 +79,7 @@ it('a user restore of a snapshot that no state machine can read changes nothing'
     await expect(restore).rejects.toMatchObject({ code: 'ERR_FSM_RESTORE' });
     expect([raft.fatal, service.sum()]).toEqual([null, 5]);
     expect(await service.snaps.list()).toEqual([]);
-    expect(await typed(raft, machine).apply(1, 1000)).toBe(6);
+    expect(await typed(raft, machine).apply(1)).toBe(6);
   } finally {
     await raft.shutdown();
     await rm(directory, { recursive: true });
@@ -78,14 +88,14 @@ it('a user restore of a snapshot that no state machine can read changes nothing'
 
 it('a snapshot of a stranger, which no state machine can read, ends no node', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-stranger-'));
-  const stranger = await newTCPTransport('127.0.0.1:0', null, 3, 1000, silentLogger);
+  const stranger = await newTCPTransport('127.0.0.1:0', null, 3, GENEROUS_MS, silentLogger);
   const service = await startService(directory);
   const { raft, machine, address, alone, errors } = service;
   try {
     await service.leads();
-    await typed(raft, machine).apply(5, 1000);
+    await typed(raft, machine).apply(5);
     await raft.snapshot();
-    await typed(raft, machine).apply(2, 1000);
+    await typed(raft, machine).apply(2);
     const before = await service.snaps.list();
     const state = utf8('not what this service writes');
     const request = new InstallSnapshotRequest({
@@ -109,7 +119,7 @@ it('a snapshot of a stranger, which no state machine can read, ends no node', as
     expect([raft.fatal, raft.state()]).toEqual([null, RaftState.Follower]);
     expect(await service.snaps.list()).toEqual(before);
     await service.leads();
-    expect(await typed(raft, machine).apply(1, 1000)).toBe(8);
+    expect(await typed(raft, machine).apply(1)).toBe(8);
   } finally {
     await raft.shutdown();
     await stranger.close();
