@@ -313,6 +313,17 @@ const faults: Record<string, Wrong> = {
 /** A case's name without the numbers of what it holds. */
 const plain = (name: string): string => name.replace(/ \(.*\)$/, '');
 
+/** Only a short limit ends these. With it, all the others could fail for being slow. */
+const HANGING = new Set([
+  'calls under way at the same time each get their own answer',
+  'a snapshot may be answered before it is read',
+  'closing a pipeline fails what is in flight',
+  'a pipeline tells which request failed, and goes on',
+  'close ends calls under way, and the consumer',
+  'a peer that is closed cannot be reached',
+  'the end of the last connection of a peer is noticed',
+]);
+
 describe('the transport suite', () => {
   const sound = transportConformance({ open: () => open(() => ({})), close: () => {} });
 
@@ -326,7 +337,8 @@ describe('the transport suite', () => {
   );
 
   it.each(Object.entries(faults))('fails the wrong transport: %s', async (name, wrong) => {
-    const cases = transportConformance({ open: () => open(wrong), close: () => {}, limit: 200 });
+    const limit = HANGING.has(name) ? 200 : GENEROUS_MS;
+    const cases = transportConformance({ open: () => open(wrong), close: () => {}, limit });
     const found = cases.find((one) => plain(one.name) === name);
     await expect(found?.run()).rejects.toThrow();
   });
