@@ -1,6 +1,6 @@
 import { metrics } from '@opentelemetry/api';
 import { afterEach, expect, it } from 'vitest';
-import { MeasuringSdk } from '../dev/fixtures/metrics.ts';
+import { MeasuringSdk } from '../dev/fixtures/observer/metrics.ts';
 import { TestCluster } from '../dev/fixtures/runtime.ts';
 import { METRICS } from '../raft/ports/metrics.ts';
 import { openTelemetryMeter } from './open-telemetry.ts';

@@ -19,7 +19,7 @@ import {
   voteFrom,
   voters,
 } from '../../dev/fixtures/core.ts';
-import { KeptLog } from '../../dev/fixtures/log.ts';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { LogType } from '../ports/log.ts';

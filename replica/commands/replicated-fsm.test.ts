@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { KeptLog } from '../../dev/fixtures/log.ts';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';

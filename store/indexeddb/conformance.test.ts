@@ -1,7 +1,7 @@
 import 'fake-indexeddb/auto';
 import { describe, it, vi } from 'vitest';
-import { indexedDBCases } from '../../dev/fixtures/indexeddb-cases.ts';
-import { TabLocks } from '../../dev/fixtures/tab.ts';
+import { indexedDBCases } from '../../dev/fixtures/indexeddb/cases.ts';
+import { TabLocks } from '../../dev/fixtures/indexeddb/tab.ts';
 
 const locks = new TabLocks();
 vi.stubGlobal('navigator', { locks });

@@ -1,7 +1,7 @@
 import 'fake-indexeddb/auto';
 import { forceCloseDatabase, IDBDatabase, IDBFactory, IDBObjectStore } from 'fake-indexeddb';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { TabLocks } from '../../dev/fixtures/tab.ts';
+import { TabLocks } from '../../dev/fixtures/indexeddb/tab.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { Configuration } from '../../raft/configuration.ts';

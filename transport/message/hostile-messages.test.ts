@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ScriptedChannel } from '../../dev/fixtures/scripted-channel.ts';
-import { Receiver } from '../../dev/fixtures/stream.ts';
+import { ScriptedChannel } from '../../dev/fixtures/transport/scripted-channel.ts';
+import { Receiver } from '../../dev/fixtures/transport/stream.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';

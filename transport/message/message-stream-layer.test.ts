@@ -3,7 +3,7 @@ import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
-import { Receiver } from '../../dev/fixtures/stream.ts';
+import { Receiver } from '../../dev/fixtures/transport/stream.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { isRefusal, type StreamConnection, type StreamLayer } from '../stream/stream-layer.ts';
 import { newTCPStreamLayer } from '../stream/tcp-stream-layer.ts';

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ScriptedChannel } from '../../dev/fixtures/scripted-channel.ts';
 import { seeds } from '../../dev/fixtures/tier.ts';
+import { ScriptedChannel } from '../../dev/fixtures/transport/scripted-channel.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import { type MessageStreamLayer, newMessageStreamLayer } from './index.ts';

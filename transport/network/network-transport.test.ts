@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { GENEROUS_MS, until } from '../../dev/fixtures/machine.ts';
-import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
+import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import {
   ErrPipelineReplicationNotSupported,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { until } from '../../dev/fixtures/machine.ts';
-import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
+import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { Channel } from '../../internal/channel.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';

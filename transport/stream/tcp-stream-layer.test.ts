@@ -1,6 +1,6 @@
 import net from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
-import { ManualClock } from '../../dev/fixtures/manual-clock.ts';
+import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
 import { HostLookup, SLOW_MS } from './host-lookup.ts';

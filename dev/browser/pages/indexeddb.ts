@@ -6,7 +6,7 @@ import { type IndexedDBStore, newIndexedDBStore } from '../../../store/indexeddb
 import { entries, entry } from '../../../testing/conformance/log-entries.ts';
 import { addressTransport } from '../../../testing/conformance/snapshot-store.ts';
 import { allBytes } from '../../../testing/kit/all-bytes.ts';
-import { indexedDBCases } from '../../fixtures/indexeddb-cases.ts';
+import { indexedDBCases } from '../../fixtures/indexeddb/cases.ts';
 
 /** Runs the conformance suites; returns how many cases there are, and what has failed. */
 export async function runCases(): Promise<{ count: number; failures: string[] }> {

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Measured, MeasuringSdk } from '../../../dev/fixtures/metrics.ts';
+import { type Measured, MeasuringSdk } from '../../../dev/fixtures/observer/metrics.ts';
 import { ListFSM, logOf, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { newLogCache } from '../../../store/log-cache.ts';

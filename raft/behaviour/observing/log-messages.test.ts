@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { led } from '../../../dev/fixtures/behaviour.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
-import { KeptLog } from '../../../dev/fixtures/log.ts';
+import { KeptLog } from '../../../dev/fixtures/observer/kept-log.ts';
 import {
   ListFSM,
   TestCluster,

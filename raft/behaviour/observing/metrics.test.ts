@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
-import { type Measurement, RecordingMeter } from '../../../dev/fixtures/metrics.ts';
+import { type Measurement, RecordingMeter } from '../../../dev/fixtures/observer/metrics.ts';
 import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Config } from '../../config.ts';

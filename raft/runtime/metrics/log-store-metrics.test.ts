@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
-import { RecordingMeter } from '../../../dev/fixtures/metrics.ts';
+import { RecordingMeter } from '../../../dev/fixtures/observer/metrics.ts';
 import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RecordingMeter } from '../../../dev/fixtures/metrics.ts';
+import { RecordingMeter } from '../../../dev/fixtures/observer/metrics.ts';
 import type { Meter } from '../../ports/metrics.ts';
 import { Telemetry } from './telemetry.ts';
 
