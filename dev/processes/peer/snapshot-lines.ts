@@ -1,7 +1,6 @@
 import type { SnapshotSink } from '../../../raft/ports/snapshot.ts';
 import { type CowMap, newCowMap } from '../../../snapshot/cow-map.ts';
 import { objectOf } from './options.ts';
-import type { StateNumbers } from './state.ts';
 
 const BLOCK_BYTES = 65_536;
 const NEWLINE = 0x0a;
@@ -9,6 +8,16 @@ const NEWLINE = 0x0a;
 /** Every block of the bulk is a part of this: the next block begins one byte later. */
 const pattern = Buffer.alloc(BLOCK_BYTES + 256);
 for (let at = 0; at < pattern.length; at += 1) pattern[at] = at % 256;
+
+/** What a state was at one index, beside its keys. */
+export interface StateNumbers {
+  readonly index: number;
+  readonly count: number;
+  /** Of every JSON command, in hex. */
+  readonly hash: string;
+  readonly fold: number;
+  readonly bulk: number;
+}
 
 /** The bytes of the bulk from `offset` on, to the end of their block at most. */
 export function bulkAt(offset: number, leftBytes: number): Uint8Array {

@@ -3,21 +3,11 @@ import type { Configuration } from '../../../raft/configuration.ts';
 import type { BatchingFSM, ConfigurationStore, FSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { type CowMap, newCowMap } from '../../../snapshot/cow-map.ts';
-import { persistLines, readLines } from './snapshot-lines.ts';
+import { persistLines, readLines, type StateNumbers } from './snapshot-lines.ts';
 
 const FOLD_START = 2166136261;
 const FOLD_PRIME = 16777619;
 const NO_BYTES = new Uint8Array();
-
-/** What a state was at one index, beside its keys. */
-export interface StateNumbers {
-  readonly index: number;
-  readonly count: number;
-  /** Of every JSON command, in hex. */
-  readonly hash: string;
-  readonly fold: number;
-  readonly bulk: number;
-}
 
 const strictText = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
