@@ -4,7 +4,7 @@ import {
   type KeyValueOperation,
   type KeyValueOutput,
   keyValueModel,
-} from '../../check/index.ts';
+} from '../../testing/check/index.ts';
 
 /** An operation that a client has begun. */
 export interface OpenOperation {

@@ -9,7 +9,7 @@ import type {
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { isTracked, type Log, LogType } from '../../raft/ports/log.ts';
-import { SimDirectory, SimFile, SimFiles } from '../../testing/sim/disk/sim-files.ts';
+import { FileTree, SimDirectory, SimFile } from '../../testing/sim/disk/file-tree.ts';
 import { SegmentLog } from './segment-log.ts';
 
 const SECTOR_BYTES = 512;
@@ -20,7 +20,7 @@ class PowerCut extends Error {}
 /** A disk that loses its power at one of the calls that change it. */
 class Disk implements EditableFileSystem {
   readonly #random: Random;
-  readonly #files = new SimFiles();
+  readonly #files = new FileTree();
   #list: Uint8Array | null = null;
   #callsLeft = 0;
   /** Files that nobody has closed. */

@@ -4,14 +4,14 @@ import type {
   ReadableFile,
   WritableFile,
 } from '../../internal/files/file-system.ts';
-import { SimDirectory, SimFile, SimFiles } from '../sim/disk/sim-files.ts';
+import { FileTree, SimDirectory, SimFile } from '../sim/disk/file-tree.ts';
 
 /**
  * A file system in memory, for file snapshots in tests on virtual time: its operations take no
  * time, and nothing is lost.
  */
 export class MemoryFileSystem implements FileSystem {
-  readonly #files = new SimFiles();
+  readonly #files = new FileTree();
 
   join(...parts: string[]): string {
     return parts.join('/');

@@ -20,15 +20,15 @@ import { FaultInjector } from './faults/fault-injector.ts';
 import { type FaultKind, faultKinds } from './faults/fault-kinds.ts';
 import { isolate } from './faults/strike.ts';
 import { invariants } from './invariants/index.ts';
-import { readable } from './machines/first-difference.ts';
-import type { ReplicaState } from './machines/state-comparison.ts';
-import { UserMachines } from './machines/user-machines.ts';
 import { SimNetwork } from './network/network.ts';
-import { SimCluster } from './world/cluster.ts';
+import { readable } from './user-fsm/first-difference.ts';
+import type { MachineState } from './user-fsm/state-comparison.ts';
+import { UserMachines } from './user-fsm/user-machines.ts';
 import { leavePlatform } from './world/platform.ts';
 import { drawProfile } from './world/profile.ts';
 import { Scheduler, type SimProcess } from './world/scheduler.ts';
 import type { SimNode } from './world/sim-node.ts';
+import { SupervisedCluster } from './world/supervised-cluster.ts';
 import { hashText, Trace } from './world/trace.ts';
 import { newTraceRecorder, traceWriter, type WriteLine } from './world/trace-recorder.ts';
 
@@ -73,7 +73,7 @@ export class SimulatedCluster<F extends FSM> {
   readonly #trace: Trace;
   readonly #write: WriteLine | null;
   readonly #checker: InvariantChecker;
-  readonly #cluster: SimCluster;
+  readonly #cluster: SupervisedCluster;
   readonly #injector: FaultInjector;
   readonly #machines: UserMachines<F>;
   /** The process of each command that was given to a node and has no answer yet. */
@@ -111,7 +111,9 @@ export class SimulatedCluster<F extends FSM> {
       write,
       newFSM: (id: ServerID, process: SimProcess) => this.#machines.start(id, process),
     };
-    this.#cluster = new SimCluster(world, randomFor('cluster'), (id) => randomFor(`node ${id}`));
+    this.#cluster = new SupervisedCluster(world, randomFor('cluster'), (id) =>
+      randomFor(`node ${id}`),
+    );
     const kinds = faults === 'all' ? faultKinds : faults;
     const random = randomFor('faults');
     this.#injector = new FaultInjector(this.#cluster, random, kinds, faultEveryMs, onlyFaults);
@@ -260,7 +262,7 @@ export class SimulatedCluster<F extends FSM> {
   async settle(): Promise<void> {
     this.#injector.stop();
     await this.until(() => this.#isSettled());
-    const states: ReplicaState[] = [];
+    const states: MachineState[] = [];
     for (const node of this.#cluster.nodes) {
       const { id, userFSM, process } = node;
       if (process === null || userFSM === null || node.isLost) continue;

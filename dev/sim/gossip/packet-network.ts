@@ -4,7 +4,7 @@ import { type Random, randomInteger } from '../../../internal/random.ts';
 const LATENCY_MS = { min: 1, max: 5 };
 
 /** Which packets arrive, and when. */
-export class SimulatedNetwork {
+export class PacketNetwork {
   readonly #random: Random;
   /** The share of packets that are lost. */
   loss = 0;

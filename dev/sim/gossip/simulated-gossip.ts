@@ -4,8 +4,8 @@ import type { GossipInput } from '../../../gossip/core/input.ts';
 import type { MemberStatus } from '../../../gossip/messages.ts';
 import { type Random, seededRandom } from '../../../internal/random.ts';
 import { EventQueue, type QueuedEvent } from '../../../testing/sim/world/event-queue.ts';
+import { PacketNetwork } from './packet-network.ts';
 import { DEFAULT_SETTINGS, type MemberSettings, SimulatedMember } from './simulated-member.ts';
-import { SimulatedNetwork } from './simulated-network.ts';
 
 type EffectOf<K extends GossipEffect['kind']> = Extract<GossipEffect, { readonly kind: K }>;
 
@@ -34,7 +34,7 @@ const LOOK_INTERVAL_MS = 50;
 
 /** A cluster of members on virtual time: the same seed gives the same run. */
 export class SimulatedGossip {
-  readonly network: SimulatedNetwork;
+  readonly network: PacketNetwork;
   readonly members = new Map<string, SimulatedMember>();
   readonly told: Told[] = [];
   readonly userEvents: { readonly observer: string; readonly name: string }[] = [];
@@ -57,7 +57,7 @@ export class SimulatedGossip {
 
   constructor(seed: number) {
     this.#random = seededRandom(seed);
-    this.network = new SimulatedNetwork(this.#random);
+    this.network = new PacketNetwork(this.#random);
   }
 
   get nowMs(): number {

@@ -15,7 +15,8 @@ import {
 } from '../../../raft/ports/messages.ts';
 import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
-import { InvariantChecker, type NodeView } from '../../../testing/sim/checker/invariant-checker.ts';
+import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { SimDisk } from '../../../testing/sim/disk/disk.ts';
 import type { DiskWrite } from '../../../testing/sim/disk/disk-image.ts';
 import { invariants } from '../../../testing/sim/invariants/index.ts';

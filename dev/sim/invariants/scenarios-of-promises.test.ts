@@ -6,7 +6,7 @@ import {
   TimeoutNowRequest,
   TimeoutNowResponse,
 } from '../../../raft/ports/messages.ts';
-import { SimDirectory, SimFile } from '../../../testing/sim/disk/sim-files.ts';
+import { SimDirectory, SimFile } from '../../../testing/sim/disk/file-tree.ts';
 import {
   appended,
   breaks,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { runSimulation } from './simulator.ts';
 
 const HEARTBEAT_TIMEOUT_MS = 1000;
@@ -39,7 +39,7 @@ const PROXY_MS = 0.85 * HEARTBEAT_TIMEOUT_MS;
 const SEEDS = 3;
 const NEVER = Number.POSITIVE_INFINITY;
 
-type Strike = (cluster: SimCluster, leader: SimNode, others: readonly SimNode[]) => void;
+type Strike = (cluster: SupervisedCluster, leader: SimNode, others: readonly SimNode[]) => void;
 
 /** Milliseconds from the strike until another node leads; infinite if none does. */
 async function failover(seed: number, profile: Partial<Profile>, strike: Strike): Promise<number> {

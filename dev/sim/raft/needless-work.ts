@@ -6,7 +6,8 @@ import type {
 } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { Facts } from '../../../testing/sim/checker/facts.ts';
-import type { NodeView, Watcher } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { Watcher } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { hasMajority } from '../../../testing/sim/checker/plain-rules.ts';
 
 /** What a cluster did although nothing made it necessary. It breaks no rule, but costs time. */

@@ -1,48 +1,16 @@
-import { utf8 } from '../../../internal/bytes.ts';
 import type { Random } from '../../../internal/random.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
 import { encodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { LogType } from '../../../raft/ports/log.ts';
-import {
-  AppendEntriesRequest,
-  RequestPreVoteRequest,
-  type RPCRequest,
-} from '../../../raft/ports/messages.ts';
-import { RPC } from '../../../raft/ports/transport.ts';
-import { InvariantChecker } from '../checker/invariant-checker.ts';
-import { Workload } from '../clients/workload.ts';
-import type { DiskWrite } from '../disk/disk-image.ts';
-import { invariants } from '../invariants/index.ts';
-import { SimCluster } from '../world/cluster.ts';
-import type { SimProcess } from '../world/scheduler.ts';
-import type { World } from '../world/sim-node.ts';
-
-/** Neighbours begin in this term, which no cluster under test reaches by itself. */
-const FIRST_TERM = 100_000;
-
-/** Bootstrapped clusters begin in term 1, so no leader under test has this term. */
-const TERM_WITHOUT_LEADER = 1;
-
-/**
- * Sends a pre-vote request from another cluster to every server, each from a different sender. It
- * changes nothing, even if no server knows its cluster yet. Servers with an empty log also hear the
- * leader of an old cluster that has no ID: it says that thousands of entries are committed.
- */
-export function askAsStrangers({ nodes, world }: SimCluster): void {
-  const stranger = { protocolVersion: 3, id: utf8('stranger'), addr: utf8('far:stranger') };
-  for (const { id, address, disk, knowsCluster } of nodes) {
-    const ask = (request: RPCRequest): void => {
-      const endpoint = world.network.hearerOf(address);
-      endpoint?.process.deliver(0, () => endpoint.receive(new RPC(request, null, () => {})));
-    };
-    const rpcHeader = { ...stranger, clusterID: utf8(`that of the stranger who asks ${id}`) };
-    ask(new RequestPreVoteRequest({ rpcHeader, term: FIRST_TERM }));
-    if (knowsCluster || disk.issued.lastIndex > 0) continue;
-    const term = TERM_WITHOUT_LEADER;
-    ask(new AppendEntriesRequest({ rpcHeader: stranger, term, leaderCommitIndex: 5000 }));
-  }
-}
+import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { DiskWrite } from '../../../testing/sim/disk/disk-image.ts';
+import { FOREIGN_TERM } from '../../../testing/sim/faults/strangers.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { World } from '../../../testing/sim/world/sim-node.ts';
+import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { Workload } from './clients/workload.ts';
+import { safetyRules } from './timing-rules.ts';
 
 /**
  * Another cluster on the same network, bootstrapped separately: its servers have the same ids as
@@ -50,7 +18,7 @@ export function askAsStrangers({ nodes, world }: SimCluster): void {
  * when addresses are mixed up; then each must see only servers that do not answer.
  */
 export class Neighbours {
-  readonly cluster: SimCluster;
+  readonly cluster: SupervisedCluster;
   readonly #checker: InvariantChecker;
   readonly #workload: Workload;
   readonly #tested: InvariantChecker;
@@ -59,8 +27,8 @@ export class Neighbours {
   constructor(world: World, randomFor: (what: string) => Random) {
     const { network, checker, profile, scheduler } = world;
     this.#tested = checker;
-    this.#checker = new InvariantChecker(invariants, {}, () => scheduler.nowMs);
-    this.cluster = new SimCluster(
+    this.#checker = new InvariantChecker(safetyRules, {}, () => scheduler.nowMs);
+    this.cluster = new SupervisedCluster(
       {
         ...world,
         site: 'far',
@@ -96,7 +64,7 @@ export class Neighbours {
       appendedAt: ZERO_TIME,
     };
     const writes: readonly DiskWrite[] = [
-      { kind: 'keys', writes: new Map([['CurrentTerm', FIRST_TERM]]) },
+      { kind: 'keys', writes: new Map([['CurrentTerm', FOREIGN_TERM]]) },
       { kind: 'store', logs: [first] },
     ];
     for (const node of nodes) {
@@ -110,7 +78,7 @@ export class Neighbours {
   }
 
   /** Looks whether what `process` has just done shows that the clusters have mixed. */
-  stepped(process: SimProcess, tested: SimCluster): void {
+  stepped(process: SimProcess, tested: SupervisedCluster): void {
     this.cluster.stepped(process);
     const { violation } = this.#checker;
     if (violation !== null) {
@@ -118,7 +86,7 @@ export class Neighbours {
     }
     const node = tested.nodes.find((one) => one.process === process);
     const term = node?.raft?.currentTerm() ?? 0;
-    if (node === undefined || term < FIRST_TERM) return;
+    if (node === undefined || term < FOREIGN_TERM) return;
     const text = `${node.id} follows a stranger to term ${term}`;
     this.#tested.violated('strangers-change-nothing', text);
   }

@@ -2,8 +2,8 @@ import type { Random } from '../../../internal/random.ts';
 import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { MomentKind } from '../../../testing/sim/faults/moments.ts';
-import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import type { NeedlessWork } from './needless-work.ts';
 
 /** What to simulate. The same options give the same run, byte for byte. */
@@ -25,7 +25,7 @@ export interface SimulationOptions {
   /** Fixes how nodes are built and tuned. */
   readonly profile?: Partial<Profile>;
   /** Changes the run from outside, after it is set up and before it begins. */
-  readonly script?: (cluster: SimCluster, random: Random) => void;
+  readonly script?: (cluster: SupervisedCluster, random: Random) => void;
   /** How many last lines of the trace are kept; 0 writes none, and is faster. Default 200. */
   readonly traceLines?: number;
 }

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
-import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { gapsOf } from './coverage.ts';
 import { shrink } from './shrink.ts';
 import { runSimulation } from './simulator.ts';
@@ -131,7 +131,7 @@ describe('a failure', () => {
     const options = {
       seed: 5,
       faults: ['kill', 'pause'],
-      script: ({ world }: SimCluster) => {
+      script: ({ world }: SupervisedCluster) => {
         world.scheduler.schedule(1000, () => world.checker.violated('a rule', 'is broken'));
       },
     } as const;

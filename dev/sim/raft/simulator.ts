@@ -1,7 +1,6 @@
 import { type Random, seededRandom } from '../../../internal/random.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
-import { Workload } from '../../../testing/sim/clients/workload.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import {
   damageFaults,
@@ -10,18 +9,18 @@ import {
   swarmFaults,
   waitingFaults,
 } from '../../../testing/sim/faults/fault-kinds.ts';
-import { Neighbours } from '../../../testing/sim/faults/neighbours.ts';
 import { SimNetwork } from '../../../testing/sim/network/network.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from '../../../testing/sim/network/sim-transport.ts';
-import { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import { MAX_JOURNEY_MS } from '../../../testing/sim/world/delays.ts';
 import { drawProfile, drawSegmentBytes, drawSwarm } from '../../../testing/sim/world/profile.ts';
 import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
-import type { World } from '../../../testing/sim/world/sim-node.ts';
 import { drawTransportBytes } from '../../../testing/sim/world/small-limits.ts';
+import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { hashText, Trace } from '../../../testing/sim/world/trace.ts';
 import { newTraceRecorder, traceWriter } from '../../../testing/sim/world/trace-recorder.ts';
+import { Workload } from './clients/workload.ts';
 import { NeedlessWorkCounter } from './needless-work.ts';
+import { Neighbours } from './neighbours.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { narrowed } from './scripts/narrow-runs.ts';
 import { restoresNeedOperator } from './scripts/restores.ts';
@@ -53,7 +52,7 @@ class Simulation {
   readonly #scheduler = new Scheduler();
   readonly #trace: Trace;
   readonly #checker: InvariantChecker;
-  readonly #cluster: SimCluster;
+  readonly #cluster: SupervisedCluster;
   readonly #neighbours: Neighbours | null;
   readonly #workload: Workload;
   readonly #injector: FaultInjector;
@@ -97,17 +96,12 @@ class Simulation {
       ...(nodes === undefined ? {} : { nodes }),
     };
     const profile = drawProfile(random, fixed);
-    const worldWith = (neighbours: SimCluster | null): World => ({
-      scheduler: this.#scheduler,
-      network,
-      checker: this.#checker,
-      profile,
-      write,
-      neighbours,
-    });
-    this.#neighbours = profile.neighbours > 0 ? new Neighbours(worldWith(null), randomFor) : null;
-    const world = worldWith(this.#neighbours?.cluster ?? null);
-    this.#cluster = new SimCluster(world, randomFor('cluster'), (id) => randomFor(`node ${id}`));
+    const alone = { scheduler: this.#scheduler, network, checker: this.#checker, profile, write };
+    this.#neighbours = profile.neighbours > 0 ? new Neighbours(alone, randomFor) : null;
+    const world = { ...alone, neighbours: this.#neighbours?.cluster.nodes ?? [] };
+    this.#cluster = new SupervisedCluster(world, randomFor('cluster'), (id) =>
+      randomFor(`node ${id}`),
+    );
     if (profile.sharedName) network.shareName(this.#cluster.nodes.map(({ address }) => address));
     this.#workload = new Workload(this.#cluster, randomFor('workload'));
     const swarm = drawSwarm<FaultKind>(random, swarmFaults);

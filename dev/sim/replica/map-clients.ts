@@ -4,8 +4,8 @@ import { codeOf } from '../../../raft/errors.ts';
 import type { MapChange } from '../../../replica/map/map-history.ts';
 import { type MapCommand, ReplicatedMap } from '../../../replica/map/replicated-map.ts';
 import type { KeyValueInput } from '../../../testing/check/index.ts';
-import { ClientHistory, type OpenOperation } from '../../../testing/sim/clients/history.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import { ClientHistory, type OpenOperation } from '../client-history.ts';
 import type { ReplicaClients, RunningReplica } from './clients.ts';
 
 /** The name of the map among the state machines. */

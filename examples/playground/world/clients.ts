@@ -1,8 +1,8 @@
+import { Calls } from '../../../dev/sim/raft/clients/calls.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Random } from '../../../internal/random.ts';
-import { Calls } from '../../../testing/sim/clients/calls.ts';
-import type { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { letterOf, writingOf } from './message.ts';
 import type { Recorder } from './recorder.ts';
 
@@ -13,13 +13,13 @@ const JOIN_MS = 2_000;
 
 /** Those who use the cluster: they write letters, read the newest one, and change the members. */
 export class Clients {
-  readonly #cluster: SimCluster;
+  readonly #cluster: SupervisedCluster;
   readonly #recorder: Recorder;
   readonly #calls: Calls;
   #letters = 0;
   #isWriting = false;
 
-  constructor(cluster: SimCluster, recorder: Recorder, random: Random) {
+  constructor(cluster: SupervisedCluster, recorder: Recorder, random: Random) {
     this.#cluster = cluster;
     this.#recorder = recorder;
     this.#calls = new Calls(cluster.world.checker, random);

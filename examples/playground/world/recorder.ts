@@ -1,5 +1,6 @@
-import type { EntryFact } from '../../../testing/sim/checker/facts.ts';
-import type { NodeView, Watcher } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { Watcher } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { EntryFact } from '../../../testing/sim/checker/log-facts.ts';
+import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { entryOf, sayingOf } from './message.ts';
 import type { Entry, Life, Message, Name } from './picture.ts';

@@ -5,9 +5,9 @@ import {
 } from '../../../testing/sim/checker/invariant-checker.ts';
 import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
 import { invariants } from '../../../testing/sim/invariants/index.ts';
-import { SimCluster } from '../../../testing/sim/world/cluster.ts';
 import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { hashText } from '../../../testing/sim/world/trace.ts';
 import type { Action, ServerAction, Step } from './action.ts';
 import { Clients } from './clients.ts';
@@ -31,7 +31,7 @@ export class Run {
   readonly #recorder: Recorder;
   readonly #checker: InvariantChecker;
   readonly #network: WatchedNetwork;
-  readonly #cluster: SimCluster;
+  readonly #cluster: SupervisedCluster;
   readonly #clients: Clients;
   readonly #steps: Step[] = [];
   readonly #absent = new Set<Name>();
@@ -57,7 +57,7 @@ export class Run {
       profile: PROFILE,
       write: null,
     };
-    this.#cluster = new SimCluster(world, random('cluster'), (id) => random(`node ${id}`));
+    this.#cluster = new SupervisedCluster(world, random('cluster'), (id) => random(`node ${id}`));
     this.#clients = new Clients(this.#cluster, this.#recorder, random('clients'));
     this.#cluster.nodes.forEach((node, at) => {
       if (at < FIRST_SERVERS) this.#cluster.startNode(node);

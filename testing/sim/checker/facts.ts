@@ -1,52 +1,20 @@
 import type { Configuration, ServerID } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
-import { hashBytes } from '../world/trace.ts';
 import { Answers } from './answers.ts';
-import type { NodeView } from './invariant-checker.ts';
+import { type ConfigurationFact, type EntryFact, hashOfLog, IN_SNAPSHOT } from './log-facts.ts';
+import type { NodeView } from './node-view.ts';
 import { type ConfigurationCheck, PendingChecks } from './pending-checks.ts';
 import { hasMajority } from './plain-rules.ts';
-
-/** What is known of the entry with a given index and term. */
-export interface EntryFact {
-  /** Its place in the log. */
-  readonly index: number;
-  /** Its term. */
-  readonly term: number;
-  /** What it is for. */
-  readonly type: LogType;
-  /** Its command. */
-  readonly data: Uint8Array | null;
-  /** A hash over type and data. */
-  readonly hash: number;
-  /** The term of the entry before it, `undefined` when the first writer did not know. */
-  readonly prevTerm: number | undefined;
-}
-
-/** A configuration that is in a log, or was. */
-export interface ConfigurationFact {
-  /** The index of its entry. */
-  readonly index: number;
-  /** Who the members are. */
-  readonly configuration: Configuration;
-}
 
 interface ConfigurationEntry extends ConfigurationFact {
   readonly term: number;
 }
 
-/** The hash of a committed entry of which only a snapshot is left. */
-export const IN_SNAPSHOT = -1;
-
 /** A state machine is never told of the last few committed entries when they are no commands. */
 const MAX_UNSEEN = 2;
 /** Terms above this would collide in the table of entries. */
 const TERM_LIMIT = 1 << 20;
-
-/** A hash over what an entry says. */
-export function hashOfLog(log: Log): number {
-  return hashBytes(log.data, 0x811c9dc5 ^ log.type);
-}
 
 /** What an all-seeing observer knows of a run, shared by all invariants. */
 export class Facts {

@@ -1,46 +1,16 @@
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { ApplyOutcome } from '../../../raft/future.ts';
-import type { RaftNode } from '../../../raft/node.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
-import type { ChangeMade } from '../clients/client-requests.ts';
-import type { DiskWatcher, SimDisk } from '../disk/disk.ts';
 import type { DiskWrite } from '../disk/disk-image.ts';
+import type { DiskWatcher } from '../disk/disk-watcher.ts';
 import type { NetworkWatcher } from '../network/network.ts';
-import type { FSMState } from '../world/fsm.ts';
-import type { SnapshotSettings, Tuning } from '../world/profile.ts';
-import { type EntryFact, Facts } from './facts.ts';
-
-/** The getters of a node that an invariant may ask. */
-export type RaftView = Pick<
-  RaftNode,
-  'state' | 'currentTerm' | 'commitIndex' | 'lastIndex' | 'appliedIndex' | 'getConfiguration'
->;
-
-/** What an invariant may look at of a node. */
-export interface NodeView {
-  /** Its name. */
-  readonly id: ServerID;
-  /** Where it is reached. */
-  readonly address: ServerAddress;
-  /** Where log and snapshots are. */
-  readonly disk: SimDisk;
-  /** Where term and vote are; may be the same disk. */
-  readonly stableDisk: SimDisk;
-  /** `null` while the process is down or starting. */
-  readonly raft: RaftView | null;
-  /** When it last heard a leader, in virtual time, as far as it says so; `null` for never. */
-  readonly heardAtMs: number | null;
-  /** When its process last went on after it was stopped, in virtual time; 0 for never. */
-  readonly resumedMs: number;
-  /** True while its state machine restores a snapshot. */
-  readonly isRestoring: boolean;
-  /** How it is tuned. */
-  readonly profile: Tuning;
-  /** When it is to take snapshots, as its user has said last. */
-  readonly snapshotSettings: SnapshotSettings;
-}
+import type { FSMState } from '../world/sim-fsm.ts';
+import { Facts } from './facts.ts';
+import type { EntryFact } from './log-facts.ts';
+import type { ChangeMade } from './member-changes.ts';
+import type { NodeView } from './node-view.ts';
 
 /** What a client asked of a node and has not been told yet, or has. */
 export interface Question {

@@ -1,6 +1,6 @@
 import type { Configuration } from '../../../raft/configuration.ts';
-import type { ConfigurationFact } from './facts.ts';
-import type { NodeView } from './invariant-checker.ts';
+import type { ConfigurationFact } from './log-facts.ts';
+import type { NodeView } from './node-view.ts';
 
 /** What a node did that only some configurations allow. */
 export interface ConfigurationCheck {

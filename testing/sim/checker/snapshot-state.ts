@@ -1,5 +1,5 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
-import type { FSMState } from '../world/fsm.ts';
+import type { FSMState } from '../world/sim-fsm.ts';
 import { hashText } from '../world/trace.ts';
 
 /** The state of `SimFSM` that a snapshot describes. */

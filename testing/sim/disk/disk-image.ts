@@ -3,7 +3,7 @@ import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
 import { decodeRecord, encodeLog } from '../../../store/entry-codec.ts';
 
 /** A complete snapshot on a simulated disk. */
-export interface StoredSnapshot {
+export interface SnapshotOnDisk {
   /** What is known of it. */
   readonly meta: SnapshotMeta;
   /** Its state. */
@@ -54,7 +54,7 @@ export interface SnapshotWrite {
   /** The type of the write. */
   readonly kind: 'snapshot';
   /** The snapshot. */
-  readonly snapshot: StoredSnapshot;
+  readonly snapshot: SnapshotOnDisk;
 }
 
 /** Snapshots that are remembered: as many as any store keeps, and one that may be withdrawn. */
@@ -66,7 +66,7 @@ export class DiskImage {
   readonly #keys = new Map<string, Uint8Array | number>();
   /** Records with a flipped bit, by index. */
   readonly #rotten = new Map<number, Uint8Array>();
-  #snapshots: readonly StoredSnapshot[] = [];
+  #snapshots: readonly SnapshotOnDisk[] = [];
   #first = 0;
   #last = 0;
 
@@ -81,7 +81,7 @@ export class DiskImage {
   }
 
   /** Complete snapshots, newest first. */
-  get snapshots(): readonly StoredSnapshot[] {
+  get snapshots(): readonly SnapshotOnDisk[] {
     return this.#snapshots;
   }
 
@@ -201,7 +201,7 @@ export class DiskImage {
     while (!this.#log.has(this.#last)) this.#last -= 1;
   }
 
-  #addSnapshot(snapshot: StoredSnapshot): void {
+  #addSnapshot(snapshot: SnapshotOnDisk): void {
     const all = [snapshot, ...this.#snapshots];
     all.sort(({ meta: a }, { meta: b }) => {
       if (a.term !== b.term) return b.term - a.term;

@@ -2,10 +2,11 @@ import { newDeferred } from '../../../internal/deferred.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import { SLOW_WRITE_MS } from '../world/delays.ts';
 import type { Scheduler, SimProcess } from '../world/scheduler.ts';
-import { DiskImage, type DiskWrite, type StoredSnapshot } from './disk-image.ts';
+import { DiskImage, type DiskWrite, type SnapshotOnDisk } from './disk-image.ts';
+import type { DiskWatcher } from './disk-watcher.ts';
 import { FileFaults } from './file-faults.ts';
+import { FileTree } from './file-tree.ts';
 import { LogInFiles } from './log-in-files.ts';
-import { SimFiles } from './sim-files.ts';
 import { snapshotDirectory, snapshotNamed, snapshotNameOf } from './snapshot-files.ts';
 
 /** How a process crashes. */
@@ -25,20 +26,6 @@ export type DiskFault =
   | 'stall'
   /** The write never ends. */
   | 'hang';
-
-/** The events that a disk reports to its observers. `name` is the disk's. */
-export interface DiskWatcher {
-  /** A process asked for a write; nothing of it has happened yet. */
-  writeIssued(name: string, write: DiskWrite): void;
-  /** A complete snapshot was renamed into place; its name is not durable yet. */
-  snapshotAppeared(name: string): void;
-  /** A write is about to be durable. */
-  writeSynced(name: string, write: DiskWrite): void;
-  /** A process learns that its write failed. */
-  writeFailed(name: string): void;
-  /** A store has not given back what it had stored. */
-  violated?(invariant: string, message: string): void;
-}
 
 /** How fast a disk is; milliseconds. */
 export interface DiskSpeed {
@@ -64,7 +51,7 @@ interface PendingWrite {
  *
  * A write becomes visible when the disk starts it and durable when its sync, which takes a while,
  * is done. Writes happen one at a time in the order of the calls. Snapshots, and the log of some
- * stores, are files beside that queue: see {@link SimFiles}.
+ * stores, are files beside that queue: see {@link FileTree}.
  */
 export class SimDisk {
   /** Whose it is. */
@@ -81,11 +68,11 @@ export class SimDisk {
   #active: PendingWrite | null = null;
   #unsynced: DiskWrite[] = [];
   /** Files, among them snapshots. */
-  files = new SimFiles();
+  files = new FileTree();
   /** What a store keeps in files of its own. */
   readonly log: LogInFiles;
   /** Snapshots that were renamed into place and whose name is not durable yet, by name. */
-  readonly #fresh = new Map<string, StoredSnapshot>();
+  readonly #fresh = new Map<string, SnapshotOnDisk>();
   #fault: DiskFault | null = null;
   /** What goes wrong with the files of snapshots. */
   readonly fileFaults = new FileFaults();
@@ -271,7 +258,7 @@ export class SimDisk {
    * files go with it when it had no snapshot.
    */
   putBack(image: DiskImage): void {
-    if (image.snapshotIndex === 0) this.files = new SimFiles();
+    if (image.snapshotIndex === 0) this.files = new FileTree();
     this.#fresh.clear();
     this.#unsynced = [];
     this.#durable = image.clone();

@@ -235,7 +235,7 @@ export interface FilePlace {
 }
 
 /** The files of a disk, which outlive the processes that write them. */
-export class SimFiles {
+export class FileTree {
   readonly #root = new SimDirectory();
 
   /** The file or directory at a path, if any. */

@@ -1,12 +1,12 @@
-import type { DiskWatcher, SimDisk } from './disk.ts';
 import type { DiskImage, DiskWrite } from './disk-image.ts';
-import { SimDirectory, type SimFiles } from './sim-files.ts';
+import type { DiskWatcher } from './disk-watcher.ts';
+import { type FileTree, SimDirectory } from './file-tree.ts';
 
 /** The directory of a store that keeps its entries in files. */
 export const STORE_DIRECTORY = 'data';
 
 /** The directory of the entries, `null` when no store has made it. */
-export function logDirectory(files: SimFiles): SimDirectory | null {
+export function logDirectory(files: FileTree): SimDirectory | null {
   const found = files.find(`${STORE_DIRECTORY}/log`);
   return found instanceof SimDirectory ? found : null;
 }
@@ -19,6 +19,14 @@ export interface LogEnds {
   readonly last: number;
   /** The term of the last entry, 0 for an empty log. */
   readonly lastTerm: number;
+}
+
+/** The three states of a disk, and its name. */
+interface DiskImages {
+  readonly name: string;
+  readonly issued: DiskImage;
+  readonly visible: DiskImage;
+  readonly durable: DiskImage;
 }
 
 function endsOf(image: DiskImage): LogEnds {
@@ -36,14 +44,14 @@ function describe({ first, last, lastTerm }: LogEnds): string {
  * not answered. Which it is shows when a store opens them again.
  */
 export class LogInFiles {
-  readonly #disk: SimDisk;
+  readonly #disk: DiskImages;
   readonly #watcher: DiskWatcher;
   /** Unanswered writes. They are performed in this order, so a crash interrupts the first. */
   #asked: DiskWrite[] = [];
   /** The write that a crash has interrupted. */
   #interrupted: DiskWrite | null = null;
 
-  constructor(disk: SimDisk, watcher: DiskWatcher) {
+  constructor(disk: DiskImages, watcher: DiskWatcher) {
     this.#disk = disk;
     this.#watcher = watcher;
   }

@@ -12,8 +12,8 @@ import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
 import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { SimDisk } from './disk.ts';
+import { SimFile } from './file-tree.ts';
 import { SimFileSystem } from './sim-file-system.ts';
-import { SimFile } from './sim-files.ts';
 
 const PATHS = ['a', 'b', 'a/c', 'a/d', 'b/c', 'b/d', 'a/c/e', 'a/d/e', 'b/c/e', 'b/d/e'];
 

@@ -10,12 +10,12 @@ import type { SimProcess } from '../world/scheduler.ts';
 import type { SimDisk } from './disk.ts';
 import {
   FileError,
+  type FileTree,
   SECTOR_BYTES,
   SimDirectory,
   type SimEntry,
   SimFile,
-  type SimFiles,
-} from './sim-files.ts';
+} from './file-tree.ts';
 
 /** Reading costs a little. */
 const READ_MS = 0.2;
@@ -43,7 +43,7 @@ export class SimFileSystem implements EditableFileSystem {
     this.#readDelayMs = readDelayMs;
   }
 
-  get #files(): SimFiles {
+  get #files(): FileTree {
     return this.#disk.files;
   }
 

@@ -5,7 +5,7 @@ import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { damageEntry } from './damage.ts';
 import { SimDisk } from './disk.ts';
-import { SegmentStore } from './segment-store.ts';
+import { SimWALStore } from './sim-wal-store.ts';
 
 function entries(
   random: Random,
@@ -69,9 +69,9 @@ class Machine {
     return promise;
   }
 
-  open(): Promise<SegmentStore> {
+  open(): Promise<SimWALStore> {
     const profile = { segmentBytes: 2_000, readDelayMs: 0 };
-    return this.end(SegmentStore.open(this.disk, this.#process, profile));
+    return this.end(SimWALStore.open(this.disk, this.#process, profile));
   }
 
   crash(kind: 'kill' | 'power-loss'): void {
@@ -82,7 +82,7 @@ class Machine {
 }
 
 /** Changes the log again and again, each time when the change before has ended. */
-async function work(store: SegmentStore, random: Random, start: number): Promise<void> {
+async function work(store: SimWALStore, random: Random, start: number): Promise<void> {
   for (let round = 0; ; round += 1) {
     const [first, last] = [store.firstIndex(), store.lastIndex()];
     const term = 100 * start + round;

@@ -79,7 +79,7 @@ async function noticingDamage<T>(disk: SimDisk, read: () => Promise<T>): Promise
 }
 
 /** The recommended store on simulated files. It must give back what it has stored. */
-export class SegmentStore extends WALStore {
+export class SimWALStore extends WALStore {
   readonly #disk: SimDisk;
 
   private constructor(disk: SimDisk, database: KeyDatabase, log: SegmentLog) {
@@ -92,7 +92,7 @@ export class SegmentStore extends WALStore {
     disk: SimDisk,
     process: SimProcess,
     { segmentBytes, readDelayMs }: Pick<Profile, 'segmentBytes' | 'readDelayMs'>,
-  ): Promise<SegmentStore> {
+  ): Promise<SimWALStore> {
     const database = new SimDatabase(disk, process);
     const files = new SimFileSystem(disk, process, readDelayMs);
     const owner = String(disk.epoch);
@@ -101,7 +101,7 @@ export class SegmentStore extends WALStore {
       const { firstIndex: first, lastIndex: last } = log;
       const [end] = last === 0 ? [] : await log.read(last, last, 0);
       disk.log.opened({ first, last, lastTerm: end?.term ?? 0 });
-      return new SegmentStore(disk, database, log);
+      return new SimWALStore(disk, database, log);
     });
   }
 

@@ -1,11 +1,11 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { decodeSnapshotMeta } from '../../../snapshot/file/snapshot-meta-codec.ts';
-import type { StoredSnapshot } from './disk-image.ts';
-import { SimDirectory, type SimEntry, SimFile, type SimFiles } from './sim-files.ts';
+import type { SnapshotOnDisk } from './disk-image.ts';
+import { type FileTree, SimDirectory, type SimEntry, SimFile } from './file-tree.ts';
 
 const SNAPSHOTS = 'data/snapshots';
 
-function snapshotIn(entry: SimEntry | undefined): StoredSnapshot | null {
+function snapshotIn(entry: SimEntry | undefined): SnapshotOnDisk | null {
   if (!(entry instanceof SimDirectory)) return null;
   const meta = entry.visible.get('meta.json');
   const state = entry.visible.get('state.bin');
@@ -18,7 +18,7 @@ function snapshotIn(entry: SimEntry | undefined): StoredSnapshot | null {
 }
 
 /** The snapshot of that name, as its store would list it; `null` when there is none. */
-export function snapshotNamed(files: SimFiles, name: string): StoredSnapshot | null {
+export function snapshotNamed(files: FileTree, name: string): SnapshotOnDisk | null {
   return name.endsWith('.tmp') ? null : snapshotIn(files.find(`${SNAPSHOTS}/${name}`));
 }
 
@@ -28,7 +28,7 @@ export function snapshotNameOf(path: string): string | null {
 }
 
 /** The directory of the snapshots, once there is one. */
-export function snapshotDirectory(files: SimFiles): SimDirectory | null {
+export function snapshotDirectory(files: FileTree): SimDirectory | null {
   const found = files.find(SNAPSHOTS);
   return found instanceof SimDirectory ? found : null;
 }

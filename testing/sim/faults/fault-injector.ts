@@ -1,14 +1,14 @@
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
-import type { NodeView } from '../checker/invariant-checker.ts';
+import type { NodeView } from '../checker/node-view.ts';
 import { CALM } from '../network/network.ts';
-import type { SimCluster } from '../world/cluster.ts';
 import { MAX_FAULT_MS } from '../world/delays.ts';
 import { oneOf } from '../world/one-of.ts';
 import type { SimNode } from '../world/sim-node.ts';
+import type { SupervisedCluster } from '../world/supervised-cluster.ts';
 import type { FaultKind } from './fault-kinds.ts';
 import { eventMoments, type Moment, type MomentKind, Moments, messageMoments } from './moments.ts';
-import { askAsStrangers } from './neighbours.ts';
-import { strike, type Target } from './strike.ts';
+import { askAsStrangers } from './strangers.ts';
+import { type FaultTarget, strike } from './strike.ts';
 
 /** The longest time between a moment and the fault that waited for it, in milliseconds. */
 const MAX_DELAY_MS = 30;
@@ -34,7 +34,7 @@ function drawDelay(random: Random): number {
  * election, a transfer, a truncation or a restart, which random times rarely hit.
  */
 export class FaultInjector {
-  readonly #cluster: SimCluster;
+  readonly #cluster: SupervisedCluster;
   /** Draws when faults come. */
   readonly #schedule: Random;
   readonly #kinds: readonly FaultKind[];
@@ -51,7 +51,7 @@ export class FaultInjector {
    * @param wanted the numbers of the faults that come, from 1; the others are left out
    */
   constructor(
-    cluster: SimCluster,
+    cluster: SupervisedCluster,
     random: Random,
     kinds: readonly FaultKind[],
     maxPauseMs: number,
@@ -175,7 +175,7 @@ export class FaultInjector {
     });
   }
 
-  #strike({ number, kind, random }: Drawn, target: Target, why: string): void {
+  #strike({ number, kind, random }: Drawn, target: FaultTarget, why: string): void {
     const whileMs = randomInteger(random, 5, MAX_FAULT_MS);
     const later = this.#later.bind(this);
     if (!strike(kind, { ...target, cluster: this.#cluster, random, whileMs, later })) return;
@@ -189,7 +189,7 @@ export class FaultInjector {
   }
 
   /** Any server, the leader as often as all others together, and all its links. */
-  #anybody(random: Random): Target {
+  #anybody(random: Random): FaultTarget {
     const { nodes } = this.#cluster;
     const leader = this.#cluster.someLeader(random);
     if (leader !== undefined && random.next() < 0.5) return this.#withAllLinks(leader);
@@ -199,14 +199,14 @@ export class FaultInjector {
   }
 
   /** The server to which something happened or its counterpart, and all its links or one. */
-  #oneConcerned({ node, other }: Moment, random: Random): Target {
+  #oneConcerned({ node, other }: Moment, random: Random): FaultTarget {
     const [one, two] = random.next() < 0.5 ? [node, other] : [other, node];
     const target = this.#withAllLinks(this.#nodeOf(one ?? node));
     if (one === null || two === null || random.next() < 0.5) return target;
     return { ...target, others: [this.#nodeOf(two)] };
   }
 
-  #withAllLinks(node: SimNode): Target {
+  #withAllLinks(node: SimNode): FaultTarget {
     return { node, others: this.#cluster.nodes.filter((other) => other !== node) };
   }
 

@@ -2,7 +2,8 @@ import { type Configuration, hasVote } from '../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { isHeartbeat } from '../../../raft/ports/messages.ts';
-import type { InvariantChecker, NodeView, Watcher } from '../checker/invariant-checker.ts';
+import type { InvariantChecker, Watcher } from '../checker/invariant-checker.ts';
+import type { NodeView } from '../checker/node-view.ts';
 import type { DiskWrite } from '../disk/disk-image.ts';
 
 /** Messages: a fault may strike when one is sent, and each may be held back. */

@@ -4,11 +4,11 @@ import { damageEntry, damageSnapshot } from '../disk/damage.ts';
 import type { DiskFault, SimDisk } from '../disk/disk.ts';
 import type { FileFault } from '../disk/file-faults.ts';
 import { CALM, type NetworkWeather, type SimNetwork } from '../network/network.ts';
-import type { SimCluster } from '../world/cluster.ts';
 import { oneOf } from '../world/one-of.ts';
 import type { SimNode } from '../world/sim-node.ts';
+import type { SupervisedCluster } from '../world/supervised-cluster.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import { askAsStrangers } from './neighbours.ts';
+import { askAsStrangers } from './strangers.ts';
 
 const SLOW_DISK = { minSyncMs: 20, maxSyncMs: 80 };
 const DAY_MS = 86_400_000;
@@ -23,7 +23,7 @@ export function flood({ process, raft }: SimNode, count: number, tag: string): v
 }
 
 /** Cuts all links of a node, in both directions. */
-export function isolate({ nodes, world }: SimCluster, { address }: SimNode): void {
+export function isolate({ nodes, world }: SupervisedCluster, { address }: SimNode): void {
   for (const other of nodes) {
     world.network.cut(address, other.address);
     world.network.cut(other.address, address);
@@ -31,7 +31,10 @@ export function isolate({ nodes, world }: SimCluster, { address }: SimNode): voi
 }
 
 /** Messages go within these groups only. */
-export function partition(cluster: SimCluster, ...groups: readonly (readonly SimNode[])[]): void {
+export function partition(
+  cluster: SupervisedCluster,
+  ...groups: readonly (readonly SimNode[])[]
+): void {
   const { network } = cluster.world;
   for (const group of groups) {
     for (const a of group) {
@@ -45,7 +48,7 @@ export function partition(cluster: SimCluster, ...groups: readonly (readonly Sim
 }
 
 /** Whom a fault strikes. */
-export interface Target {
+export interface FaultTarget {
   /** The server. */
   readonly node: SimNode;
   /** To and from whom its messages are disturbed, if they are. */
@@ -53,8 +56,8 @@ export interface Target {
 }
 
 /** A fault as it strikes. */
-interface Strike extends Target {
-  readonly cluster: SimCluster;
+interface Strike extends FaultTarget {
+  readonly cluster: SupervisedCluster;
   /** Random numbers only for this fault: leaving it out does not change the others. */
   readonly random: Random;
   /** How long it lasts, in milliseconds, if it ends by itself. */
@@ -107,8 +110,7 @@ function split(network: SimNetwork, { cluster, node, others, random }: Strike): 
  * cluster yet would follow either, so all must have been told theirs.
  */
 function mixUpClusters({ cluster, node, random, whileMs, later }: Strike): boolean {
-  const { network, neighbours } = cluster.world;
-  const others = neighbours?.nodes ?? [];
+  const { network, neighbours: others = [] } = cluster.world;
   const other = oneOf(random, others);
   const all = [...cluster.nodes, ...others];
   if (other === undefined || !all.every(({ knowsCluster }) => knowsCluster)) return false;

@@ -3,7 +3,7 @@ import { MsgpackError } from '../../../internal/msgpack/error.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
-import { hashOfLog } from '../checker/facts.ts';
+import { hashOfLog } from '../checker/log-facts.ts';
 import { hashBytes, hashText } from '../world/trace.ts';
 import { describeMessage } from './copy-message.ts';
 

@@ -6,10 +6,10 @@ import type { StreamConnection } from '../../../transport/stream/stream-layer.ts
 import { MAX_DELAY_MS, MAX_STALL_MS } from '../world/delays.ts';
 import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { DeliveryCheck } from './delivery-check.ts';
-import { MessageGate, OPEN } from './gate.ts';
+import { MessageGate, OPEN } from './message-gate.ts';
 
 /** Where requests to an address arrive. */
-export interface Endpoint {
+export interface SimEndpoint {
   /** The process that listens. */
   readonly process: SimProcess;
   /** Its own address, whatever it was called by. */
@@ -93,7 +93,7 @@ export class SimNetwork {
   readonly watchers = new Map<string, NetworkWatcher>();
   readonly #watcher: NetworkWatcher;
   readonly #random: Random;
-  readonly #endpoints = new Map<ServerAddress, Endpoint>();
+  readonly #endpoints = new Map<ServerAddress, SimEndpoint>();
   readonly #cuts = new Set<string>();
   readonly #slow = new Map<string, number>();
   readonly #mixedUp = new Map<ServerAddress, ServerAddress>();
@@ -125,13 +125,13 @@ export class SimNetwork {
   }
 
   /** Lets a process receive what is sent to `address`. */
-  listen(address: ServerAddress, endpoint: Endpoint): void {
+  listen(address: ServerAddress, endpoint: SimEndpoint): void {
     this.#endpoints.set(address, endpoint);
     this.#dark.delete(address);
   }
 
   /** Stops listening, unless another process listens at the address by now. */
-  unlisten(address: ServerAddress, endpoint: Endpoint): void {
+  unlisten(address: ServerAddress, endpoint: SimEndpoint): void {
     if (this.#endpoints.get(address) === endpoint) this.#endpoints.delete(address);
   }
 
@@ -147,7 +147,7 @@ export class SimNetwork {
 
   /** Closes the connections between a server and all others, at one end or at both. */
   disconnect(address: ServerAddress, isReset = false): void {
-    const tell = (endpoint: Endpoint | undefined, other: ServerAddress): void => {
+    const tell = (endpoint: SimEndpoint | undefined, other: ServerAddress): void => {
       if (endpoint?.disconnected === undefined || endpoint.address === other) return;
       this.scheduler.schedule(this.weather.minDelayMs, () => {
         if (this.reaches(other, endpoint.address)) endpoint.disconnected?.(other);
@@ -169,7 +169,7 @@ export class SimNetwork {
   }
 
   /** The process that listens at `address`, if there is one. */
-  endpointAt(address: ServerAddress): Endpoint | undefined {
+  endpointAt(address: ServerAddress): SimEndpoint | undefined {
     return this.#endpoints.get(address);
   }
 
@@ -177,7 +177,7 @@ export class SimNetwork {
    * Who hears what is sent to `address`: its owner, unless addresses are mixed up. A delayed
    * `request` without a cluster ID stays in its cluster: no server could tell that it is foreign.
    */
-  hearerOf(address: ServerAddress, request?: RPCRequest): Endpoint | undefined {
+  hearerOf(address: ServerAddress, request?: RPCRequest): SimEndpoint | undefined {
     const other = this.#mixedUp.get(address) ?? address;
     const isForeign = other !== address && this.watcherOf(other) !== this.watcherOf(address);
     const stays = isForeign && request !== undefined && !request.rpcHeader.clusterID;

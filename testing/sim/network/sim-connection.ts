@@ -5,7 +5,7 @@ import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { StreamConnection, StreamHandler } from '../../../transport/stream/stream-layer.ts';
 import { oneOf } from '../world/one-of.ts';
 import type { SimProcess } from '../world/scheduler.ts';
-import { OPEN } from './gate.ts';
+import { OPEN } from './message-gate.ts';
 import type { SimNetwork } from './network.ts';
 
 /** What is lost is sent again after this time, in milliseconds, then after twice as long. */
@@ -38,7 +38,7 @@ interface SentSegment {
 }
 
 /** From where to where a connection leads, and the source of its faults. */
-export interface SimRoute {
+export interface ConnectionRoute {
   readonly network: SimNetwork;
   readonly random: Random;
   readonly from: ServerAddress;
@@ -49,7 +49,7 @@ export interface SimRoute {
 
 /** One direction of a connection: everything arrives once and in order, or the connection ends. */
 class Wire {
-  readonly #route: SimRoute;
+  readonly #route: ConnectionRoute;
   readonly #arrived: (segment: Segment) => void;
   readonly #givenUp: (reason: string) => void;
   readonly #sent: SentSegment[] = [];
@@ -59,7 +59,7 @@ class Wire {
   #retryMs = FIRST_RETRY_MS;
 
   constructor(
-    route: SimRoute,
+    route: ConnectionRoute,
     arrived: (segment: Segment) => void,
     givenUp: (reason: string) => void,
   ) {
@@ -178,7 +178,7 @@ export class SimConnection implements StreamConnection {
   #error: Error | null = null;
 
   /** @param process whose end this is */
-  constructor(route: SimRoute, process: SimProcess) {
+  constructor(route: ConnectionRoute, process: SimProcess) {
     const { network, random, from, to, isSmooth } = route;
     this.localAddress = from;
     this.remoteAddress = to;

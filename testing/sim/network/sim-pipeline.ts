@@ -16,8 +16,8 @@ import {
 import { PendingAppend } from '../../../transport/network/pipeline.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { copyMessage } from './copy-message.ts';
-import { type MessageGate, OPEN } from './gate.ts';
-import type { Endpoint, SimNetwork } from './network.ts';
+import { type MessageGate, OPEN } from './message-gate.ts';
+import type { SimEndpoint, SimNetwork } from './network.ts';
 
 const MAX_IN_FLIGHT = 16;
 
@@ -54,7 +54,7 @@ export class SimPipeline implements AppendPipeline {
   #inFlight: InFlight[] = [];
   #waiters: (() => void)[] = [];
   readonly #answers: AnswerSlot[] = [];
-  #peer: Endpoint | null = null;
+  #peer: SimEndpoint | null = null;
   readonly #there: Way;
   readonly #back: Way;
   #stalled = false;

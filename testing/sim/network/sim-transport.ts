@@ -31,9 +31,9 @@ import {
 import { expected } from '../../../transport/inmem-transport.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { copyMessage } from './copy-message.ts';
-import type { Endpoint, SimNetwork } from './network.ts';
+import type { SimEndpoint, SimNetwork } from './network.ts';
 import { SimPipeline } from './sim-pipeline.ts';
-import { SnapshotStream } from './snapshot-stream.ts';
+import { SnapshotChunks } from './snapshot-chunks.ts';
 
 const CONSUMER_CAPACITY = 64;
 
@@ -42,7 +42,7 @@ export const SNAPSHOT_TIMEOUT_FACTOR = 5;
 
 /** The transport of one process on the simulated network. */
 export class SimTransport
-  implements Transport, WithPreVote, WithClose, WithDisconnectHandler, Endpoint
+  implements Transport, WithPreVote, WithClose, WithDisconnectHandler, SimEndpoint
 {
   /** The process whose calls these are. */
   readonly process: SimProcess;
@@ -149,7 +149,7 @@ export class SimTransport
     const timeoutMs = this.#timeoutMs * SNAPSHOT_TIMEOUT_FACTOR;
     const to = this.#network.destinationOf(this.address, target);
     const route = { network: this.#network, from: this.address, to };
-    const stream = new SnapshotStream(route, this.process, timeoutMs);
+    const stream = new SnapshotChunks(route, this.process, timeoutMs);
     return expected(await this.#call(target, args, stream, data), InstallSnapshotResponse);
   }
 
@@ -171,7 +171,7 @@ export class SimTransport
   #call(
     address: ServerAddress,
     request: RPCRequest,
-    stream: SnapshotStream | null = null,
+    stream: SnapshotChunks | null = null,
     data: AsyncIterable<Uint8Array> | null = null,
   ): Promise<RPCReply> {
     if (this.#closed) return Promise.reject(ErrTransportShutdown);
@@ -217,7 +217,7 @@ export class SimTransport
   #arrive(
     target: ServerAddress,
     request: RPCRequest,
-    stream: SnapshotStream | null,
+    stream: SnapshotChunks | null,
     settle: (answer: RPCResponse) => void,
   ): void {
     const goBack = (answer: RPCResponse): void => {

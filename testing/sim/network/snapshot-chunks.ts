@@ -5,7 +5,7 @@ import type { SimProcess } from '../world/scheduler.ts';
 import type { SimNetwork } from './network.ts';
 
 /** From where to where something goes. */
-export interface Route {
+export interface ChunkRoute {
   readonly network: SimNetwork;
   readonly from: ServerAddress;
   readonly to: ServerAddress;
@@ -17,8 +17,8 @@ const WINDOW_CHUNKS = 2;
  * The bytes behind an InstallSnapshot request: chunks in order, one acknowledged before the next.
  * The receiver's reader throws when the sender dies or gives up.
  */
-export class SnapshotStream {
-  readonly #route: Route;
+export class SnapshotChunks {
+  readonly #route: ChunkRoute;
   readonly #sender: SimProcess;
   readonly #timeoutMs: number;
   readonly #chunks = new Channel<Uint8Array>(WINDOW_CHUNKS);
@@ -30,7 +30,7 @@ export class SnapshotStream {
   readonly #opened: Promise<void>;
 
   /** @param timeoutMs after which the receiver gives up */
-  constructor(route: Route, sender: SimProcess, timeoutMs: number) {
+  constructor(route: ChunkRoute, sender: SimProcess, timeoutMs: number) {
     this.#route = route;
     this.#sender = sender;
     this.#timeoutMs = timeoutMs;

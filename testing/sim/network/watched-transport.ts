@@ -25,7 +25,7 @@ import type { StreamConnection } from '../../../transport/stream/stream-layer.ts
 import type { SimProcess } from '../world/scheduler.ts';
 import { drawTransportLimits } from '../world/small-limits.ts';
 import { RequestSequence } from './delivery-check.ts';
-import type { Endpoint, SimNetwork } from './network.ts';
+import type { SimEndpoint, SimNetwork } from './network.ts';
 import { SimStreamLayer } from './sim-stream-layer.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from './sim-transport.ts';
 
@@ -71,7 +71,7 @@ class WatchedInbox extends Channel<RPC> {
 }
 
 /** The real transport on simulated streams; the checker sees what the node sends and answers. */
-export class WatchedTransport extends NetworkTransport implements Endpoint {
+export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   readonly process: SimProcess;
   readonly address: ServerAddress;
   readonly #network: SimNetwork;

@@ -4,8 +4,8 @@ import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { hashBytes } from '../world/trace.ts';
 import { firstDifference, readable, readableResult } from './first-difference.ts';
 
-/** What a replica was at one moment. */
-export interface ReplicaState {
+/** What a state machine was at one moment. */
+export interface MachineState {
   readonly id: ServerID;
   /** What its snapshot holds. */
   readonly bytes: Uint8Array;
@@ -15,7 +15,7 @@ export interface ReplicaState {
 
 /** What a server has returned for an entry. */
 interface Result {
-  readonly state: Pick<ReplicaState, 'id' | 'past'>;
+  readonly state: Pick<MachineState, 'id' | 'past'>;
   readonly text: string;
 }
 
@@ -42,15 +42,15 @@ export function nameOf(logs: readonly Log[]): string {
  * Compares the state machines of a cluster: after the same entry all must be in the same state, and
  * none may change in between.
  */
-export class Replicas {
+export class StateComparison {
   readonly #violated: (message: string) => void;
-  readonly #states = new Map<number, ReplicaState>();
+  readonly #states = new Map<number, MachineState>();
   #keptBytes = 0;
   /** The index of the last entry in a snapshot, by the hash of its bytes. */
   readonly #snapshots = new Map<number, number>();
   /** Which method has used which global, and the last entry for which it did. */
   readonly #used = new Map<string, number>();
-  #empty: ReplicaState | null = null;
+  #empty: MachineState | null = null;
   /** The first result of each entry; `null` if results are not compared. */
   readonly #results: Map<number, Result> | null;
 
@@ -66,7 +66,7 @@ export class Replicas {
   }
 
   /** A new state machine: all must begin alike. */
-  begins(state: ReplicaState): void {
+  begins(state: MachineState): void {
     this.#empty ??= state;
     const { bytes, id } = this.#empty;
     if (bytesEqual(bytes, state.bytes)) return;
@@ -92,16 +92,16 @@ export class Replicas {
     return this.#snapshots.get(hashBytes(snapshot)) ?? 0;
   }
 
-  /** A replica has applied everything up to the last one of `logs`. */
-  applied(state: ReplicaState, logs: readonly Log[]): void {
+  /** A state machine has applied everything up to the last one of `logs`. */
+  applied(state: MachineState, logs: readonly Log[]): void {
     const index = logs.at(-1)?.index ?? 0;
     const first = this.#states.get(index);
     if (first === undefined) this.#keep(index, state);
     else this.compare(first, state, () => nameOf(logs));
   }
 
-  /** A replica has returned `result` for an entry. A result shows state that no snapshot has. */
-  returned({ id, past }: ReplicaState, log: Log, result: unknown): void {
+  /** A state machine has returned `result` for an entry, which may show state that no snapshot has. */
+  returned({ id, past }: MachineState, log: Log, result: unknown): void {
     if (this.#results === null || log.type !== LogType.LogCommand) return;
     const text = readableResult(result);
     const first = this.#results.get(log.index);
@@ -116,8 +116,8 @@ export class Replicas {
     );
   }
 
-  /** Two replicas have applied the same, up to the entry that `last` names. */
-  compare(a: ReplicaState, b: ReplicaState, last: () => string): void {
+  /** Two state machines have applied the same, up to the entry that `last` names. */
+  compare(a: MachineState, b: MachineState, last: () => string): void {
     if (bytesEqual(a.bytes, b.bytes)) return;
     const isSame = a.id === b.id;
     this.report(
@@ -144,7 +144,7 @@ export class Replicas {
     ];
   }
 
-  #keep(index: number, state: ReplicaState): void {
+  #keep(index: number, state: MachineState): void {
     this.#states.set(index, state);
     this.#keptBytes += state.bytes.length;
     for (const [oldest, { bytes }] of this.#states) {

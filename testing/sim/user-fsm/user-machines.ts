@@ -3,9 +3,9 @@ import type { ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { FSM } from '../../../raft/ports/fsm.ts';
 import { checkStateMachine } from '../check-options.ts';
-import { enterPlatform, type Platform } from '../world/platform.ts';
+import { enterPlatform, type SimPlatform } from '../world/platform.ts';
 import type { SimProcess } from '../world/scheduler.ts';
-import { type ReplicaState, Replicas } from './state-comparison.ts';
+import { type MachineState, StateComparison } from './state-comparison.ts';
 import { WatchedFSM } from './watched-fsm.ts';
 
 /** How wrong the time of day is on a server, at most. */
@@ -21,7 +21,7 @@ interface Machine<F> {
 export class UserMachines<F extends FSM> {
   readonly #make: (id: ServerID) => F;
   readonly #newRandom: (what: string) => Random;
-  readonly #replicas: Replicas;
+  readonly #comparison: StateComparison;
   readonly #machines = new Map<ServerID, Machine<F>>();
   readonly #made = new WeakSet<FSM>();
   #count = 0;
@@ -39,7 +39,7 @@ export class UserMachines<F extends FSM> {
   ) {
     this.#make = make;
     this.#newRandom = newRandom;
-    this.#replicas = new Replicas(violated, compareResults);
+    this.#comparison = new StateComparison(violated, compareResults);
   }
 
   /** Makes the state machine of a process that starts. */
@@ -50,18 +50,18 @@ export class UserMachines<F extends FSM> {
     try {
       checkStateMachine(fsm);
     } catch (error) {
-      this.#replicas.report(asError(error).message);
+      this.#comparison.report(asError(error).message);
       throw error;
     }
     if (this.#made.has(fsm)) {
-      this.#replicas.report(
+      this.#comparison.report(
         'fsm() returned the same state machine twice',
         'Each server needs its own, and a new one after a restart: make it inside fsm().',
       );
     }
     this.#made.add(fsm);
     const past = this.#machines.has(id) ? 'was restarted, and has applied its entries again.' : '';
-    const watched = new WatchedFSM(fsm, id, this.#replicas, platform, past);
+    const watched = new WatchedFSM(fsm, id, this.#comparison, platform, past);
     this.#machines.set(id, { fsm, watched });
     return watched;
   }
@@ -81,9 +81,9 @@ export class UserMachines<F extends FSM> {
   }
 
   /** All must be in the same state. */
-  compare([first, ...others]: readonly ReplicaState[]): void {
+  compare([first, ...others]: readonly MachineState[]): void {
     for (const other of others) {
-      if (first !== undefined) this.#replicas.compare(first, other, () => 'all entries');
+      if (first !== undefined) this.#comparison.compare(first, other, () => 'all entries');
     }
   }
 
@@ -94,7 +94,7 @@ export class UserMachines<F extends FSM> {
   }
 
   /** What `Date`, `Math.random` and the like are in a process. No two clocks show the same. */
-  #newPlatform(process: SimProcess): Platform {
+  #newPlatform(process: SimProcess): SimPlatform {
     this.#count += 1;
     const random = this.#newRandom(`platform ${this.#count}`);
     const errorMs = randomInteger(random, -MAX_CLOCK_ERROR_MS, MAX_CLOCK_ERROR_MS);

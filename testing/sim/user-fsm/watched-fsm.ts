@@ -17,9 +17,9 @@ import {
 import type { Log, MaybePromise } from '../../../raft/ports/log.ts';
 import { persisted } from '../../fake/fake-snapshot.ts';
 import { allBytes } from '../../kit/all-bytes.ts';
-import { enterPlatform, type Platform } from '../world/platform.ts';
+import { enterPlatform, type SimPlatform } from '../world/platform.ts';
 import { firstDifference, readable } from './first-difference.ts';
-import { nameOf, type ReplicaState, type Replicas } from './state-comparison.ts';
+import { type MachineState, nameOf, type StateComparison } from './state-comparison.ts';
 
 /** A snapshot is written at most this much later, so that entries are applied in between. */
 const MAX_WRITE_DELAY_MS = 30;
@@ -44,7 +44,7 @@ interface GivenLog {
 
 /** A snapshot that a node has taken and not yet written. */
 class OpenSnapshot implements FSMSnapshot {
-  readonly #platform: Platform;
+  readonly #platform: SimPlatform;
   readonly #write: () => Promise<Uint8Array>;
   readonly #release: () => void;
   #bytes: Promise<Uint8Array> | null = null;
@@ -53,7 +53,7 @@ class OpenSnapshot implements FSMSnapshot {
    * @param write has the state machine write and release it
    * @param release releases it unwritten
    */
-  constructor(platform: Platform, write: () => Promise<Uint8Array>, release: () => void) {
+  constructor(platform: SimPlatform, write: () => Promise<Uint8Array>, release: () => void) {
     this.#platform = platform;
     this.#write = write;
     this.#release = release;
@@ -94,8 +94,8 @@ export class WatchedFSM implements FSM {
   readonly checkCommand?: CheckingFSM['checkCommand'];
   readonly #fsm: FSM;
   readonly #id: ServerID;
-  readonly #replicas: Replicas;
-  readonly #platform: Platform;
+  readonly #comparison: StateComparison;
+  readonly #platform: SimPlatform;
   #past: string;
   /** What it was when it was last looked at; `null` before the first time. */
   #state: Uint8Array | null = null;
@@ -108,10 +108,16 @@ export class WatchedFSM implements FSM {
   #running: (() => string) | null = null;
 
   /** @param past how it came to its state, when it has not applied every entry once */
-  constructor(fsm: FSM, id: ServerID, replicas: Replicas, platform: Platform, past: string) {
+  constructor(
+    fsm: FSM,
+    id: ServerID,
+    comparison: StateComparison,
+    platform: SimPlatform,
+    past: string,
+  ) {
     this.#fsm = fsm;
     this.#id = id;
-    this.#replicas = replicas;
+    this.#comparison = comparison;
     this.#platform = platform;
     this.#past = past;
     if (isBatchingFSM(fsm)) {
@@ -143,9 +149,9 @@ export class WatchedFSM implements FSM {
     const write = async (): Promise<Uint8Array> => {
       const bytes = await this.#write(snapshot);
       if (this.#open === open) this.#open = null;
-      this.#replicas.snapshotTaken(bytes, index);
+      this.#comparison.snapshotTaken(bytes, index);
       if (state !== null && !bytesEqual(state, bytes)) {
-        this.#replicas.report(
+        this.#comparison.report(
           `a snapshot that ${this.#id} took when it had ${last()} shows what was applied later`,
           firstDifference(state, bytes, 'then', 'in the snapshot'),
           'apply() goes on while a snapshot is written: copy the state in snapshot().',
@@ -168,7 +174,7 @@ export class WatchedFSM implements FSM {
       () => 'restore()',
       () => this.#fsm.restore(stream),
     );
-    const index = this.#replicas.lastIndexOf(bytes);
+    const index = this.#comparison.lastIndexOf(bytes);
     const from = index === 0 ? 'a snapshot' : `the snapshot of entry ${index}`;
     this.#last = () => `restored ${from}`;
     this.#lastIndex = index;
@@ -177,14 +183,14 @@ export class WatchedFSM implements FSM {
       'restore() must bring it back in the same order.';
     const state = await this.#look();
     if (bytesEqual(state, bytes)) return;
-    this.#replicas.report(
+    this.#comparison.report(
       `${this.#id} restored ${from}, and is in another state than the one that wrote it`,
       firstDifference(bytes, state, 'in the snapshot', 'after restore()'),
     );
   }
 
   /** The state now, after everything that was applied. */
-  async now(): Promise<ReplicaState> {
+  async now(): Promise<MachineState> {
     await this.#checkUnchanged();
     return this.#describe(await this.#look());
   }
@@ -205,12 +211,12 @@ export class WatchedFSM implements FSM {
     );
     this.#lastIndex = logs.at(-1)?.index ?? 0;
     this.#last = () => `applied ${nameOf(copies)}`;
-    this.#replicas.uses(method, this.#platform.used, this.#lastIndex);
+    this.#comparison.uses(method, this.#platform.used, this.#lastIndex);
     const state = this.#describe(await this.#look());
     this.#checkBytes(`${method} of entry ${this.#lastIndex}`);
-    this.#replicas.applied(state, copies);
+    this.#comparison.applied(state, copies);
     const results = method === 'applyBatch()' && Array.isArray(response) ? response : [response];
-    for (const [at, log] of copies.entries()) this.#replicas.returned(state, log, results[at]);
+    for (const [at, log] of copies.entries()) this.#comparison.returned(state, log, results[at]);
     return response;
   }
 
@@ -221,7 +227,7 @@ export class WatchedFSM implements FSM {
       ({ log, copy }) => !bytesEqual(log.data ?? empty, copy.data ?? empty),
     );
     if (changed === undefined) return;
-    this.#replicas.report(
+    this.#comparison.report(
       `${by} changed the bytes of ${nameOf([changed.copy])} on ${this.#id}`,
       `they are now ${readable(changed.log.data)}`,
       'Other servers may still have to get these bytes: change a copy, such as log.data.slice().',
@@ -245,9 +251,9 @@ export class WatchedFSM implements FSM {
     if (this.#open !== null) return;
     const before = this.#state;
     const bytes = await this.#look();
-    if (before === null) this.#replicas.begins(this.#describe(bytes));
+    if (before === null) this.#comparison.begins(this.#describe(bytes));
     else if (!bytesEqual(before, bytes)) {
-      this.#replicas.report(
+      this.#comparison.report(
         `the state machine of ${this.#id} changed by itself after it had ${this.#last()}`,
         firstDifference(before, bytes, 'then', 'before the next call'),
         'apply() must await all that it begins, and share no variable with other state machines.',
@@ -259,7 +265,7 @@ export class WatchedFSM implements FSM {
     if (this.#open !== null) await this.#open.bytes();
     this.#platform.used.clear();
     const bytes = await this.#write(await this.#take());
-    this.#replicas.uses('snapshot()', this.#platform.used, this.#lastIndex);
+    this.#comparison.uses('snapshot()', this.#platform.used, this.#lastIndex);
     this.#state = bytes;
     return bytes;
   }
@@ -288,14 +294,14 @@ export class WatchedFSM implements FSM {
       return isPromiseLike(answer) ? await answer : answer;
     } catch (thrown) {
       const lines = [`${what()} threw on ${this.#id}`, describeError(thrown), advice];
-      this.#replicas.report(...lines.filter((line) => line !== ''));
+      this.#comparison.report(...lines.filter((line) => line !== ''));
       throw thrown;
     } finally {
       this.#running = null;
     }
   }
 
-  #describe(bytes: Uint8Array): ReplicaState {
+  #describe(bytes: Uint8Array): MachineState {
     return { id: this.#id, bytes, past: this.#past };
   }
 }

@@ -2,7 +2,7 @@ import type { Random } from '../../../internal/random.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 
 /** What the globals of the platform answer while code of one simulated process runs. */
-export interface Platform {
+export interface SimPlatform {
   /** Time and timers of that process. */
   readonly clock: Clock;
   /** What `performance.now` shows. */
@@ -14,10 +14,10 @@ export interface Platform {
 }
 
 /** The platform of the process that runs; `null` while none does, and the globals are real. */
-let running: Platform | null = null;
+let running: SimPlatform | null = null;
 
 /** Answers from the simulation, or as the platform does for code that kept a function of it. */
-function ask<T>(name: string, simulated: (platform: Platform) => T, real: () => T): T {
+function ask<T>(name: string, simulated: (platform: SimPlatform) => T, real: () => T): T {
   if (running === null) return real();
   running.used.add(name);
   return simulated(running);
@@ -55,7 +55,7 @@ const SimDate = new Proxy(RealDate, {
 });
 
 function fillRandomly(array: ArrayBufferView): ArrayBufferView {
-  const fill = ({ random: source }: Platform): ArrayBufferView => {
+  const fill = ({ random: source }: SimPlatform): ArrayBufferView => {
     const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
     for (let at = 0; at < bytes.length; at += 1) bytes[at] = Math.floor(source.next() * 256);
     return array;
@@ -78,7 +78,7 @@ function randomUUID(): string {
 function setter(name: 'setTimeout' | 'setInterval' | 'setImmediate') {
   const fallback: unknown = Reflect.get(globalThis, name);
   return (run: Callback, ...rest: unknown[]): unknown => {
-    const set = (platform: Platform): unknown => {
+    const set = (platform: SimPlatform): unknown => {
       const { clock } = platform;
       const timer = new SimTimer();
       const [delayMs, ...args] = name === 'setImmediate' ? [0, ...rest] : rest;
@@ -130,7 +130,7 @@ const replacements: readonly (readonly [object, string, unknown])[] = [
 let replaced: (PropertyDescriptor | undefined)[] = [];
 
 /** Makes the globals those of a simulated process, until {@link leavePlatform}. */
-export function enterPlatform(platform: Platform): void {
+export function enterPlatform(platform: SimPlatform): void {
   if (running === null) {
     replaced = replacements.map(([owner, key]) => Object.getOwnPropertyDescriptor(owner, key));
     for (const [owner, key, value] of replacements) {
@@ -152,7 +152,7 @@ export function leavePlatform(): void {
 }
 
 /** Runs `act`, which waits for nothing, with the globals of a simulated process. */
-export function onPlatform<T>(platform: Platform, act: () => T): T {
+export function onPlatform<T>(platform: SimPlatform, act: () => T): T {
   enterPlatform(platform);
   try {
     return act();

@@ -3,7 +3,7 @@ import { concatBytes, utf8 } from '../../../internal/bytes.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import type { SnapshotSink } from '../../../raft/ports/snapshot.ts';
-import { BatchingSimFSM, type FSMState, SimFSM } from './fsm.ts';
+import { BatchingSimFSM, type FSMState, SimFSM } from './sim-fsm.ts';
 
 const watcher = { applied() {}, restored() {} };
 

@@ -10,20 +10,20 @@ import { Raft } from '../../../raft/raft.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import { newLogCache } from '../../../store/log-cache.ts';
-import type { InvariantChecker, NodeView } from '../checker/invariant-checker.ts';
+import type { InvariantChecker } from '../checker/invariant-checker.ts';
+import type { NodeView } from '../checker/node-view.ts';
 import { judgedLogger } from '../checker/snapshot-errors.ts';
 import { type CrashKind, SimDisk } from '../disk/disk.ts';
 import { AtomicDiskStore, DiskStore } from '../disk/disk-log-store.ts';
-import { SegmentStore } from '../disk/segment-store.ts';
 import { SimFileSystem } from '../disk/sim-file-system.ts';
+import { SimWALStore } from '../disk/sim-wal-store.ts';
 import type { SimNetwork } from '../network/network.ts';
 import { SimTransport } from '../network/sim-transport.ts';
 import { WatchedTransport } from '../network/watched-transport.ts';
-import type { SimCluster } from './cluster.ts';
-import { BatchingSimFSM, SimFSM } from './fsm.ts';
 import { OldStable, oldSnapshots } from './old-node.ts';
 import { configOf, mixedProfile, type Profile, type SnapshotSettings } from './profile.ts';
 import { type Scheduler, SimProcess } from './scheduler.ts';
+import { BatchingSimFSM, SimFSM } from './sim-fsm.ts';
 import type { WriteLine } from './trace-recorder.ts';
 
 /** No state is larger. A store makes two buffers of this size for each snapshot. */
@@ -41,8 +41,8 @@ export interface World {
   readonly checker: InvariantChecker;
   /** What the run is like. */
   readonly profile: Profile;
-  /** Another cluster, whose servers are met when addresses are mixed up. */
-  readonly neighbours?: SimCluster | null;
+  /** The servers of another cluster, which are met when addresses are mixed up. */
+  readonly neighbours?: readonly SimNode[];
   /** Writes a line into the trace; `null` if there is none. */
   readonly write: WriteLine | null;
   /** Makes the state machines, in place of those that the simulator brings. */
@@ -238,7 +238,7 @@ export class SimNode implements NodeView {
     const store =
       profile.segmentBytes === 0
         ? new Store(this.disk, process, profile.readDelayMs)
-        : await SegmentStore.open(this.disk, process, profile);
+        : await SimWALStore.open(this.disk, process, profile);
     const { separateStores } = profile;
     const kept = separateStores ? new Store(this.stableDisk, process, 0) : store;
     const stable = this.#isOld ? new OldStable(kept) : kept;

@@ -18,7 +18,7 @@ function highest(reached: Map<ServerID, number>, id: ServerID, index: number): n
 }
 
 /** The nodes of a run, and the supervisor that restarts what has stopped. */
-export class SimCluster {
+export class SupervisedCluster {
   /** Its servers, also those that are down. */
   readonly nodes: readonly SimNode[];
   /** What they share. */

@@ -1,7 +1,8 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { logTypeToString } from '../../../raft/ports/log.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
-import type { NodeView, Watcher } from '../checker/invariant-checker.ts';
+import type { Watcher } from '../checker/invariant-checker.ts';
+import type { NodeView } from '../checker/node-view.ts';
 import type { DiskWrite } from '../disk/disk-image.ts';
 import { describeMessage } from '../network/copy-message.ts';
 import type { Trace } from './trace.ts';

@@ -1,9 +1,12 @@
-import { RaftError } from '../../../internal/raft-error.ts';
-import type { Random } from '../../../internal/random.ts';
-import type { Future } from '../../../raft/future.ts';
-import type { InvariantChecker, Question } from '../checker/invariant-checker.ts';
-import type { SimProcess } from '../world/scheduler.ts';
-import type { SimNode } from '../world/sim-node.ts';
+import { RaftError } from '../../../../internal/raft-error.ts';
+import type { Random } from '../../../../internal/random.ts';
+import type { Future } from '../../../../raft/future.ts';
+import type {
+  InvariantChecker,
+  Question,
+} from '../../../../testing/sim/checker/invariant-checker.ts';
+import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
 /** How long the caller of one call waits. */
 export interface CallLimit {

@@ -1,21 +1,10 @@
-import { type Random, randomInteger } from '../../../internal/random.ts';
-import type { ServerID } from '../../../raft/configuration.ts';
-import { oneOf } from '../world/one-of.ts';
-import type { Profile } from '../world/profile.ts';
-
-const memberChanges = ['add-voter', 'add-nonvoter', 'demote', 'remove'] as const;
-/** A change of the membership that clients ask for. */
-export type MemberChange = (typeof memberChanges)[number];
-
-/** A change of the membership that a client has seen succeed. */
-export interface ChangeMade {
-  /** What was asked for. */
-  readonly kind: MemberChange;
-  /** The server whose membership changes. */
-  readonly id: ServerID;
-  /** The index of the configuration. */
-  readonly index: number;
-}
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import {
+  isMemberChange,
+  type MemberChangeKind,
+} from '../../../../testing/sim/checker/member-changes.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { Profile } from '../../../../testing/sim/world/profile.ts';
 
 /** What a client may ask for. */
 export type ClientRequest =
@@ -28,7 +17,7 @@ export type ClientRequest =
   | 'reload'
   | 'transfer'
   | 'transfer-to'
-  | MemberChange;
+  | MemberChangeKind;
 
 const weights: readonly (readonly [ClientRequest, number])[] = [
   ['apply', 60],
@@ -49,11 +38,6 @@ const weights: readonly (readonly [ClientRequest, number])[] = [
 const BUSY_TURNS = 0.12;
 const MAX_IN_A_TURN = 6;
 const totalWeight = weights.reduce((sum, [, weight]) => sum + weight, 0);
-
-/** True for a change of the membership. */
-export function isMemberChange(what: string): what is MemberChange {
-  return memberChanges.some((change) => change === what);
-}
 
 /** Draws what a client asks for; it writes instead of what the profile rules out. */
 export function drawRequest(

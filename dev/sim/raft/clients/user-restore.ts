@@ -1,9 +1,9 @@
-import { utf8 } from '../../../internal/bytes.ts';
-import type { Future } from '../../../raft/future.ts';
-import type { RaftNode } from '../../../raft/node.ts';
-import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
-import type { InvariantChecker } from '../checker/invariant-checker.ts';
-import { SimFSM } from '../world/fsm.ts';
+import { utf8 } from '../../../../internal/bytes.ts';
+import type { Future } from '../../../../raft/future.ts';
+import type { RaftNode } from '../../../../raft/node.ts';
+import type { SnapshotMeta } from '../../../../raft/ports/snapshot.ts';
+import type { InvariantChecker } from '../../../../testing/sim/checker/invariant-checker.ts';
+import { SimFSM } from '../../../../testing/sim/world/sim-fsm.ts';
 import type { CallLimit } from './calls.ts';
 
 /** A restore is given an index so far ahead that the log does not get there while it is copied. */

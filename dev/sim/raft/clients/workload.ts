@@ -1,24 +1,24 @@
-import { utf8 } from '../../../internal/bytes.ts';
-import { type Random, randomInteger } from '../../../internal/random.ts';
-import type { ServerID } from '../../../raft/configuration.ts';
-import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
-import type { RaftNode } from '../../../raft/node.ts';
-import { RaftState } from '../../../raft/state.ts';
-import type { KeyValueInput } from '../../check/index.ts';
-import { eventMoments, Moments } from '../faults/moments.ts';
-import type { SimCluster } from '../world/cluster.ts';
-import { commandOf, isResponse } from '../world/fsm.ts';
-import { oneOf } from '../world/one-of.ts';
-import type { SimNode } from '../world/sim-node.ts';
+import { utf8 } from '../../../../internal/bytes.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { ServerID } from '../../../../raft/configuration.ts';
+import type { ApplyFuture, IndexFuture } from '../../../../raft/future.ts';
+import type { RaftNode } from '../../../../raft/node.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { KeyValueInput } from '../../../../testing/check/index.ts';
+import type { MemberChangeKind } from '../../../../testing/sim/checker/member-changes.ts';
+import { eventMoments, Moments } from '../../../../testing/sim/faults/moments.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { commandOf, isResponse } from '../../../../testing/sim/world/sim-fsm.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import { ClientHistory } from '../../client-history.ts';
 import { type CallLimit, Calls } from './calls.ts';
 import {
   type ClientRequest,
   drawRequest,
   drawRequestAtEvent,
   drawTurn,
-  type MemberChange,
 } from './client-requests.ts';
-import { ClientHistory } from './history.ts';
 import { newUserState } from './user-restore.ts';
 
 const KEYS = 12;
@@ -46,7 +46,7 @@ const LARGE_BYTES = 9_000;
 
 /** Clients: they ask nodes for things at random moments and report every answer to the checker. */
 export class Workload {
-  readonly #cluster: SimCluster;
+  readonly #cluster: SupervisedCluster;
   readonly #random: Random;
   readonly #calls: Calls;
   readonly #moments: Moments;
@@ -55,7 +55,7 @@ export class Workload {
   #stopped = false;
   readonly #history = new ClientHistory();
 
-  constructor(cluster: SimCluster, random: Random) {
+  constructor(cluster: SupervisedCluster, random: Random) {
     this.#cluster = cluster;
     this.#random = random;
     this.#calls = new Calls(cluster.world.checker, random);
@@ -247,7 +247,7 @@ export class Workload {
 
   #change(
     node: SimNode,
-    kind: MemberChange,
+    kind: MemberChangeKind,
     id: ServerID,
     ask: (limit: CallLimit) => IndexFuture,
   ): void {

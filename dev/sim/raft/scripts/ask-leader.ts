@@ -1,10 +1,10 @@
 import type { Random } from '../../../../internal/random.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
 /** Asks a leader for something, if there is one. */
 export function askLeader(
-  cluster: SimCluster,
+  cluster: SupervisedCluster,
   random: Random,
   act: (raft: RaftNode) => void,
 ): void {

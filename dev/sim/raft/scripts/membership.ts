@@ -2,15 +2,15 @@ import type { Random } from '../../../../internal/random.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
 import { isVoter } from '../../../../testing/sim/checker/plain-rules.ts';
 import { flood, isolate, partition } from '../../../../testing/sim/faults/strike.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import { askLeader } from './ask-leader.ts';
 
 /**
  * Three times two servers are to become voters at once: each catches up while the other does, or
  * while the configuration with the other one is not committed yet. Then both lose their votes.
  */
-export function joinTogether(cluster: SimCluster, random: Random): void {
+export function joinTogether(cluster: SupervisedCluster, random: Random): void {
   const { scheduler } = cluster.world;
   const spares = cluster.nodes.slice(-2);
   const ask = (atMs: number, act: (raft: RaftNode, spare: SimNode) => void): void => {
@@ -27,7 +27,7 @@ export function joinTogether(cluster: SimCluster, random: Random): void {
 }
 
 /** Three times a leader that is cut off changes the members, and the next one deletes that. */
-export function orphanChanges(cluster: SimCluster, random: Random): void {
+export function orphanChanges(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   const cutOff = (): void => {
     const leader = cluster.someLeader(random);
@@ -45,7 +45,7 @@ export function orphanChanges(cluster: SimCluster, random: Random): void {
  * afterwards. When the same server leads again, it gives the other one a vote, and only one more
  * follower gets the next entries.
  */
-export function promoteAfterLoss(cluster: SimCluster, random: Random): void {
+export function promoteAfterLoss(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   const when = (isSo: () => boolean, act: () => void): void => {
     if (isSo()) act();

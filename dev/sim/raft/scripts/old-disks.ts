@@ -1,14 +1,14 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
 import { flood } from '../../../../testing/sim/faults/strike.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
 /** How long the load lasts in a run with {@link wipeTheFounder}. */
 export const FOUNDER_RUN_MS = 4000;
 
 /** Ends a node and starts it again on an older state of its disk. */
-function putBack(cluster: SimCluster, node: SimNode, image: DiskImage): void {
+function putBack(cluster: SupervisedCluster, node: SimNode, image: DiskImage): void {
   node.crash('kill');
   node.disk.putBack(image);
   cluster.world.scheduler.schedule(1, () => cluster.startNode(node));
@@ -18,7 +18,7 @@ function putBack(cluster: SimCluster, node: SimNode, image: DiskImage): void {
  * The leader comes back on the disk that it had before its election, in a moment in which all
  * others have every entry. It asks again for the votes of the term that it has won already.
  */
-export function putBackTheLeader(cluster: SimCluster, _random: Random): void {
+export function putBackTheLeader(cluster: SupervisedCluster, _random: Random): void {
   const { scheduler } = cluster.world;
   const images = new Map<SimNode, Map<number, DiskImage>>();
   const watch = (): void => {
@@ -45,7 +45,7 @@ export function putBackTheLeader(cluster: SimCluster, _random: Random): void {
  * Then that other one comes back without them, and does not get them soon. When a third server has
  * them, they are on only two disks.
  */
-export function forgetAnAcknowledgement(cluster: SimCluster, random: Random): void {
+export function forgetAnAcknowledgement(cluster: SupervisedCluster, random: Random): void {
   const { scheduler } = cluster.world;
   scheduler.schedule(700, () => {
     const leader = cluster.newestLeader();
@@ -70,7 +70,7 @@ export function forgetAnAcknowledgement(cluster: SimCluster, random: Random): vo
  * A server that was a cluster by itself for long, and has two others now, comes back on an empty
  * disk. It is cut off when it has the log up to where it was alone.
  */
-export function wipeTheFounder(cluster: SimCluster, random: Random): void {
+export function wipeTheFounder(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   const [founder, ...others] = cluster.nodes;
   if (founder === undefined) return;

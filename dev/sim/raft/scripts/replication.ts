@@ -2,11 +2,12 @@ import { utf8 } from '../../../../internal/bytes.ts';
 import type { Random } from '../../../../internal/random.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
 import { flood, partition } from '../../../../testing/sim/faults/strike.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import { askLeader } from './ask-leader.ts';
 
 /** Whatever the leader sends arrives, most of it later than its lease lasts. */
-export function slowDownTheLeader(cluster: SimCluster, random: Random): void {
+export function slowDownTheLeader(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   scheduler.schedule(600, () => {
     const leader = cluster.someLeader(random);
@@ -20,7 +21,7 @@ export function slowDownTheLeader(cluster: SimCluster, random: Random): void {
  * leader, both lose their uncommitted entries, and the old leader is elected again. Then the old
  * replies arrive, about entries that the follower no longer has.
  */
-export function answerLate(cluster: SimCluster, random: Random): void {
+export function answerLate(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   scheduler.schedule(600, () => {
     const leader = cluster.someLeader(random);
@@ -51,7 +52,7 @@ export function answerLate(cluster: SimCluster, random: Random): void {
  * A server without a vote sleeps while the leader changes, and finds the entries of both leaders
  * when it wakes up. Or its disk is slow meanwhile, so that they wait together for the next write.
  */
-export function sleepThroughElections(cluster: SimCluster, random: Random): void {
+export function sleepThroughElections(cluster: SupervisedCluster, random: Random): void {
   const { scheduler } = cluster.world;
   const spare = cluster.nodes.at(-1);
   const ask = (act: (raft: RaftNode) => void): void => askLeader(cluster, random, act);
@@ -75,13 +76,13 @@ export function sleepThroughElections(cluster: SimCluster, random: Random): void
 }
 
 /** Each time a cluster gets a command, its neighbour in the same process gets another one. */
-export function writeToNeighbours(cluster: SimCluster, random: Random): void {
-  const { scheduler, neighbours } = cluster.world;
-  const groups = neighbours == null ? [cluster] : [cluster, neighbours];
+export function writeToNeighbours(cluster: SupervisedCluster, random: Random): void {
+  const { scheduler, neighbours = [] } = cluster.world;
   for (let atMs = 700; atMs < 1900; atMs += 50) {
     scheduler.schedule(atMs, () => {
-      for (const group of groups) {
-        const leader = group.someLeader(random);
+      for (const group of [cluster.nodes, neighbours]) {
+        const leaders = group.filter(({ isLeader }) => isLeader);
+        const leader = oneOf(random, leaders);
         if (leader !== undefined) flood(leader, 1, `${leader.address}.${atMs}.`);
       }
     });

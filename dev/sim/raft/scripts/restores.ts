@@ -1,11 +1,11 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { votersOf } from '../../../../raft/configuration.ts';
 import { endOf, endOfSnapshot } from '../../../../testing/sim/checker/plain-rules.ts';
-import { type CallLimit, UNLIMITED } from '../../../../testing/sim/clients/calls.ts';
-import { newUserState } from '../../../../testing/sim/clients/user-restore.ts';
 import { flood, isolate, partition } from '../../../../testing/sim/faults/strike.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import { type CallLimit, UNLIMITED } from '../clients/calls.ts';
+import { newUserState } from '../clients/user-restore.ts';
 
 /**
  * A user replaces the state of a cluster through its leader.
@@ -14,7 +14,7 @@ import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
  * @param asked is told at which index it will stand
  */
 function restoreThrough(
-  { world: { checker } }: SimCluster,
+  { world: { checker } }: SupervisedCluster,
   leader: SimNode,
   number: number,
   asked: (index: number) => void = () => {},
@@ -29,7 +29,7 @@ function restoreThrough(
 }
 
 /** A client reads the state through a server. */
-function readThrough({ world: { checker } }: SimCluster, node: SimNode): void {
+function readThrough({ world: { checker } }: SupervisedCluster, node: SimNode): void {
   node.process?.deliver(0, async () => {
     const floor = checker.facts.acknowledgedUpTo;
     const error = await node.raft?.readIndex().error();
@@ -42,7 +42,7 @@ function readThrough({ world: { checker } }: SimCluster, node: SimNode): void {
  * others go on with the old state. When the server is back and has their snapshot, it restarts: the
  * first time after a while, the second time before it has deleted the log behind its own state.
  */
-export function restoreAlone(cluster: SimCluster, random: Random): void {
+export function restoreAlone(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   const when = (isSo: () => boolean, act: () => void): void => {
     if (isSo()) act();
@@ -78,7 +78,7 @@ export function restoreAlone(cluster: SimCluster, random: Random): void {
  * back, both contradict the log of the next leader. In half of the runs the others restart first,
  * so that this leader may not know which entries are committed.
  */
-export function restoreTwiceAlone(cluster: SimCluster, random: Random): void {
+export function restoreTwiceAlone(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   const cutOff = (leader: SimNode, index: number, isLast: boolean): void => {
     if (leader.fsm?.state.index === index) {
@@ -105,7 +105,7 @@ export function restoreTwiceAlone(cluster: SimCluster, random: Random): void {
  * A leader is cut off with one follower as soon as it has a state that a user restores. So that
  * follower installs a snapshot which is never committed, while the majority goes on without it.
  */
-export function restoreOnMinority(cluster: SimCluster, random: Random): void {
+export function restoreOnMinority(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   const cutOff = (leader: SimNode, index: number): void => {
     if (leader.fsm?.state.index === index) {
@@ -123,7 +123,7 @@ export function restoreOnMinority(cluster: SimCluster, random: Random): void {
  * A user restores again and again while clients write, so many snapshots go to all followers. Two
  * of them have slow disks: their bytes wait in memory while the others receive entries.
  */
-export function restoreOften(cluster: SimCluster, random: Random): void {
+export function restoreOften(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, profile } = cluster.world;
   scheduler.schedule(490, () => {
     const slow = cluster.nodes.filter(({ isLeader }) => !isLeader).slice(0, 2);
@@ -141,7 +141,7 @@ export function restoreOften(cluster: SimCluster, random: Random): void {
 }
 
 /** Users give up their restores at any step: during the copy, the check or the restore itself. */
-export function giveUpRestores(cluster: SimCluster, random: Random): void {
+export function giveUpRestores(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, profile } = cluster.world;
   for (const number of [1, 2, 3, 4]) {
     scheduler.schedule(200 + 350 * number, () => {
@@ -159,7 +159,7 @@ export function giveUpRestores(cluster: SimCluster, random: Random): void {
  * Three times a user replaces the state while the leader still applies commands, and clients read
  * all the while. Until a majority has the new state they must not see it.
  */
-export function readDuringRestores(cluster: SimCluster, random: Random): void {
+export function readDuringRestores(cluster: SupervisedCluster, random: Random): void {
   const { scheduler } = cluster.world;
   for (const number of [1, 2, 3]) {
     scheduler.schedule(500 * number, () => {
@@ -179,7 +179,7 @@ export function readDuringRestores(cluster: SimCluster, random: Random): void {
  * The same while a follower restarts. The leader's disk gets slow once it has the new state, so
  * that follower can have it, too, before the leader has deleted its old log.
  */
-export function restoreOnSlowDisk(cluster: SimCluster, random: Random): void {
+export function restoreOnSlowDisk(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, checker, profile } = cluster.world;
   readDuringRestores(cluster, random);
   for (const number of [1, 2, 3]) {
@@ -207,7 +207,7 @@ export function restoreOnSlowDisk(cluster: SimCluster, random: Random): void {
  * them: they are on half of the voters, and it knows no committed entry of a newer term than any of
  * them. With pre-votes, more than half would elect one of themselves.
  */
-export function restoresNeedOperator({ nodes, world }: SimCluster): boolean {
+export function restoresNeedOperator({ nodes, world }: SupervisedCluster): boolean {
   const { facts } = world.checker;
   const leader = nodes.find(({ id }) => id === facts.leaderOf(facts.newestTermLed));
   const [newest] = leader === undefined ? [] : facts.configurationsOf(leader);

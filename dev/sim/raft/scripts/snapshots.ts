@@ -1,13 +1,13 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { Moments } from '../../../../testing/sim/faults/moments.ts';
 import { flood, isolate } from '../../../../testing/sim/faults/strike.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
 /**
  * A follower that was down is sent a snapshot, while its leader takes newer ones. Soon after it has
  * installed it, the follower is cut off for half a second.
  */
-export function returnBriefly(cluster: SimCluster): void {
+export function returnBriefly(cluster: SupervisedCluster): void {
   const { scheduler, network, checker } = cluster.world;
   const moments = new Moments(checker);
   scheduler.schedule(500, () => {
@@ -22,7 +22,7 @@ export function returnBriefly(cluster: SimCluster): void {
 }
 
 /** The state grows to many times the buffers of a transport while a follower is down. */
-export function returnToLargeState(cluster: SimCluster): void {
+export function returnToLargeState(cluster: SupervisedCluster): void {
   cluster.world.scheduler.schedule(600, () => {
     const leader = cluster.newestLeader();
     const follower = cluster.nodes.find((node) => node !== leader);
@@ -33,7 +33,7 @@ export function returnToLargeState(cluster: SimCluster): void {
 }
 
 /** Three times the answers of a follower are late: it has more entries than its leader knows. */
-export function delayAnswers(cluster: SimCluster, random: Random): void {
+export function delayAnswers(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network } = cluster.world;
   for (const round of [1, 2, 3]) {
     scheduler.schedule(500 * round, () => {
@@ -49,7 +49,7 @@ export function delayAnswers(cluster: SimCluster, random: Random): void {
  * Kills a node that has a snapshot whose name is not durable yet, and cuts its power once it has
  * restarted and relies on that snapshot.
  */
-export function loseSnapshotNames(cluster: SimCluster, random: Random): void {
+export function loseSnapshotNames(cluster: SupervisedCluster, random: Random): void {
   const { scheduler } = cluster.world;
   const watch = (): void => {
     for (const node of cluster.nodes) {

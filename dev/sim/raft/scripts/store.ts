@@ -1,11 +1,11 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
-import { UNLIMITED } from '../../../../testing/sim/clients/calls.ts';
-import { newUserState } from '../../../../testing/sim/clients/user-restore.ts';
 import { damageEntry } from '../../../../testing/sim/disk/damage.ts';
 import type { DiskWrite } from '../../../../testing/sim/disk/disk-image.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import { UNLIMITED } from '../clients/calls.ts';
+import { newUserState } from '../clients/user-restore.ts';
 import { orphanChanges } from './membership.ts';
 
 /** Scripts of this file do nothing later than this, so that their runs end in time. */
@@ -16,7 +16,12 @@ const HIGH_INDEX = 3000;
 const MAX_WAIT_MS = 100;
 
 /** Kills a server within a write, and cuts its power while it starts again or soon after. */
-function crashTwice(cluster: SimCluster, node: SimNode, random: Random, done: () => void): void {
+function crashTwice(
+  cluster: SupervisedCluster,
+  node: SimNode,
+  random: Random,
+  done: () => void,
+): void {
   const { scheduler } = cluster.world;
   const syncsMs = (count: number): number => random.next() * count * node.disk.speed.maxSyncMs;
   scheduler.schedule(syncsMs(0.5), () => {
@@ -32,7 +37,7 @@ function crashTwice(cluster: SimCluster, node: SimNode, random: Random, done: ()
  * Followers crash twice in a row, again and again. What the first process left without a sync is
  * visible to the second, and lost for the third. Each kind of write is as likely as the others.
  */
-export function crashWithinWrites(cluster: SimCluster, random: Random): void {
+export function crashWithinWrites(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, checker } = cluster.world;
   let awaited: DiskWrite['kind'] | null = null;
   let sinceMs = 0;
@@ -54,7 +59,7 @@ export function crashWithinWrites(cluster: SimCluster, random: Random): void {
 }
 
 /** The same in a log whose indexes are high, as after weeks: a restore has skipped the low ones. */
-export function crashAtHighIndexes(cluster: SimCluster, random: Random): void {
+export function crashAtHighIndexes(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, checker } = cluster.world;
   scheduler.schedule(450, () => {
     const leader = cluster.newestLeader();
@@ -67,14 +72,14 @@ export function crashAtHighIndexes(cluster: SimCluster, random: Random): void {
 }
 
 /** At the end all servers restart, and so read what they have stored. */
-export function restartAll(cluster: SimCluster): void {
+export function restartAll(cluster: SupervisedCluster): void {
   cluster.world.scheduler.schedule(END_MS, () => {
     for (const node of cluster.nodes) cluster.crash(node, 'kill', 1);
   });
 }
 
 /** A bit changes in the log of a server, which is killed before it has read that entry again. */
-export function restartWithDamage(cluster: SimCluster, random: Random): void {
+export function restartWithDamage(cluster: SupervisedCluster, random: Random): void {
   cluster.world.scheduler.schedule(randomInteger(random, 700, 1500), () => {
     const node = oneOf(random, cluster.nodes);
     if (node !== undefined && damageEntry(node.disk)) cluster.crash(node, 'kill', 1);
@@ -82,7 +87,7 @@ export function restartWithDamage(cluster: SimCluster, random: Random): void {
 }
 
 /** Servers restart with a log in which configurations were replaced. */
-export function restartAfterOrphans(cluster: SimCluster, random: Random): void {
+export function restartAfterOrphans(cluster: SupervisedCluster, random: Random): void {
   orphanChanges(cluster, random);
   restartAll(cluster);
 }
@@ -91,7 +96,7 @@ export function restartAfterOrphans(cluster: SimCluster, random: Random): void {
  * The disk fails while a server keeps a snapshot that it has restored, and a user may ask for
  * another snapshot meanwhile; then the power fails.
  */
-export function failToKeepRestores(cluster: SimCluster, random: Random): void {
+export function failToKeepRestores(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, checker } = cluster.world;
   checker.watch({
     restored({ id }, { index }) {

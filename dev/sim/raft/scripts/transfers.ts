@@ -2,8 +2,8 @@ import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { hasVote } from '../../../../raft/configuration.ts';
 import { Moments } from '../../../../testing/sim/faults/moments.ts';
 import { flood, isolate } from '../../../../testing/sim/faults/strike.ts';
-import type { SimCluster } from '../../../../testing/sim/world/cluster.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
 /** So slow that requests of several leaders arrive during one write. */
 const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };
@@ -12,7 +12,7 @@ const SLOW_DISK = { minSyncMs: 30, maxSyncMs: 60 };
  * Two servers transfer the leadership to each other, again and again. The third has a slow
  * disk and no vote, so it handles the entries of several terms in one step.
  */
-export function transferPastASlowDisk({ nodes, world }: SimCluster): void {
+export function transferPastASlowDisk({ nodes, world }: SupervisedCluster): void {
   const [slow, ...fast] = nodes;
   const transfer = (): void => {
     const leader = nodes.find(({ isLeader }) => isLeader);
@@ -34,7 +34,7 @@ export function transferPastASlowDisk({ nodes, world }: SimCluster): void {
  * The leadership goes back and forth while commands arrive faster than state machines apply them.
  * So a server leads again before it has answered the callers of its last term.
  */
-export function transferBackAndForth(cluster: SimCluster): void {
+export function transferBackAndForth(cluster: SupervisedCluster): void {
   const { scheduler } = cluster.world;
   const pair = cluster.nodes.slice(0, 2);
   for (let atMs = 600; atMs < 1300; atMs += 100) {
@@ -53,19 +53,23 @@ export function transferBackAndForth(cluster: SimCluster): void {
  * Three times a leader starts a transfer and is cut off before it hears that another was elected.
  * Until its lease ends it believes that it leads.
  */
-export function replaceLeaderUnnoticed(cluster: SimCluster, random: Random): void {
+export function replaceLeaderUnnoticed(cluster: SupervisedCluster, random: Random): void {
   replaceLeader(cluster, random, () => {});
 }
 
 /** The same with a leader that is stopped as well, and runs again before its lease has ended. */
-export function replacePausedLeader(cluster: SimCluster, random: Random): void {
+export function replacePausedLeader(cluster: SupervisedCluster, random: Random): void {
   replaceLeader(cluster, random, ({ process }) => {
     process?.pause();
     cluster.world.scheduler.schedule(120, () => process?.resume());
   });
 }
 
-function replaceLeader(cluster: SimCluster, random: Random, then: (leader: SimNode) => void): void {
+function replaceLeader(
+  cluster: SupervisedCluster,
+  random: Random,
+  then: (leader: SimNode) => void,
+): void {
   const { scheduler, network } = cluster.world;
   for (const round of [1, 2, 3]) {
     scheduler.schedule(500 * round, () => {
@@ -85,7 +89,7 @@ function replaceLeader(cluster: SimCluster, random: Random, then: (leader: SimNo
  * Three times a leader starts a transfer, and nobody hears the other server when it asks for votes.
  * It is not elected, and the leader goes on.
  */
-export function muteTransferTarget(cluster: SimCluster, random: Random): void {
+export function muteTransferTarget(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network, checker } = cluster.world;
   const moments = new Moments(checker);
   for (const round of [1, 2, 3]) {

@@ -1,6 +1,7 @@
 import type { ServerID } from '../../../../raft/configuration.ts';
 import type { Facts } from '../../checker/facts.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** True when the server has all up to this index on its disk, in a log or in a snapshot. */
 function holds(facts: Facts, id: ServerID, index: number): boolean {

@@ -1,5 +1,6 @@
 import type { Facts } from '../../checker/facts.ts';
-import type { Invariant, NodeView, Question } from '../../checker/invariant-checker.ts';
+import type { Invariant, Question } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** The calls that a leader answers only after a quorum has confirmed its leadership. */
 const CONFIRMED: ReadonlySet<string> = new Set(['read', 'verify']);

@@ -1,6 +1,7 @@
 import { utf8ToString } from '../../../../internal/bytes.ts';
 import { RaftState } from '../../../../raft/state.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** The newest request that a server has answered as a follower. */
 interface Heard {

@@ -1,6 +1,7 @@
 import { RaftState } from '../../../../raft/state.ts';
 import type { Facts } from '../../checker/facts.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { reachedByMajority } from '../../checker/plain-rules.ts';
 
 /** A leader checks its lease when it may expire, and again this much later. */

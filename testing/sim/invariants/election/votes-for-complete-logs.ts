@@ -1,4 +1,5 @@
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { endOf, isUpToDate } from '../../checker/plain-rules.ts';
 
 interface Claim {

@@ -1,5 +1,6 @@
 import type { RPCRequest } from '../../../../raft/ports/messages.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import type { DiskWrite } from '../../disk/disk-image.ts';
 
 /** The first entry that a write takes from a log, and that no snapshot covers. */

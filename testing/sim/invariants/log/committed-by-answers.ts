@@ -1,5 +1,6 @@
 import { LogType } from '../../../../raft/ports/log.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /**
  * A leader commits what a majority has acknowledged to it, in its own term. What a server had

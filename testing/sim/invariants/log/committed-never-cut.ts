@@ -1,5 +1,6 @@
 import type { Facts } from '../../checker/facts.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import type { DiskWrite } from '../../disk/disk-image.ts';
 
 /** The highest index that `write` would take from the disk, 0 for none. */

@@ -1,7 +1,8 @@
 import type { ServerID } from '../../../../raft/configuration.ts';
 import { RaftState } from '../../../../raft/state.ts';
-import type { EntryFact } from '../../checker/facts.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { EntryFact } from '../../checker/log-facts.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** True when the entry is on the durable disk of the node, or a durable snapshot covers it. */
 function holds(node: NodeView, { index, term }: EntryFact): boolean {

@@ -1,5 +1,5 @@
-import { hashOfLog } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import { hashOfLog } from '../../checker/log-facts.ts';
 
 /**
  * Two entries with the same index and term are equal and follow entries of the same term.

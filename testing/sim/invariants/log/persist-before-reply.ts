@@ -4,7 +4,8 @@ import type {
   InstallSnapshotRequest,
   RequestVoteRequest,
 } from '../../../../raft/ports/messages.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { isVoter, type LogEnd } from '../../checker/plain-rules.ts';
 
 /** Why a vote may not be given yet, `null` when it may. */

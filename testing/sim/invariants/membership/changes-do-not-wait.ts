@@ -1,7 +1,8 @@
 import { RaftState } from '../../../../raft/state.ts';
 import type { Facts } from '../../checker/facts.ts';
-import type { Invariant, NodeView, Question } from '../../checker/invariant-checker.ts';
-import { isMemberChange } from '../../clients/client-requests.ts';
+import type { Invariant, Question } from '../../checker/invariant-checker.ts';
+import { isMemberChange } from '../../checker/member-changes.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** True when nothing is there that a change of the membership has to wait for. */
 function isFree(facts: Facts, node: NodeView): boolean {

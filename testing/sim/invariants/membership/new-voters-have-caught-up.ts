@@ -2,7 +2,8 @@ import type { ServerID } from '../../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
 import { RaftState } from '../../../../raft/state.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { isVoter, voterIDs } from '../../checker/plain-rules.ts';
 
 /** The entries that a leader has appended in its term. */

@@ -1,6 +1,7 @@
 import type { Configuration, Server } from '../../../../raft/configuration.ts';
 import { RaftState } from '../../../../raft/state.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { describeServers } from '../../checker/plain-rules.ts';
 
 function isLeader({ raft }: NodeView): boolean {

@@ -1,6 +1,7 @@
 import { utf8ToString } from '../../../../internal/bytes.ts';
 import type { RPCHeader } from '../../../../raft/ports/messages.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /**
  * Servers that name a cluster in their messages all name the same one: members with different IDs

@@ -1,7 +1,8 @@
 import type { Configuration } from '../../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { isVoter, voterIDs } from '../../checker/plain-rules.ts';
 
 /** How many servers have a vote in one of the two configurations only. */

@@ -1,5 +1,6 @@
 import { LogType } from '../../../../raft/ports/log.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** No log gets a membership change while the change before it is not committed. */
 export const oneUncommittedConfiguration: Invariant = {

@@ -1,13 +1,13 @@
 import type { Configuration, ServerID } from '../../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { LogType } from '../../../../raft/ports/log.ts';
-import { IN_SNAPSHOT } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import { IN_SNAPSHOT } from '../../checker/log-facts.ts';
+import type { ChangeMade, MemberChangeKind } from '../../checker/member-changes.ts';
 import { isMember, isVoter } from '../../checker/plain-rules.ts';
-import type { ChangeMade, MemberChange } from '../../clients/client-requests.ts';
 
 /** What must be true of a server after each change. */
-const results: Readonly<Record<MemberChange, (of: Configuration, id: ServerID) => boolean>> = {
+const results: Readonly<Record<MemberChangeKind, (of: Configuration, id: ServerID) => boolean>> = {
   'add-voter': isVoter,
   // A voter that is added as a nonvoter keeps its vote.
   'add-nonvoter': isMember,

@@ -1,5 +1,5 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
-import type { FSMState } from '../../world/fsm.ts';
+import type { FSMState } from '../../world/sim-fsm.ts';
 
 /** A restore that fails with one of these errors has changed nothing. */
 const NOT_DONE = /^(ERR_ENQUEUE_TIMEOUT|ERR_SNAPSHOT)\b/;

@@ -1,5 +1,5 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
-import { SimDirectory, type SimEntry, SimFile } from '../../disk/sim-files.ts';
+import { SimDirectory, type SimEntry, SimFile } from '../../disk/file-tree.ts';
 
 /** Beside those that are kept, one may be new, and another one may be coming from the leader. */
 const MAX_MORE = 2;

@@ -2,7 +2,8 @@ import type { Configuration } from '../../../../raft/configuration.ts';
 import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { LogType } from '../../../../raft/ports/log.ts';
 import { RaftState } from '../../../../raft/state.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /** A fault may make a follower need a second snapshot. */
 const MAX_IN_A_ROW = 3;

@@ -1,6 +1,6 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import { stateIn } from '../../checker/snapshot-state.ts';
-import type { FSMState } from '../../world/fsm.ts';
+import type { FSMState } from '../../world/sim-fsm.ts';
 
 /**
  * The state that a snapshot brings is the state that replaying the log up to its index gives, or

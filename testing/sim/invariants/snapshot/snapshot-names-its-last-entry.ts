@@ -1,6 +1,6 @@
 import { RaftState } from '../../../../raft/state.ts';
-import { IN_SNAPSHOT } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import { IN_SNAPSHOT } from '../../checker/log-facts.ts';
 
 /**
  * The index and the term of a snapshot are those of one committed entry. Votes and the

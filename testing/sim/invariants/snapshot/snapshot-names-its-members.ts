@@ -1,5 +1,6 @@
 import type { SnapshotMeta } from '../../../../raft/ports/snapshot.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { describeServers } from '../../checker/plain-rules.ts';
 
 interface Written {

@@ -1,5 +1,6 @@
 import { RaftState } from '../../../../raft/state.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { SLOW_WRITE_MS } from '../../world/delays.ts';
 
 /** The time between two snapshots is drawn from one interval to two; the third is for taking it. */

@@ -1,5 +1,5 @@
 import type { Invariant } from '../../checker/invariant-checker.ts';
-import type { FSMState } from '../../world/fsm.ts';
+import type { FSMState } from '../../world/sim-fsm.ts';
 import { hashBytes } from '../../world/trace.ts';
 
 interface Applied {

@@ -1,4 +1,5 @@
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 
 /**
  * A node whose disk has failed it once writes, sends and answers nothing more: the failed write may

@@ -1,5 +1,6 @@
 import { utf8ToString } from '../../../../internal/bytes.ts';
-import type { Invariant, NodeView } from '../../checker/invariant-checker.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { endOf } from '../../checker/plain-rules.ts';
 
 /**

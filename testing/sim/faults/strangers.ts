@@ -1,0 +1,34 @@
+import { utf8 } from '../../../internal/bytes.ts';
+import {
+  AppendEntriesRequest,
+  RequestPreVoteRequest,
+  type RPCRequest,
+} from '../../../raft/ports/messages.ts';
+import { RPC } from '../../../raft/ports/transport.ts';
+import type { SupervisedCluster } from '../world/supervised-cluster.ts';
+
+/** Servers of other clusters have this term, which no cluster under test reaches by itself. */
+export const FOREIGN_TERM = 100_000;
+
+/** Bootstrapped clusters begin in term 1, so no leader under test has this term. */
+const TERM_WITHOUT_LEADER = 1;
+
+/**
+ * Sends a pre-vote request from another cluster to every server, each from a different sender. It
+ * changes nothing, even if no server knows its cluster yet. Servers with an empty log also hear the
+ * leader of an old cluster that has no ID: it says that thousands of entries are committed.
+ */
+export function askAsStrangers({ nodes, world }: SupervisedCluster): void {
+  const stranger = { protocolVersion: 3, id: utf8('stranger'), addr: utf8('far:stranger') };
+  for (const { id, address, disk, knowsCluster } of nodes) {
+    const ask = (request: RPCRequest): void => {
+      const endpoint = world.network.hearerOf(address);
+      endpoint?.process.deliver(0, () => endpoint.receive(new RPC(request, null, () => {})));
+    };
+    const rpcHeader = { ...stranger, clusterID: utf8(`that of the stranger who asks ${id}`) };
+    ask(new RequestPreVoteRequest({ rpcHeader, term: FOREIGN_TERM }));
+    if (knowsCluster || disk.issued.lastIndex > 0) continue;
+    const term = TERM_WITHOUT_LEADER;
+    ask(new AppendEntriesRequest({ rpcHeader: stranger, term, leaderCommitIndex: 5000 }));
+  }
+}
