@@ -15,7 +15,7 @@ import {
 } from '../../../raft/ports/messages.ts';
 import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
-import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
+import { InvariantChecker, type Question } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import { SimDisk } from '../../../testing/sim/disk/disk.ts';
 import type { DiskWrite } from '../../../testing/sim/disk/disk-image.ts';
@@ -265,6 +265,13 @@ export const granted = (term: number) => new RequestVoteResponse({ term, granted
 /** A follower says yes; its log is long enough unless a scenario says how long it is. */
 export const appended = (term: number, lastLog = 1000) =>
   new AppendEntriesResponse({ term, lastLog, success: true });
+
+/** A client asks `a` for something. */
+export function ask(fixture: CheckerFixture, kind: string, timeoutMs = 0): Question {
+  const question = { number: 1, kind, node: fixture.node('a'), timeoutMs };
+  fixture.checker.asked(question);
+  return question;
+}
 
 /** What nodes do, and the invariant that this breaks; `null` for none. */
 interface Scenario {

@@ -4,7 +4,7 @@ import { invariants } from '../../../testing/sim/invariants/index.ts';
 
 const here = new URL('.', import.meta.url);
 const scenarios = readdirSync(here)
-  .filter((name) => name.startsWith('scenarios-'))
+  .filter((name) => name.endsWith('.test.ts'))
   .map((name) => readFileSync(new URL(name, here), 'utf8'))
   .join('\n');
 

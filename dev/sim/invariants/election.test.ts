@@ -5,26 +5,107 @@ import {
   AppendEntriesRequest,
   RequestPreVoteRequest,
   RequestPreVoteResponse,
-  TimeoutNowRequest,
 } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
-import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
 import {
   appended,
+  ask,
   breaks,
   brokenBy,
-  configured,
   entry,
+  granted,
   header,
   keeps,
   members,
   noop,
   type Scenarios,
+  state,
   voteOf,
 } from './checker-fixture.ts';
 
-/** Scenarios that break, or keep, what makes a majority one. */
+const preVoteOf = (term: number, id: string) =>
+  new RequestPreVoteRequest({ term, rpcHeader: header(id) });
+
+/** Scenarios that break, or keep, the rules in `testing/sim/invariants/election`. */
 const scenarios: Scenarios = {
+  'a healthy election and commit': keeps((fixture) => {
+    fixture.elect(3);
+    fixture.step('a', { commit: 3 });
+    fixture.checker.applied(fixture.node('a'), entry(2, 1), state(2));
+    fixture.step('a', { applied: 3 });
+    fixture.checker.outcome(fixture.node('a'), utf8('x=2'), 'applied', 2);
+    fixture.step('a');
+    fixture.checker.ended();
+  }),
+
+  'two leaders in a term': breaks('election-safety', (fixture) => {
+    fixture.elect(1);
+    fixture.step('b', { role: RaftState.Leader, term: 1 });
+  }),
+
+  'two votes in a term': breaks('one-vote-a-term', (fixture) => {
+    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:a') });
+    fixture.checker.replySent('sim:c', 'sim:a', voteOf(2, 'a'), granted(2));
+    fixture.keys('c', { LastVoteCand: utf8('sim:b') });
+    fixture.checker.replySent('sim:c', 'sim:b', voteOf(2, 'b'), granted(2));
+  }),
+
+  'a leader without a committed entry': breaks('leader-completeness', (fixture) => {
+    fixture.elect(2);
+    for (const id of ['a', 'b']) fixture.store(id, entry(3, 1));
+    fixture.acknowledge('b', 1, 3);
+    fixture.step('a', { commit: 3 });
+    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2 });
+    fixture.step('c', { role: RaftState.Leader, term: 2, last: 2 });
+  }),
+
+  'a leader that learns of its votes when a later one has committed': keeps((fixture) => {
+    fixture.elect(2);
+    fixture.nowMs = 200;
+    for (const id of ['a', 'c']) fixture.vote(id, 2, 'a');
+    for (const id of ['b', 'c']) {
+      fixture.vote(id, 3, 'b');
+      fixture.store(id, noop(3, 3));
+    }
+    fixture.acknowledge('c', 3, 3, 'b');
+    fixture.step('b', { role: RaftState.Leader, term: 3, commit: 3 });
+    fixture.step('a', { role: RaftState.Leader, term: 2 });
+  }),
+
+  'a second vote after a restart': breaks('one-vote-a-term', (fixture) => {
+    fixture.keys('c', { CurrentTerm: 2, LastVoteTerm: 2, LastVoteCand: utf8('sim:a') });
+    fixture.checker.started(fixture.node('c'));
+    fixture.keys('c', { LastVoteTerm: 2, LastVoteCand: utf8('sim:b') });
+  }),
+
+  'a pre-vote that is taken for a word of the leader': breaks(
+    'pre-vote-is-no-contact',
+    (fixture) => {
+      fixture.step('b');
+      Object.assign(fixture.shown.get('b') ?? {}, { heardAtMs: 500 });
+      fixture.checker.replySent(
+        'sim:b',
+        'sim:a',
+        preVoteOf(2, 'a'),
+        new RequestPreVoteResponse({}),
+      );
+    },
+  ),
+
+  'a pre-vote after the last word of the leader, and one after the own leadership': keeps(
+    (fixture) => {
+      fixture.elect(1);
+      fixture.step('b');
+      Object.assign(fixture.shown.get('b') ?? {}, { heardAtMs: 500 });
+      const beat = new AppendEntriesRequest({ term: 1, rpcHeader: header('a') });
+      fixture.checker.replySent('sim:b', 'sim:a', beat, appended(1));
+      fixture.step('a', { role: RaftState.Follower, heardAtMs: 600 });
+      const answer = new RequestPreVoteResponse({});
+      for (const id of ['a', 'b']) {
+        fixture.checker.replySent(`sim:${id}`, 'sim:c', preVoteOf(2, 'c'), answer);
+      }
+    },
+  ),
   'a follower that says yes to a leader that is over': breaks(
     'terms-are-never-taken-back',
     (fixture) => {
@@ -80,99 +161,6 @@ const scenarios: Scenarios = {
     fixture.elect(1);
     fixture.vote('b', 2, 'b');
     fixture.step('b', { role: RaftState.Leader, term: 2, last: 1 });
-  }),
-
-  'a commit that rests on what a server told the leader before': breaks(
-    'committed-by-answers',
-    (fixture) => {
-      fixture.elect(2);
-      fixture.store('b', entry(3, 1));
-      fixture.store('a', entry(3, 1));
-      fixture.step('a', { commit: 3 });
-    },
-  ),
-
-  'a commit by the majority of an older configuration': breaks(
-    'committed-by-answers',
-    (fixture) => {
-      fixture.elect(2);
-      const [a, , c] = members.servers;
-      if (a === undefined || c === undefined) throw new Error('there are three members');
-      fixture.step('a', { servers: new Configuration([a, c]), serversAt: 3, last: 3 });
-      for (const id of ['a', 'b']) fixture.store(id, configured(3, 1, [a, c]));
-      fixture.acknowledge('b', 1, 3);
-      fixture.step('a', { commit: 3 });
-    },
-  ),
-
-  'an acknowledged entry that is deleted': breaks('acknowledged-is-kept', (fixture) => {
-    fixture.elect(3);
-    fixture.write('b', { kind: 'delete', min: 3, max: 3 });
-  }),
-
-  'a server that says that its log is shorter than what it has acknowledged': breaks(
-    'acknowledged-is-kept',
-    (fixture) => {
-      fixture.elect(3);
-      const request = new AppendEntriesRequest({ term: 1, rpcHeader: header('a') });
-      fixture.checker.replySent('sim:b', 'sim:a', request, appended(1, 2));
-    },
-  ),
-
-  'an entry that was acknowledged to a leader before, and contradicts the next one': keeps(
-    (fixture) => {
-      fixture.elect(3);
-      fixture.nowMs = 200;
-      fixture.vote('b', 2, 'c');
-      fixture.write('b', { kind: 'replace', from: 3, logs: [noop(3, 2)] });
-    },
-  ),
-
-  'an entry of a term that its server is not in': breaks('entries-of-known-terms', (fixture) => {
-    fixture.write('b', { kind: 'store', logs: [entry(1, 1)] });
-  }),
-
-  'a server that is said to be removed, and is not': breaks('truthful-changes', (fixture) => {
-    fixture.elect(1);
-    fixture.checker.changed(fixture.node('a'), { kind: 'remove', id: 'c', index: 1 });
-    fixture.step('a', { commit: 1 });
-  }),
-
-  'a server that is said to vote, and does': keeps((fixture) => {
-    fixture.elect(1);
-    fixture.checker.changed(fixture.node('a'), { kind: 'add-voter', id: 'c', index: 1 });
-    fixture.step('a', { commit: 1 });
-  }),
-
-  'a read that an older heartbeat confirms': breaks('reads-are-confirmed', (fixture) => {
-    fixture.elect(1);
-    fixture.acknowledge('b', 1);
-    fixture.nowMs = 20;
-    const question = { number: 1, kind: 'read', node: fixture.node('a') };
-    fixture.checker.asked(question);
-    fixture.checker.answered(question, 'ok ');
-    fixture.step('a');
-  }),
-
-  'a read that a new heartbeat confirms': keeps((fixture) => {
-    fixture.elect(1);
-    const question = { number: 1, kind: 'read', node: fixture.node('a') };
-    fixture.checker.asked(question);
-    fixture.acknowledge('b', 1);
-    fixture.checker.answered(question, 'ok ');
-  }),
-
-  'a read that is confirmed only in a later term': breaks('reads-are-confirmed', (fixture) => {
-    fixture.elect(1);
-    fixture.nowMs = 20;
-    const question = { number: 1, kind: 'read', node: fixture.node('a') };
-    fixture.checker.asked(question);
-    fixture.nowMs = 200;
-    for (const id of ['a', 'b']) fixture.vote(id, 2, 'a');
-    fixture.step('a', { term: 2 });
-    fixture.acknowledge('b', 2);
-    fixture.checker.answered(question, 'ok ');
-    fixture.step('a');
   }),
 
   'a leader that nobody answers any more': breaks('leader-keeps-its-lease', (fixture) => {
@@ -299,28 +287,6 @@ const scenarios: Scenarios = {
     },
   ),
 
-  'a transfer to a server that lacks an entry': breaks('transfer-to-complete-log', (fixture) => {
-    fixture.elect(2);
-    fixture.store('a', entry(3, 1));
-    fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
-  }),
-
-  'a transfer to a server that has just lost its disk': keeps((fixture) => {
-    fixture.elect(2);
-    fixture.node('b').disk.putBack(new DiskImage());
-    fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
-  }),
-
-  'a transfer to a server that has lost its disk, and never had all': breaks(
-    'transfer-to-complete-log',
-    (fixture) => {
-      fixture.elect(2);
-      fixture.store('a', entry(3, 1));
-      fixture.node('b').disk.putBack(new DiskImage());
-      fixture.checker.requestSent('sim:a', 'sim:b', new TimeoutNowRequest());
-    },
-  ),
-
   'a server without a vote that starts an election': breaks('only-voters-campaign', (fixture) => {
     fixture.elect(1);
     const others = new Configuration(members.servers.slice(0, 2));
@@ -330,62 +296,32 @@ const scenarios: Scenarios = {
     fixture.checker.requestSent('sim:c', 'sim:b', new RequestPreVoteRequest(fields));
   }),
 
-  'two servers that lose their votes at a time': breaks('one-server-at-a-time', (fixture) => {
-    fixture.elect(1);
-    fixture.store('a', configured(2, 1, members.servers.slice(0, 1)));
-  }),
-
-  'a leader that changes the members before it has committed anything': breaks(
-    'one-server-at-a-time',
+  'a leader that sends in the name of an older term': breaks(
+    'leader-speaks-for-its-term',
     (fixture) => {
       fixture.elect(1);
-      fixture.step('a', { commit: 1 });
-      fixture.nowMs = 200;
-      for (const id of ['b', 'c']) fixture.vote(id, 2, 'b');
-      fixture.step('b', { role: RaftState.Leader, term: 2, last: 1 });
-      const servers = members.servers.slice(0, 2);
-      fixture.store('b', noop(2, 2), configured(3, 2, servers));
-      fixture.step('b', { servers: new Configuration(servers), serversAt: 3, last: 3 });
+      fixture.step('a', { role: RaftState.Follower, term: 2 });
+      fixture.checker.requestSent('sim:a', 'sim:b', new AppendEntriesRequest({ term: 1 }));
     },
   ),
 
-  'a leader whose first entry is a command': breaks('terms-begin-with-a-noop', (fixture) => {
-    fixture.elect(1);
-    fixture.store('b', entry(2, 2));
+  'a leader that sends what is not in its log': breaks('leader-speaks-for-its-term', (fixture) => {
+    fixture.elect(2);
+    const request = new AppendEntriesRequest({ term: 1, entries: [entry(2, 3)] });
+    fixture.checker.requestSent('sim:a', 'sim:b', request);
   }),
 
-  'a snapshot that names the members of a later change': breaks(
-    'snapshot-names-its-members',
-    (fixture) => {
-      fixture.elect(2);
-      fixture.step('a', { commit: 2 });
-      fixture.step('b');
-      fixture.snapshot('b', 2, 1, new Configuration(members.servers.slice(0, 2)));
-      fixture.step('b');
-    },
-  ),
+  'a short call that ends with a longer one before it': breaks('timeouts-are-kept', (fixture) => {
+    const question = ask(fixture, 'apply', 10);
+    fixture.nowMs = 300;
+    fixture.checker.answered(question, 'ERR_ENQUEUE_TIMEOUT not-applied at 0');
+  }),
 
-  'a follower that takes its own entry for the one that is committed': breaks(
-    'commit-index-matches',
-    (fixture) => {
-      fixture.elect(2);
-      fixture.store('a', entry(3, 1));
-      fixture.store('c', entry(3, 1));
-      fixture.acknowledge('c', 1, 3);
-      fixture.step('a', { commit: 3 });
-      fixture.store('b', noop(3, 2));
-      fixture.step('b', { commit: 3 });
-    },
-  ),
-
-  'a command that is acknowledged before it is applied': breaks(
-    'answered-after-applied',
-    (fixture) => {
-      fixture.elect(2);
-      fixture.step('a', { commit: 2 });
-      fixture.checker.outcome(fixture.node('a'), utf8('x=2'), 'applied', 2);
-    },
-  ),
+  'a call that ends when its time is over': keeps((fixture) => {
+    const question = ask(fixture, 'apply', 10);
+    fixture.nowMs = 11;
+    fixture.checker.answered(question, 'ERR_ENQUEUE_TIMEOUT not-applied at 0');
+  }),
 };
 
 it.each(Object.entries(scenarios))('%s', (_title, { broken, run }) => {

@@ -1,0 +1,191 @@
+import { expect, it } from 'vitest';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Configuration } from '../../../raft/configuration.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../../raft/ports/messages.ts';
+import { RaftState } from '../../../raft/state.ts';
+import {
+  appended,
+  breaks,
+  brokenBy,
+  type CheckerFixture,
+  configured,
+  entry,
+  header,
+  keeps,
+  members,
+  noop,
+  type Scenarios,
+  voteOf,
+} from './checker-fixture.ts';
+
+const withoutC = new Configuration(members.servers.slice(0, 2));
+
+/** `a` leads, and has removed `c`. */
+function removeC(fixture: CheckerFixture): void {
+  fixture.elect(1);
+  fixture.step('a', { commit: 1 });
+  fixture.store('a', configured(2, 1, withoutC.servers));
+  fixture.step('a', { servers: withoutC, serversAt: 2, last: 2 });
+}
+
+/** The same a second later, when the removal is committed. */
+function leadWithoutC(fixture: CheckerFixture): void {
+  removeC(fixture);
+  fixture.store('b', configured(2, 1, withoutC.servers));
+  fixture.acknowledge('b', 1, 2);
+  fixture.step('a', { commit: 2 });
+  fixture.nowMs = 1000;
+  fixture.acknowledge('b', 1, 2);
+  fixture.step('a');
+}
+
+const withoutA = new Configuration(members.servers.filter(({ id }) => id !== 'a'));
+
+/** Scenarios that break, or keep, the rules in `testing/sim/invariants/membership`. */
+const scenarios: Scenarios = {
+  'two members that name two clusters': breaks('one-cluster-id', (fixture) => {
+    for (const id of ['a', 'b']) {
+      const rpcHeader = { ...header(id), clusterID: utf8(`the one of ${id}`) };
+      const beat = new AppendEntriesRequest({ term: 1, rpcHeader: header('c') });
+      fixture.checker.replySent(
+        `sim:${id}`,
+        'sim:c',
+        beat,
+        new AppendEntriesResponse({ rpcHeader }),
+      );
+    }
+  }),
+
+  'a leader that follows its own heartbeat': breaks('own-requests-are-refused', (fixture) => {
+    fixture.elect(1);
+    const beat = new AppendEntriesRequest({ term: 1, rpcHeader: header('a') });
+    fixture.checker.replySent('sim:a', 'sim:a', beat, appended(1));
+  }),
+
+  'two changes of the membership at a time': breaks('one-uncommitted-configuration', (fixture) => {
+    fixture.elect(1);
+    fixture.step('a', { commit: 1 });
+    const change = (index: number) => ({ ...entry(1, 1), index });
+    fixture.store('a', change(2));
+    fixture.step('a');
+    fixture.store('a', change(3));
+    fixture.step('a');
+  }),
+
+  'a vote for a server that does not answer': breaks('new-voters-have-caught-up', (fixture) => {
+    leadWithoutC(fixture);
+    fixture.store('a', configured(3, 1, members.servers));
+  }),
+
+  'a vote for a server that answers, and lacks what was committed long ago': breaks(
+    'new-voters-have-caught-up',
+    (fixture) => {
+      leadWithoutC(fixture);
+      fixture.acknowledge('c', 1, 1);
+      fixture.store('a', configured(3, 1, members.servers));
+    },
+  ),
+
+  'a vote for a server that has caught up, though the disk writes it late': keeps((fixture) => {
+    leadWithoutC(fixture);
+    fixture.store('c', configured(2, 1, withoutC.servers));
+    fixture.acknowledge('c', 1, 2);
+    fixture.step('a', { servers: members, serversAt: 3, last: 3 });
+    fixture.nowMs = 1200;
+    fixture.store('a', configured(3, 1, members.servers));
+  }),
+
+  'a change that waits though none is under way': breaks('changes-do-not-wait', (fixture) => {
+    fixture.elect(1);
+    fixture.step('a', { commit: 1 });
+    const question = { number: 1, kind: 'remove', node: fixture.node('a') };
+    fixture.checker.asked(question);
+    fixture.step('a');
+    fixture.checker.answered(question, 'ERR_ENQUEUE_TIMEOUT');
+  }),
+
+  'a candidate that goes by a configuration that was cut': breaks(
+    'newest-configuration-in-force',
+    (fixture) => {
+      fixture.elect(1);
+      fixture.keys('b', { CurrentTerm: 2 });
+      fixture.step('b', { servers: withoutC });
+      fixture.checker.requestSent('sim:b', 'sim:a', voteOf(2, 'b', 1));
+    },
+  ),
+
+  'a candidate that goes by its newest configuration': keeps((fixture) => {
+    fixture.elect(1);
+    fixture.nowMs = 200;
+    fixture.keys('b', { CurrentTerm: 2 });
+    fixture.checker.requestSent('sim:b', 'sim:a', voteOf(2, 'b', 1));
+  }),
+
+  'a leader that goes by the configuration before its newest': breaks(
+    'newest-configuration-in-force',
+    (fixture) => {
+      fixture.elect(1);
+      fixture.step('a', { commit: 1 });
+      fixture.store('a', configured(2, 1, withoutC.servers));
+      fixture.step('a', { last: 2 });
+    },
+  ),
+
+  'a leader whose newest configuration waits for its disk': keeps((fixture) => {
+    fixture.elect(1);
+    fixture.step('a', { servers: withoutC, serversAt: 2, last: 2 });
+  }),
+
+  'a server that is said to be removed, and is not': breaks('truthful-changes', (fixture) => {
+    fixture.elect(1);
+    fixture.checker.changed(fixture.node('a'), { kind: 'remove', id: 'c', index: 1 });
+    fixture.step('a', { commit: 1 });
+  }),
+
+  'a server that is said to vote, and does': keeps((fixture) => {
+    fixture.elect(1);
+    fixture.checker.changed(fixture.node('a'), { kind: 'add-voter', id: 'c', index: 1 });
+    fixture.step('a', { commit: 1 });
+  }),
+
+  'two servers that lose their votes at a time': breaks('one-server-at-a-time', (fixture) => {
+    fixture.elect(1);
+    fixture.store('a', configured(2, 1, members.servers.slice(0, 1)));
+  }),
+
+  'a leader that changes the members before it has committed anything': breaks(
+    'one-server-at-a-time',
+    (fixture) => {
+      fixture.elect(1);
+      fixture.step('a', { commit: 1 });
+      fixture.nowMs = 200;
+      for (const id of ['b', 'c']) fixture.vote(id, 2, 'b');
+      fixture.step('b', { role: RaftState.Leader, term: 2, last: 1 });
+      const servers = members.servers.slice(0, 2);
+      fixture.store('b', noop(2, 2), configured(3, 2, servers));
+      fixture.step('b', { servers: new Configuration(servers), serversAt: 3, last: 3 });
+    },
+  ),
+
+  'a leader that stays when it was removed': breaks('removed-leaders-step-down', (fixture) => {
+    fixture.elect(1);
+    for (const id of ['a', 'b', 'c']) fixture.store(id, configured(2, 1, withoutA.servers));
+    for (const id of ['b', 'c']) fixture.acknowledge(id, 1, 2);
+    fixture.nowMs = 50;
+    fixture.step('a', { servers: withoutA, serversAt: 2, commit: 2 });
+    fixture.nowMs = 600;
+    fixture.step('a');
+  }),
+
+  'a configuration that outlives its entry': breaks('newest-configuration-in-force', (fixture) => {
+    fixture.elect(2);
+    fixture.store('c', entry(3, 1));
+    fixture.keys('c', { CurrentTerm: 2 });
+    fixture.write('c', { kind: 'replace', from: 3, logs: [noop(3, 2)] });
+    fixture.step('c', { servers: withoutA });
+  }),
+};
+
+it.each(Object.entries(scenarios))('%s', (_title, { broken, run }) => {
+  expect(brokenBy(run)).toBe(broken);
+});

@@ -1,0 +1,178 @@
+import { expect, it } from 'vitest';
+import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { SimDirectory, SimFile } from '../../../testing/sim/disk/file-tree.ts';
+import {
+  ask,
+  breaks,
+  brokenBy,
+  type CheckerFixture,
+  configured,
+  entry,
+  keeps,
+  members,
+  type Scenarios,
+  snapshotOf,
+  state,
+} from './checker-fixture.ts';
+
+/** `a` writes snapshots and deletes none; the metadata of the first `damaged` ones changes. */
+function hoard(fixture: CheckerFixture, count: number, damaged = 0): void {
+  const { files } = fixture.node('a').disk;
+  const snapshots = new SimDirectory();
+  const data = new SimDirectory();
+  files.directory('').change(['data', data]);
+  data.change(['snapshots', snapshots]);
+  for (let index = 1; index <= count; index += 1) {
+    const snapshot = new SimDirectory();
+    const meta = new SimFile();
+    snapshot.change(['meta.json', meta]);
+    meta.isRotten = index <= damaged;
+    snapshots.change([`1-${index}-1`, snapshot]);
+    fixture.checker.snapshotAppeared('a');
+  }
+}
+
+/** Scenarios that break, or keep, the rules in `testing/sim/invariants/snapshot`. */
+const scenarios: Scenarios = {
+  'a log that grows, and no snapshot': breaks('snapshots-keep-coming', (fixture) => {
+    fixture.elect(3);
+    fixture.step('a', { commit: 3 });
+    fixture.checker.applied(fixture.node('a'), entry(2, 1), state(2));
+    fixture.step('a', { applied: 3, last: 10_000 });
+    fixture.nowMs += 370_000;
+    fixture.step('a');
+  }),
+
+  'a snapshot that saw a later write': breaks('snapshot-equals-replay', (fixture) => {
+    fixture.checker.applied(fixture.node('a'), entry(2, 1), state(2, 1, 7));
+    fixture.checker.restored(fixture.node('b'), state(2, 1, 8));
+  }),
+
+  'a snapshot of a state that nobody came to': breaks('snapshot-equals-replay', (fixture) => {
+    fixture.checker.restored(fixture.node('b'), state(2));
+  }),
+
+  'a state that a user offered': keeps((fixture) => {
+    fixture.checker.offered(state(9));
+    fixture.checker.restored(fixture.node('b'), state(9));
+  }),
+
+  'a snapshot that names the members of a later change': breaks(
+    'snapshot-names-its-members',
+    (fixture) => {
+      fixture.elect(2);
+      fixture.step('a', { commit: 2 });
+      fixture.step('b');
+      fixture.snapshot('b', 2, 1, new Configuration(members.servers.slice(0, 2)));
+      fixture.step('b');
+    },
+  ),
+
+  'snapshots without end': breaks('one-snapshot-is-enough', (fixture) => {
+    fixture.elect(1);
+    for (const index of [10, 20, 30]) fixture.installed('c', index, 1);
+  }),
+
+  'snapshots without end while others join': breaks('one-snapshot-is-enough', (fixture) => {
+    fixture.elect(1);
+    fixture.installed('c', 10, 1);
+    const joined = { suffrage: ServerSuffrage.Nonvoter, id: 'd', address: 'sim:d' };
+    fixture.store('a', configured(2, 1, [...members.servers, joined]));
+    for (const index of [20, 30]) fixture.installed('c', index, 1);
+  }),
+
+  'a snapshot for a server that was removed while it got one': keeps((fixture) => {
+    fixture.elect(1);
+    for (const index of [10, 20]) fixture.installed('c', index, 1);
+    fixture.store('a', configured(2, 1, members.servers.slice(0, 2)));
+    for (const index of [30, 40]) fixture.installed('c', index, 1);
+  }),
+
+  'a snapshot that arrives after its server was removed, and others when it is back': keeps(
+    (fixture) => {
+      fixture.elect(1);
+      const request = snapshotOf(10, 1);
+      fixture.checker.requestSent('sim:a', 'sim:c', request);
+      fixture.nowMs = 10;
+      fixture.store('a', configured(2, 1, members.servers.slice(0, 2)));
+      fixture.installed('c', 10, 1, request);
+      for (const index of [20, 30]) fixture.installed('c', index, 1);
+    },
+  ),
+
+  'a snapshot for a server that was not added at first': keeps((fixture) => {
+    fixture.elect(1);
+    fixture.step('a', { commit: 1 });
+    const servers = new Configuration(members.servers.slice(0, 2));
+    fixture.store('a', configured(2, 1, servers.servers));
+    fixture.step('a', { servers, serversAt: 2 });
+    for (const index of [10, 20]) fixture.installed('c', index, 1);
+    const question = { number: 1, kind: 'add-voter', node: fixture.node('a') };
+    fixture.checker.asked(question);
+    fixture.checker.answered(question, 'the client has hung up');
+    for (const index of [30, 40]) fixture.installed('c', index, 1);
+  }),
+
+  'snapshots without end while another server is not added': breaks(
+    'one-snapshot-is-enough',
+    (fixture) => {
+      fixture.elect(1);
+      for (const index of [10, 20]) fixture.installed('c', index, 1);
+      const question = { number: 1, kind: 'add-voter', node: fixture.node('a') };
+      fixture.checker.asked(question);
+      fixture.checker.answered(question, 'the client has hung up');
+      fixture.installed('c', 30, 1);
+    },
+  ),
+
+  'a snapshot for a server that moved while it got one': keeps((fixture) => {
+    fixture.elect(1);
+    for (const index of [10, 20]) fixture.installed('c', index, 1);
+    const moved = { suffrage: ServerSuffrage.Voter, id: 'c', address: 'sim:elsewhere' };
+    fixture.store('a', configured(2, 1, [...members.servers.slice(0, 2), moved]));
+    for (const index of [30, 40]) fixture.installed('c', index, 1);
+  }),
+
+  'entries that are kept behind a snapshot of another history': breaks(
+    'log-agrees-with-snapshot',
+    (fixture) => {
+      fixture.elect(4);
+      fixture.installed('b', 3, 2);
+    },
+  ),
+
+  'entries that are kept behind a snapshot of their own history': keeps((fixture) => {
+    fixture.elect(4);
+    fixture.installed('b', 3, 1);
+  }),
+
+  'a restore that comes true when it has failed': breaks(
+    'given-up-restores-are-not-done',
+    (fixture) => {
+      fixture.checker.offered(state(200));
+      fixture.checker.answered(ask(fixture, 'restore'), 'ERR_ENQUEUE_TIMEOUT');
+      fixture.checker.restored(fixture.node('a'), state(200));
+    },
+  ),
+
+  'snapshots that nobody removes': breaks('old-snapshots-are-removed', (fixture) =>
+    hoard(fixture, 4),
+  ),
+
+  'snapshots of which one is new, and one is coming': keeps((fixture) => hoard(fixture, 3)),
+
+  'snapshots beside two with damaged metadata': keeps((fixture) => hoard(fixture, 5, 2)),
+
+  'a snapshot with the term of another entry': breaks(
+    'snapshot-names-its-last-entry',
+    (fixture) => {
+      fixture.elect(3);
+      fixture.step('a', { commit: 3 });
+      fixture.snapshot('b', 3, 2);
+    },
+  ),
+};
+
+it.each(Object.entries(scenarios))('%s', (_title, { broken, run }) => {
+  expect(brokenBy(run)).toBe(broken);
+});

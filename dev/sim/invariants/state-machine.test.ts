@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { breaks, brokenBy, entry, type Scenarios, state } from './checker-fixture.ts';
+
+/** Scenarios that break, or keep, the rules in `testing/sim/invariants/state-machine`. */
+const scenarios: Scenarios = {
+  'two commands at an index': breaks('state-machine-safety', (fixture) => {
+    fixture.checker.applied(fixture.node('a'), entry(2, 1, 'p=1'), state(2, 1));
+    fixture.checker.applied(fixture.node('b'), entry(2, 1, 'p=2'), state(2, 1));
+  }),
+
+  'a command applied twice': breaks('state-ordering', (fixture) => {
+    fixture.elect(3);
+    fixture.step('a', { commit: 3 });
+    for (const index of [2, 3, 3]) {
+      fixture.checker.applied(fixture.node('a'), entry(index, 1), state(index));
+    }
+  }),
+
+  'a command left out': breaks('state-ordering', (fixture) => {
+    fixture.elect(3);
+    fixture.step('a', { commit: 3 });
+    fixture.checker.applied(fixture.node('a'), entry(3, 1), state(3));
+    fixture.step('a');
+  }),
+
+  'a command applied before it is committed': breaks('state-ordering', (fixture) => {
+    fixture.elect(3);
+    fixture.checker.applied(fixture.node('a'), entry(2, 1), state(2));
+    fixture.step('a');
+  }),
+
+  'a snapshot in the middle of a batch': breaks('one-call-of-the-fsm', (fixture) =>
+    fixture.checker.overlapped(fixture.node('a'), 'snapshot()', 'applyBatch()'),
+  ),
+};
+
+it.each(Object.entries(scenarios))('%s', (_title, { broken, run }) => {
+  expect(brokenBy(run)).toBe(broken);
+});
