@@ -45,8 +45,8 @@ function readArguments() {
   const numberOf = (name: keyof typeof options): number | undefined => {
     const given = values[name];
     if (given === undefined) return undefined;
-    if (/^\d+$/.test(given)) return Number(given);
-    throw new Error(`expected a whole number for --${name}, got ${given}`);
+    if ((name === 'minutes' ? /^\d*\.?\d+$/ : /^\d+$/).test(given)) return Number(given);
+    throw new Error(`--${name} cannot be ${given}`);
   };
   const unknown = names.find((name) => !plantedBugs.some((bug) => bug.name === name));
   if (unknown !== undefined)
@@ -80,7 +80,11 @@ async function searchInThread(bug: PlantedBug, source: string, run: Run): Promis
 /** Plants one bug, and prints what became of it. */
 async function tryBug(bug: PlantedBug, run: Run): Promise<Verdict> {
   const print = (text: string): void => console.log(`${bug.name.padEnd(31)} ${text}`);
-  const short = (text: string): string => text.replace(/\s+/g, ' ').slice(0, MAX_TEXT_LENGTH);
+  const short = (text: string): string =>
+    text
+      .replace(/^(seed \d+: )+/, '')
+      .replace(/\s+/g, ' ')
+      .slice(0, MAX_TEXT_LENGTH);
   const source = plant(await readFile(join(ROOT, bug.file), 'utf8').catch(() => ''), bug);
   if (source === null) {
     print(`warning: ${bug.file} does not have the text to replace exactly once`);
@@ -112,7 +116,9 @@ async function main(): Promise<number> {
   const folder = await mkdtemp(join(cache, 'planted-bugs-'));
   const signal = AbortSignal.timeout(Math.floor(minutes * 60_000 * SEARCH_SHARE));
   const counts = new Map<Verdict, number>();
-  const waiting = bugs.values();
+  // Each run begins at another bug, so that a slow machine does not always leave out the same.
+  const first = firstSeed % bugs.length;
+  const waiting = [...bugs.slice(first), ...bugs.slice(0, first)].values();
   const work = async (): Promise<void> => {
     for (const bug of waiting) {
       const verdict = await tryBug(bug, { firstSeed, maxSeeds, signal, folder });

@@ -23,9 +23,9 @@ export function plant(source: string, { find, replace }: PlantedBug): string | n
   return parts.length === 2 ? parts.join(replace) : null;
 }
 
+const BROKEN_EDIT = /ReferenceError|is not (defined|a function|a constructor)|Cannot read prop/;
+
 /** True for a failure that only shows that an edit no longer makes sense in the code around it. */
 export function isBrokenEdit(failure: string): boolean {
-  return /ReferenceError|is not (defined|a function|a constructor|iterable)|Cannot (read|set) prop/.test(
-    failure,
-  );
+  return BROKEN_EDIT.test(failure);
 }

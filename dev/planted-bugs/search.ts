@@ -40,7 +40,7 @@ export async function searchFor(options: SearchOptions): Promise<SearchResult> {
       if (without === null) return { seeds, broken, warnings };
       warnings.push(`seed ${seed} fails without the bug, too: ${without}`);
     } catch (error) {
-      if (!signal.aborted) warnings.push(`seed ${seed} crashes: ${asError(error).message}`);
+      warnings.push(`seed ${seed} crashes: ${asError(error).message}`);
     }
   }
   return { seeds, broken: null, warnings };

@@ -2,11 +2,11 @@
  * One seed of each ordinary search. Each gives the first rule that was broken, or `null`. This
  * module is bundled with a bug in it. @module
  */
-import { runRandomly } from '../sim/gossip/random-run.ts';
+import { gossipSearch } from '../sim/gossip/search.ts';
 import { runSimulation } from '../sim/raft/simulator.ts';
-import { replaceMachines } from '../sim/replica/replacements.ts';
-import { runReplicas } from '../sim/replica/run.ts';
+import { discoverySearch, replicaSearch } from '../sim/replica/search.ts';
 
+/** The run of `RaftSearch`, without the many runs by which that shrinks a failure. */
 export async function raft(seed: number): Promise<string | null> {
   const { violation, timingViolations } = await runSimulation({ seed, traceLines: 0 });
   if (violation !== null) return `${violation.invariant}: ${violation.message}`;
@@ -15,14 +15,6 @@ export async function raft(seed: number): Promise<string | null> {
   return timing?.join(': ') ?? null;
 }
 
-export async function replicas(seed: number): Promise<string | null> {
-  return (await runReplicas({ seed, restores: seed % 3 === 0 })).problems[0] ?? null;
-}
-
-export async function discovery(seed: number): Promise<string | null> {
-  return (await replaceMachines(seed)).problems[0] ?? null;
-}
-
-export async function gossip(seed: number): Promise<string | null> {
-  return runRandomly(seed);
-}
+export const replicas = (seed: number): Promise<string | null> => replicaSearch().run(seed);
+export const discovery = (seed: number): Promise<string | null> => discoverySearch().run(seed);
+export const gossip = (seed: number): Promise<string | null> => gossipSearch().run(seed);
