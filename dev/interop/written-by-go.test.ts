@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../fixtures/machine.ts';
 import { ROOT } from '../root.ts';
 
 async function goRun(module: string, ...args: readonly string[]): Promise<void> {
-  await promisify(execFile)('go', ['run', '-trimpath', ...args], {
+  await promisify(execFile)('go', ['run', ...args], {
     cwd: join(ROOT, 'dev/interop/go', module),
   });
 }
@@ -22,8 +22,9 @@ async function filesIn(directory: string): Promise<Record<string, string>> {
 
 it('the vectors that our tests read are the bytes that Go writes today', async () => {
   const directory = await temporaryDirectory(onTestFinished);
-  await goRun('vectors', '.', '-out', directory);
-  await goRun('gossip', './vectors', '-out', directory);
+  // The same flag as for the peers, so that Go compiles their packages only once.
+  await goRun('vectors', '-trimpath', '.', '-out', directory);
+  await goRun('gossip', '-trimpath', './vectors', '-out', directory);
   expect(await filesIn(join(ROOT, 'dev/interop/vectors'))).toEqual(await filesIn(directory));
 });
 
