@@ -98,7 +98,7 @@ function mayImport(zone: string): readonly string[] {
   if (inward !== undefined) return inward;
   if (zone === 'front') return INSIDE;
   // The playground runs the simulator, and is used by nobody.
-  if (zone === 'playground') return [...INSIDE, 'testing', 'dev', zone];
+  if (zone === 'playground') return [...INSIDE, 'testing', zone];
   if (zone === 'dev') return [...INSIDE, ABOVE, 'testing', 'cli', 'examples', zone];
   return [...INSIDE, ABOVE, zone];
 }
