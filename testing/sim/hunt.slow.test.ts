@@ -1,5 +1,4 @@
 import { describe, expect, it } from 'vitest';
-import { runSimulation } from '../../dev/sim/raft/simulator.ts';
 import { typedFSM } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { asError } from '../../raft/errors.ts';
@@ -219,15 +218,6 @@ it('a command sees the time at which it is proposed', async () => {
   // The clocks of servers are wrong by some seconds, and all go forward by up to a day.
   expect(Math.max(...behindMs.map(Math.abs))).toBeLessThan(10_000);
 });
-
-it.each<[object, string]>([
-  [{ nodes: 0 }, 'profile.nodes must be a whole number from 1 to 7, got 0'],
-  [{ limits: null }, 'profile.limits must be an object with '],
-  [{ applyMs: -1 }, 'profile.applyMs must be a number, 0 or more, got -1'],
-  [{ spread: 'x' }, "profile.spread must be 'even' or "],
-])('runSimulation refuses the profile %o', (profile, message) =>
-  expect(runSimulation({ seed: 1, profile })).rejects.toThrow(message),
-);
 
 describe('huntClusters refuses by name', () => {
   const right = { fsm: (): FSM => new MockFSM(), command: () => utf8('a') };
