@@ -98,7 +98,7 @@ function mayImport(zone: string): readonly string[] {
   if (inward !== undefined) return inward;
   if (zone === 'front') return INSIDE;
   // The playground runs the simulator, and is used by nobody.
-  if (zone === 'playground') return [...INSIDE, 'testing', zone];
+  if (zone === 'playground') return [...INSIDE, 'testing', 'dev', zone];
   if (zone === 'dev') return [...INSIDE, ABOVE, 'testing', 'cli', 'examples', zone];
   return [...INSIDE, ABOVE, zone];
 }
@@ -226,11 +226,11 @@ export function foreignPackages(
   return found;
 }
 
-/** Only tests know the test runner: a suite for third parties must run in theirs. */
+/** Only tests and their helpers in `dev/` know the test runner: users have their own. */
 export function runnerImports(graph: Graph): string[] {
   const found: string[] = [];
   for (const [path, imports] of graph) {
-    if (isTest(path) || path.endsWith('.config.ts')) continue;
+    if (isTest(path) || /^dev\/|\.config\.ts$/.test(path)) continue;
     for (const { from, position, specifier } of imports) {
       if (packageOf(specifier) === 'vitest') found.push(at(from, position, 'imports the runner'));
     }
