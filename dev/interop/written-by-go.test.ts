@@ -1,14 +1,21 @@
 import { execFile } from 'node:child_process';
 import { copyFile, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import process from 'node:process';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../fixtures/machine.ts';
 import { ROOT } from '../root.ts';
 
+const run = promisify(execFile);
+
+/** Builds with `-trimpath` as the peers do, so that Go compiles their packages only once. */
 async function goRun(module: string, ...args: readonly string[]): Promise<void> {
-  await promisify(execFile)('go', ['run', ...args], {
+  // With that flag, a program does not know by itself where Go's sources are.
+  const { stdout: goRoot } = await run('go', ['env', 'GOROOT']);
+  await run('go', ['run', '-trimpath', ...args], {
     cwd: join(ROOT, 'dev/interop/go', module),
+    env: { ...process.env, GOROOT: goRoot.trim() },
   });
 }
 
@@ -22,9 +29,8 @@ async function filesIn(directory: string): Promise<Record<string, string>> {
 
 it('the vectors that our tests read are the bytes that Go writes today', async () => {
   const directory = await temporaryDirectory(onTestFinished);
-  // The same flag as for the peers, so that Go compiles their packages only once.
-  await goRun('vectors', '-trimpath', '.', '-out', directory);
-  await goRun('gossip', '-trimpath', './vectors', '-out', directory);
+  await goRun('vectors', '.', '-out', directory);
+  await goRun('gossip', './vectors', '-out', directory);
   expect(await filesIn(join(ROOT, 'dev/interop/vectors'))).toEqual(await filesIn(directory));
 });
 
