@@ -21,7 +21,7 @@ import { createInterface } from 'node:readline';
 import { limitConnections } from './examples/http-guard.ts';
 import { bootstrapCluster, Configuration, defaultConfig, newRaft, typedFSM } from './index.ts';
 import { newFileSnapshotStore } from './snapshot/index.ts';
-import { newWALStore } from './store/wal-store.ts';
+import { newWALStore } from './store/wal/index.ts';
 import { newTCPTransport, newTLSTransport } from './transport/index.ts';
 
 const [localID, path, http, credentials, ...peers] = process.argv.slice(2);
