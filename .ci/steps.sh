@@ -60,11 +60,10 @@ skip() {
   printf '\n--- skipped: %s (%s)\n' "$1" "$2"
 }
 
-# in_background FUNCTION: its steps get the processor time that the following ones leave idle.
+# in_background FUNCTION: its steps run beside the following ones; `close` prints their output.
 in_background() {
   (
     trap - EXIT
-    renice -n 19 -p "$BASHPID" >/dev/null
     "$1"
     touch "$scratch/background.ended"
   ) >"$scratch/background.log" 2>&1 &

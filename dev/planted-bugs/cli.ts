@@ -90,9 +90,15 @@ async function tryBug(bug: PlantedBug, run: Run): Promise<Verdict> {
     print(`warning: ${bug.file} does not have the text to replace exactly once`);
     return 'no longer fitting';
   }
-  const { seeds, broken, warnings } = await searchInThread(bug, source, run);
+  const { seeds, broken, brokenWithout, warnings } = await searchInThread(bug, source, run);
   const [warning] = warnings;
   if (warning !== undefined) print(`warning (1 of ${warnings.length}): ${short(warning)}`);
+  if (brokenWithout !== null) {
+    print(
+      `${bug.search} seed ${run.firstSeed + seeds - 1} FAILS WITHOUT THE BUG: ${brokenWithout}`,
+    );
+    return 'FAILING WITHOUT THE BUG';
+  }
   const after = `after ${seeds} ${seeds === 1 ? 'seed' : 'seeds'}`;
   if (broken !== null) {
     print(`found ${after}: ${short(broken)}`);
@@ -102,7 +108,7 @@ async function tryBug(bug: PlantedBug, run: Run): Promise<Verdict> {
   const failing = await failingTest(bug);
   if (failing === null) {
     print(`${missed}, and NOT CAUGHT by ${bug.test}: ${bug.title}`);
-    return 'NOT CAUGHT';
+    return 'NOT CAUGHT' | 'FAILING WITHOUT THE BUG';
   }
   print(`${missed}; ${bug.test} fails: ${short(failing)}`);
   return 'missed, but caught by its test';
@@ -132,7 +138,7 @@ async function main(): Promise<number> {
     await rm(folder, { recursive: true });
   }
   console.log(Array.from(counts, ([verdict, count]) => `${count} ${verdict}`).join('; '));
-  return counts.has('NOT CAUGHT') ? 1 : 0;
+  return counts.has('NOT CAUGHT') || counts.has('FAILING WITHOUT THE BUG') ? 1 : 0;
 }
 
 try {

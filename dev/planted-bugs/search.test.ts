@@ -13,17 +13,25 @@ function search(planted: RunSeed, unplanted = clean, signal = new AbortControlle
 
 describe('the search for a planted bug', () => {
   it('counts the seeds until one breaks a rule', async () => {
-    expect(await search(breaksFrom(13))).toEqual({ seeds: 3, broken: 'a rule', warnings: [] });
+    expect(await search(breaksFrom(13))).toMatchObject({
+      seeds: 3,
+      broken: 'a rule',
+      brokenWithout: null,
+    });
   });
 
   it('ends at its bound, and when its time is over', async () => {
-    expect(await search(breaksFrom(16))).toEqual({ seeds: 5, broken: null, warnings: [] });
+    expect(await search(breaksFrom(16))).toMatchObject({ seeds: 5, broken: null, warnings: [] });
     const late = await search(breaksFrom(11), clean, AbortSignal.abort());
     expect(late).toMatchObject({ seeds: 0, broken: null });
   });
 
+  it('reports a seed that fails without the bug, too', async () => {
+    const result = await search(breaksFrom(12), breaksFrom(12, 'a real fault'));
+    expect(result).toMatchObject({ seeds: 2, brokenWithout: 'a real fault' });
+  });
+
   it.each<[string, RunSeed, RunSeed]>([
-    ['fails without the bug, too', breaksFrom(11), breaksFrom(11)],
     ['crashes', () => Promise.reject(new Error('out of memory')), clean],
     ['fails by an unknown name', breaksFrom(11, 'stops-only-for-cause: x is not defined'), clean],
   ])('counts no seed that %s', async (_, planted, unplanted) => {

@@ -20,11 +20,13 @@ export interface SearchResult {
   readonly seeds: number;
   /** The rule that the last of them broke; `null` if the bug was missed. */
   readonly broken: string | null;
+  /** The rule that the last seed broke without the bug, too: a fault of the product. */
+  readonly brokenWithout: string | null;
   /** Failures that do not count as a find, and why. */
   readonly warnings: readonly string[];
 }
 
-/** Runs seed after seed, until one breaks a rule with the bug and none without it. */
+/** Runs seed after seed, until one breaks a rule with the bug; then runs that one without it. */
 export async function searchFor(options: SearchOptions): Promise<SearchResult> {
   const { planted, unplanted, firstSeed, maxSeeds, signal } = options;
   const warnings: string[] = [];
@@ -36,12 +38,10 @@ export async function searchFor(options: SearchOptions): Promise<SearchResult> {
       const broken = await planted(seed);
       if (broken === null) continue;
       if (isBrokenEdit(broken)) throw new Error(broken);
-      const without = await unplanted(seed);
-      if (without === null) return { seeds, broken, warnings };
-      warnings.push(`seed ${seed} fails without the bug, too: ${without}`);
+      return { seeds, broken, brokenWithout: await unplanted(seed), warnings };
     } catch (error) {
       warnings.push(`seed ${seed} crashes: ${asError(error).message}`);
     }
   }
-  return { seeds, broken: null, warnings };
+  return { seeds, broken: null, brokenWithout: null, warnings };
 }
