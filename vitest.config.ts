@@ -11,11 +11,9 @@ const SLOW = ['**/*.slow.test.ts'];
 const LONG = ['**/*.long.test.ts'];
 /** Tests that keep nothing outside of themselves: a process for each file would only cost time. */
 const TOGETHER = [
-  '{raft,internal,transport,gossip,observer,autopilot}/**/*.test.ts',
-  '{snapshot,examples}/*.test.ts',
-  'snapshot/file/*.test.ts',
-  'testing/{check,conformance,fake,kit}/*.test.ts',
-  'dev/bench/**/*.test.ts',
+  '{raft,internal,transport,gossip,observer,autopilot,replica,testing,examples}/**/*.test.ts',
+  'snapshot/{,file/}*.test.ts',
+  'dev/{bench,sim,pages,package,planted-bugs}/**/*.test.ts',
 ];
 
 function project(name: string, include: string[], exclude: string[], minutes: number) {

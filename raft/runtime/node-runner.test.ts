@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { stranger } from '../../dev/fixtures/behaviour.ts';
 import { headerOf } from '../../dev/fixtures/core.ts';
+import { hideDefaultLog } from '../../dev/fixtures/hide-log.ts';
 import { AbleHookedStore, HookedStore } from '../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM, TestCluster, type TestNodeOptions } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
@@ -34,6 +35,8 @@ function watch(futures: readonly Future<unknown>[]): { readonly counts: number[]
   });
   return { counts };
 }
+
+hideDefaultLog();
 
 describe('a shutdown', () => {
   it('settles every future, once, and leaves no timer (S70, S163)', async () => {

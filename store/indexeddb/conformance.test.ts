@@ -1,3 +1,4 @@
+import { hideDefaultLog } from '../../dev/fixtures/hide-log.ts';
 import 'fake-indexeddb/auto';
 import { describe, it, vi } from 'vitest';
 import { indexedDBCases } from '../../dev/fixtures/indexeddb/cases.ts';
@@ -6,6 +7,8 @@ import { TabLocks } from '../../dev/fixtures/indexeddb/tab.ts';
 const locks = new TabLocks();
 vi.stubGlobal('navigator', { locks });
 vi.stubGlobal('location', { href: 'https://example.org' });
+
+hideDefaultLog();
 
 describe('IndexedDBStore', () => {
   for (const { name, run } of indexedDBCases(() => locks.endTabs())) it(name, run);

@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
+import { hideDefaultLog } from '../../dev/fixtures/hide-log.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
@@ -48,6 +49,8 @@ async function* reader(...chunks: Uint8Array[]): AsyncGenerator<Uint8Array> {
 function fill(fsm: MockFSM, ...commands: string[]): unknown[] {
   return commands.map((command, i) => fsm.apply({ ...logOf(i + 1, 1), data: utf8(command) }));
 }
+
+hideDefaultLog();
 
 describe('MockFSM', () => {
   it('keeps every command and answers how many there are', () => {
