@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { utf8 } from '../internal/bytes.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { Configuration } from '../raft/configuration.ts';

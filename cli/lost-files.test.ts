@@ -1,7 +1,7 @@
 import { readdir, rm, symlink, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { logOf } from '../dev/fixtures/runtime.ts';
 import { newWALStore } from '../store/wal/index.ts';
 import { verify } from './verify.ts';

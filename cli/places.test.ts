@@ -2,7 +2,7 @@ import { cp, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { utf8 } from '../internal/bytes.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { ZERO_TIME } from '../internal/time/timestamp.ts';

@@ -1,7 +1,7 @@
 import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { logOf } from '../dev/fixtures/runtime.ts';
 import { Timestamp } from '../internal/time/timestamp.ts';
 import { KEY_CURRENT_TERM } from '../raft/ports/stable.ts';

@@ -4,7 +4,7 @@ import { cp, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { silentLogger } from '../index.ts';
 import { utf8 } from '../internal/bytes.ts';
 import { ZERO_TIME } from '../internal/time/timestamp.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { GENEROUS_MS } from '../dev/fixtures/machine.ts';
 import { needs } from '../dev/fixtures/needs.ts';
+import { GENEROUS_MS } from '../dev/fixtures/real-world.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { parseAddress } from './core/address.ts';
 import { createGossip } from './create-gossip.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
-import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/machine.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { freeAddress } from '../dev/processes/cluster/ports.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { systemClock } from '../internal/time/clock.ts';

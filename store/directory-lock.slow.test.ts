@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
-import { temporaryDirectory } from '../dev/fixtures/machine.ts';
 import { needs } from '../dev/fixtures/needs.ts';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { OWNER_FILE } from './directory-lock.ts';
 
 /** Does what it is told, line by line, and says how each ended. */

@@ -1,7 +1,7 @@
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
-import { GENEROUS_MS } from '../dev/fixtures/machine.ts';
 import { needs } from '../dev/fixtures/needs.ts';
+import { GENEROUS_MS } from '../dev/fixtures/real-world.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { supportsClose } from '../raft/ports/transport.ts';
 import {

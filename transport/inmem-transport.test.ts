@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { GENEROUS_MS } from '../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../dev/fixtures/real-world.ts';
 import { VirtualTime } from '../dev/fixtures/runtime.ts';
 import { seededRandom } from '../internal/random.ts';
 import { ZERO_TIME } from '../internal/time/timestamp.ts';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../fixtures/machine.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { ROOT } from '../root.ts';
 
 const run = promisify(execFile);

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../internal/random.ts';
-import { temporaryDirectory } from '../fixtures/machine.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { killChildren } from '../processes/cluster/child-process.ts';
 import { PeerProcess } from '../processes/cluster/peer-process.ts';
 import { buildFirst } from '../processes/cluster/program.ts';

@@ -1,4 +1,4 @@
-import type * as searches from './searches.ts';
+import type * as searches from './run-seed.ts';
 
 /** The code as it would be if somebody had made one mistake. */
 export interface PlantedBug {

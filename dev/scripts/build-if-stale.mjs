@@ -47,7 +47,10 @@ const built = readStamp();
 if (JSON.stringify(now) !== JSON.stringify(built)) {
   console.log('building dist/ …');
   // The compiler leaves behind what it built of a source that is gone.
-  if (Object.keys(built).some((file) => !(file in now))) rmSync(dist, { recursive: true });
+  const known = Object.keys(built);
+  if (known.length === 0 || known.some((file) => !(file in now))) {
+    rmSync(dist, { recursive: true, force: true });
+  }
   rmSync(stampFile, { force: true });
   const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
   // `npm run typecheck` checks the types; without that, a build takes half the time.

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { createGossip } from '../../gossip/index.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { type DiscoverOptions, replicatedMap, startReplica } from '../index.ts';

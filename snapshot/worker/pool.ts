@@ -7,7 +7,7 @@ import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import { asError } from '../../raft/errors.ts';
 import type { StateFile } from '../file/state-file.ts';
 import type { FileSummary, Task, TaskOutcome } from './tasks.ts';
-import { Threads } from './threads.ts';
+import { ThreadScheduler } from './thread-scheduler.ts';
 
 /** Enough for one snapshot being written and one being read, for two nodes in a process. */
 const MAX_THREADS = 4;
@@ -67,7 +67,7 @@ function errorOf({ code, message }: Extract<TaskOutcome, { ok: false }>): RaftEr
  * themselves and do not keep the process alive.
  */
 export class SnapshotWorkers {
-  readonly #threads: Threads;
+  readonly #threads: ThreadScheduler;
   #closed = false;
 
   /** Throws `ERR_INVALID_ARGUMENT` for a bad number. No thread is started before it is needed. */
@@ -75,7 +75,7 @@ export class SnapshotWorkers {
     checkObject('init', 'an object', init);
     checkInit('maxThreads', init.maxThreads, 1);
     checkInit('maxHeapMiB', init.maxHeapMiB, 16);
-    this.#threads = new Threads(() => startThread(init), init.maxThreads ?? MAX_THREADS);
+    this.#threads = new ThreadScheduler(() => startThread(init), init.maxThreads ?? MAX_THREADS);
   }
 
   /** @internal Length and CRC-64 of a whole file. Rejects with `ERR_SNAPSHOT_WORKER`. */

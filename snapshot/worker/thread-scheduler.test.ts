@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Piscina } from 'piscina';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { type ThreadJob, Threads } from './threads.ts';
+import { type ThreadJob, ThreadScheduler } from './thread-scheduler.ts';
 
 /** Answers with the path that it is given; dies of "die", and never answers "hang". */
 const PROGRAM = `
@@ -24,7 +24,7 @@ afterAll(() => rm(directory, { recursive: true }));
 /** Threads that start as long as `allowed` is positive. */
 function pool(maxThreads: number, allowed: number) {
   const started: Piscina[] = [];
-  const threads = new Threads(() => {
+  const threads = new ThreadScheduler(() => {
     if (started.length >= allowed) throw new Error('no more threads');
     const filename = path.join(directory, 'program.cjs');
     const idleTimeout = Number.POSITIVE_INFINITY;
@@ -40,10 +40,10 @@ function pool(maxThreads: number, allowed: number) {
   return { threads, started, run };
 }
 
-const open: Threads[] = [];
+const open: ThreadScheduler[] = [];
 afterEach(() => Promise.all(open.splice(0).map((threads) => threads.close())));
 
-describe('Threads', () => {
+describe('ThreadScheduler', () => {
   it('runs jobs beside each other, lets the rest wait, and uses a thread again', async () => {
     const { run, started } = pool(2, 2);
     expect(await Promise.all(['a', 'b', 'c', 'd'].map((name) => run(name)))).toEqual([

@@ -24,7 +24,7 @@ interface QueuedJob extends ThreadJob {
  * one. If a thread cannot be started, creating that pool throws and only its job fails. A larger
  * pool would lose the job, and a late rejection would end the process.
  */
-export class Threads {
+export class ThreadScheduler {
   readonly #startThread: () => Piscina;
   readonly #maxThreads: number;
   readonly #idle = new Map<Piscina, NodeJS.Timeout>();

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { MessageChannel } from 'node:worker_threads';
 import { expect, it } from 'vitest';
-import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { writeItems } from '../../raft/typed/item-frames.ts';

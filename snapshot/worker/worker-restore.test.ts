@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/machine.ts';
+import { until } from '../../dev/fixtures/real-world.ts';
 import { typedFSM } from '../../index.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/machine.ts';
+import { until } from '../../dev/fixtures/real-world.ts';
 import { concatBytes } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError, receivedError } from '../../internal/raft-error.ts';

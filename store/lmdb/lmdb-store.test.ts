@@ -2,7 +2,7 @@ import { readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';

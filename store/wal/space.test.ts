@@ -2,7 +2,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
-import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';

@@ -1,7 +1,7 @@
 import { mkdir, open, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../../dev/fixtures/machine.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { newWALStore } from './index.ts';
 

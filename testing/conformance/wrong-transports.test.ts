@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import {

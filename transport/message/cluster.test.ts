@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/machine.ts';
+import { until } from '../../dev/fixtures/real-world.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,

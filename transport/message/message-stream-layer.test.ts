@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { afterEach, describe, expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
-import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { Receiver } from '../../dev/fixtures/transport/stream.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { isRefusal, type StreamConnection, type StreamLayer } from '../stream/stream-layer.ts';

@@ -1,7 +1,7 @@
 import net from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
-import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';

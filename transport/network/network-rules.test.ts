@@ -1,6 +1,6 @@
 import net from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { GENEROUS_MS } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { GENEROUS_MS, until } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import {

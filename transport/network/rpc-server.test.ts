@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { until } from '../../dev/fixtures/machine.ts';
+import { until } from '../../dev/fixtures/real-world.ts';
 import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { Channel } from '../../internal/channel.ts';
 import { silentLogger } from '../../internal/log/logger.ts';

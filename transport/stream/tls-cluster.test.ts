@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
 import { TestAuthority } from '../../dev/fixtures/certificates.ts';
-import { until } from '../../dev/fixtures/machine.ts';
+import { until } from '../../dev/fixtures/real-world.ts';
 import {
   AppendEntriesRequest,
   bootstrapCluster,

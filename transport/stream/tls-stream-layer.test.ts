@@ -2,7 +2,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { TestAuthority } from '../../dev/fixtures/certificates.ts';
-import { GENEROUS_MS, until } from '../../dev/fixtures/machine.ts';
+import { GENEROUS_MS, until } from '../../dev/fixtures/real-world.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
 import type { NetworkTransport } from '../network/network-transport.ts';

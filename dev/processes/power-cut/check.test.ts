@@ -11,7 +11,7 @@ import {
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
-import { temporaryDirectory } from '../../fixtures/machine.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { logOf } from '../../fixtures/runtime.ts';
 import { Acknowledged, type AcknowledgedEntry, type Acknowledgement } from './acknowledged.ts';
 import { checkDisk } from './check.ts';

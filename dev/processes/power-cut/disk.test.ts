@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../internal/random.ts';
-import { temporaryDirectory } from '../../fixtures/machine.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { type Loss, RecordedDisk } from './disk.ts';
 import { callsOf } from './system-calls.ts';
 

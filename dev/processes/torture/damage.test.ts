@@ -10,7 +10,7 @@ import { KEY_CURRENT_TERM } from '../../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
-import { temporaryDirectory } from '../../fixtures/machine.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { logOf } from '../../fixtures/runtime.ts';
 import { type DamageTarget, flipBit, recordsOf, snapshotsOf } from './damage.ts';
 import { SmallDisk } from './small-disk.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { firstOf, type Led, led } from '../../../dev/fixtures/behaviour.ts';
 import type { TestNode } from '../../../dev/fixtures/runtime.ts';
-import { writer } from '../../../dev/fixtures/writer.ts';
+import { writer } from '../../../dev/fixtures/steady-client.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrLeadershipLost } from '../../errors.ts';
 import { RaftState } from '../../state.ts';

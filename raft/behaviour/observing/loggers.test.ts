@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { pino } from 'pino';
 import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/machine.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { type Config, defaultConfig, newRaft, type Raft } from '../../../index.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { leadersOf } from '../../../dev/fixtures/behaviour.ts';
 import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
-import { type Writer, writer } from '../../../dev/fixtures/writer.ts';
+import { type Writer, writer } from '../../../dev/fixtures/steady-client.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
 

@@ -3,7 +3,6 @@ import { applyMany, firstOf, led, slower, stranger } from '../../../dev/fixtures
 import {
   appendReplied,
   command,
-  type EffectOf,
   elect,
   headerOf,
   newLeader,
@@ -19,7 +18,7 @@ import {
 import { Gate, TestCluster } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
-import type { Effects } from '../../core/effect.ts';
+import type { EffectOf, Effects } from '../../core/effect.ts';
 import type { MainInput } from '../../core/input.ts';
 import {
   AppendEntriesRequest,

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { applyMany, led } from '../../../dev/fixtures/behaviour.ts';
 import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
-import { writer } from '../../../dev/fixtures/writer.ts';
+import { writer } from '../../../dev/fixtures/steady-client.ts';
 import { ErrNothingNewToSnapshot } from '../../errors.ts';
 import { RaftState } from '../../state.ts';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { voters } from '../../../dev/fixtures/core.ts';
-import { GENEROUS_MS } from '../../../dev/fixtures/machine.ts';
+import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
 import { setUp } from '../../../dev/fixtures/startup.ts';
 import {
   bootstrapCluster,

@@ -1,14 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import {
-  add,
-  answered,
-  CLUSTER,
-  change,
-  mainLane,
-  REQUEST_ID,
-  settled,
-} from '../../../dev/fixtures/catch-up.ts';
-import {
   commitWith,
   heldBy,
   kindsOf,
@@ -16,6 +7,15 @@ import {
   stepOfPeer,
   theOnly,
 } from '../../../dev/fixtures/core.ts';
+import {
+  add,
+  answered,
+  CLUSTER,
+  change,
+  mainLane,
+  REQUEST_ID,
+  settled,
+} from '../../../dev/fixtures/new-server.ts';
 import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
 import type { NodeState } from '../node-state.ts';
 

@@ -1,15 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import {
-  add,
-  answered,
-  CLUSTER,
-  change,
-  filled,
-  mainLane,
-  REQUEST_ID,
-  settled,
-} from '../../../dev/fixtures/catch-up.ts';
-import {
   appendReplied,
   command,
   commitWith,
@@ -26,6 +16,16 @@ import {
   stepOfPeer,
   theOnly,
 } from '../../../dev/fixtures/core.ts';
+import {
+  add,
+  answered,
+  CLUSTER,
+  change,
+  filled,
+  mainLane,
+  REQUEST_ID,
+  settled,
+} from '../../../dev/fixtures/new-server.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import {

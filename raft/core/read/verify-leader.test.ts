@@ -4,7 +4,6 @@ import {
   appendReplied,
   command,
   commitWith,
-  type EffectOf,
   elect,
   heartbeatReplied,
   kindsOf,
@@ -20,7 +19,7 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
 import { ErrLeadershipLost, ErrNotLeader } from '../../errors.ts';
-import type { Effects } from '../effect.ts';
+import type { EffectOf, Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { PendingReads } from './pending-reads.ts';
 

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import {
-  type EffectOf,
   elect,
   headerOf,
   heartbeatReplied,
@@ -16,7 +15,7 @@ import {
 import { utf8 } from '../../../internal/bytes.ts';
 import { isHeartbeat } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import type { Effects } from '../effect.ts';
+import type { EffectOf, Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
 

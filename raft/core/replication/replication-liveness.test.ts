@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
   command,
-  type EffectOf,
   elect,
   leadershipOf,
   newLeader,
@@ -15,7 +14,7 @@ import {
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { ConfigurationChangeCommand } from '../../configuration.ts';
 import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
+import type { EffectOf, Effects } from '../effect.ts';
 import type { MainInput, PeerInput } from '../input.ts';
 import { acceptsConfigurationChange } from '../membership/membership.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';

@@ -3,7 +3,6 @@ import {
   appended,
   appendReplied,
   command,
-  type EffectOf,
   elect,
   kindsOf,
   newLeader,
@@ -19,7 +18,7 @@ import {
   theOnly,
 } from '../../../dev/fixtures/core.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
-import type { Effects } from '../effect.ts';
+import type { EffectOf, Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Progress } from '../state-parts.ts';
 
