@@ -27,7 +27,12 @@ const SEARCH_SHARE = 0.85;
 const SEED_LIMIT_MS = 60_000;
 const MAX_TEXT_LENGTH = 120;
 
-type Verdict = 'found' | 'missed, but caught by its test' | 'NOT CAUGHT' | 'no longer fitting';
+type Verdict =
+  | 'found'
+  | 'missed, but caught by its test'
+  | 'NOT CAUGHT'
+  | 'FAILING WITHOUT THE BUG'
+  | 'no longer fitting';
 
 /** What all bugs of a run share. */
 interface Run {
@@ -108,7 +113,7 @@ async function tryBug(bug: PlantedBug, run: Run): Promise<Verdict> {
   const failing = await failingTest(bug);
   if (failing === null) {
     print(`${missed}, and NOT CAUGHT by ${bug.test}: ${bug.title}`);
-    return 'NOT CAUGHT' | 'FAILING WITHOUT THE BUG';
+    return 'NOT CAUGHT';
   }
   print(`${missed}; ${bug.test} fails: ${short(failing)}`);
   return 'missed, but caught by its test';

@@ -26,7 +26,8 @@ export function numbersOf<Name extends string>(
   try {
     given = parseArgs({ options, strict: true }).values;
   } catch (error) {
-    throw new UsageError(asError(error).message);
+    const expected = names.map((name) => `--${name} N`).join(', ');
+    throw new UsageError(`${asError(error).message}; expected ${expected}`);
   }
   const numbers: Record<Name, number> = { ...defaults };
   for (const name of names) {

@@ -11,6 +11,7 @@ import { type Entry, findPorts, NAMES, retry, Servers } from './servers.ts';
 const USAGE = 'usage: npm run demo [-- --stay]   (--stay keeps the servers up after the verdict)';
 const FIRST_PORT = 7001;
 const PROGRESS_INTERVAL_MS = 100;
+const PARENT_INTERVAL_MS = 500;
 /** What shells report for a program that Ctrl-C has ended. */
 const INTERRUPTED = 130;
 
@@ -123,6 +124,9 @@ const interrupted = new Promise<number>((resolve) => {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(signal, () => resolve(INTERRUPTED));
   }
+  // npm passes a signal only to the shell that it has started, which then ends alone.
+  const parent = process.ppid;
+  setInterval(() => process.ppid !== parent && resolve(INTERRUPTED), PARENT_INTERVAL_MS);
 });
 const directory = mkdtempSync(join(tmpdir(), 'quorate-demo-'));
 const servers = new Servers(await findPorts(FIRST_PORT), directory);

@@ -4,11 +4,23 @@
  * One fault after the other, while clients write and read. In the end all nodes must agree, no term
  * may have had two leaders, and what the clients saw must be linearizable.
  */
+
 import process from 'node:process';
 import { parseArgs } from 'node:util';
+import { asError } from '../../../raft/errors.ts';
 import { runCheck, UsageError, wholeNumber } from '../command-line.ts';
 import { faults } from './faults.ts';
 import { torture } from './torture.ts';
+
+function readOptions() {
+  const text = { type: 'string' } as const;
+  try {
+    return parseArgs({ options: { minutes: text, rounds: text, seed: text, only: text } }).values;
+  } catch (error) {
+    const expected = '--minutes N, --rounds N, --seed N, --only FAULT';
+    throw new UsageError(`${asError(error).message}; expected ${expected}`);
+  }
+}
 
 function faultsNamed(part: string): string[] {
   const all = Object.keys(faults);
@@ -21,10 +33,7 @@ function faultsNamed(part: string): string[] {
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(130));
 
 await runCheck('torture', async () => {
-  const text = { type: 'string' } as const;
-  const { values } = parseArgs({
-    options: { minutes: text, rounds: text, seed: text, only: text },
-  });
+  const values = readOptions();
   const rounds = values.rounds === undefined ? Infinity : wholeNumber('rounds', values.rounds);
   const minutes = Number(values.minutes ?? (values.rounds === undefined ? 1 : Infinity));
   const seed = Number(values.seed ?? Date.now() % 1_000_000);
