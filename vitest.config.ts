@@ -13,7 +13,7 @@ const LONG = ['**/*.long.test.ts'];
 const TOGETHER = [
   '{raft,internal,transport,gossip,observer,autopilot,replica,testing,examples}/**/*.test.ts',
   'snapshot/{,file/}*.test.ts',
-  'dev/{bench,sim,pages,package,planted-bugs}/**/*.test.ts',
+  'dev/{bench,sim,documentation,package,planted-bugs}/**/*.test.ts',
 ];
 
 function project(name: string, include: string[], exclude: string[], minutes: number) {

@@ -15,7 +15,7 @@ const HANG_LIMIT_MS = 240_000;
 
 /** A page whose blocks are one program, told in steps. */
 const TUTORIAL = 'docs/porting-from-go.md';
-/** A page whose programs run in a browser: `dev/pages/browser-page.browser.test.ts`. */
+/** A page whose programs run in a browser: `dev/documentation/browser-page.browser.test.ts`. */
 const IN_BROWSER = 'docs/browser.md';
 
 const documents = allPaths().filter((path) => path.endsWith('.md'));

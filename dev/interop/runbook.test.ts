@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { consoleLines, elsewhere, Terminals } from '../pages/terminals.ts';
+import { consoleLines, elsewhere, Terminals } from '../documentation/terminals.ts';
 import { killChildren } from '../processes/cluster/child-process.ts';
 
 afterEach(killChildren);
