@@ -1,6 +1,7 @@
 import 'fake-indexeddb/auto';
 import { forceCloseDatabase, IDBDatabase, IDBFactory, IDBObjectStore } from 'fake-indexeddb';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { hideDefaultLog } from '../../dev/fixtures/hide-log.ts';
 import { TabLocks } from '../../dev/fixtures/indexeddb/tab.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
@@ -16,6 +17,8 @@ import { type IndexedDBStore, newIndexedDBStore } from './index.ts';
 const name = 'test';
 let locks = new TabLocks();
 let timeout = new AbortController();
+
+hideDefaultLog();
 
 beforeEach(() => {
   locks = new TabLocks();
