@@ -24,6 +24,8 @@ export class LockClients implements ReplicaClients {
   readonly #last = new Map<string, Work>();
   /** Counts restored backups, which know nothing of the present holders. */
   #restores = 0;
+  /** That count when a process last asked for a lock, by the names of both. */
+  readonly #restoresWhenAsked = new Map<string, number>();
   /** How often a client got a lock. */
   grants = 0;
 
@@ -43,7 +45,12 @@ export class LockClients implements ReplicaClients {
     const locks = new Locks({
       table,
       clock: process,
-      apply: (command, timeout) => node.apply(LOCKS, command, timeout),
+      apply: (command, timeout) => {
+        if ('acquire' in command) {
+          this.#restoresWhenAsked.set(`${process.name} ${command.acquire}`, this.#restores);
+        }
+        return node.apply(LOCKS, command, timeout);
+      },
       clusterID: () => node.clusterID,
     });
     void node.stopped.then(() => locks.close());
@@ -86,6 +93,8 @@ export class LockClients implements ReplicaClients {
     const { name, process, signal, token } = work;
     const before = this.#last.get(name)?.token ?? 0;
     const restores = this.#restores;
+    // A grant can arrive after a restore has removed it and another process has got the lock.
+    if (this.#restoresWhenAsked.get(`${process.name} ${name}`) !== restores) return;
     this.grants += 1;
     if (token <= before) this.#problems.push(`${name}: token ${token} was given after ${before}`);
     this.#last.set(name, work);
