@@ -23,7 +23,8 @@ const MAX_WAIT_MS = 10_000;
 async function lockFile(file: FileHandle): Promise<boolean> {
   const child = spawn('flock', ['-n', '-x', '3'], {
     stdio: ['ignore', 'ignore', 'pipe', file.fd],
-    timeout: MAX_WAIT_MS,
+    // Not `timeout`: if there is no `flock`, Node leaves that timer running.
+    signal: AbortSignal.timeout(MAX_WAIT_MS),
   });
   let complaint = '';
   child.stderr?.on('data', (text) => {

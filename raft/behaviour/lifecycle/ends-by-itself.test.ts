@@ -82,10 +82,13 @@ process.on('exit', () => {
 });
 `;
 
-it('leaves no handle, timer or promise after shutdown, so its process ends (S161)', async () => {
+it.each([
+  ['as it is', process.env],
+  ['without the command flock', { ...process.env, PATH: '' }],
+])('on a machine %s, a shutdown leaves no handle, timer or promise (S161)', async (_, env) => {
   expect(existsSync('dist/index.js'), '`npm test` builds first').toBe(true);
   const args = ['--input-type=module', '--eval', PROGRAM];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: LIMIT_MS });
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env, timeout: LIMIT_MS });
   const { idle, busy, left, settled, asked, unhandled } = JSON.parse(stdout);
   // It shows that the list below is no empty promise: sockets, servers and timers were there.
   expect(busy).toEqual(expect.arrayContaining(['TCPServerWrap', 'TCPSocketWrap', 'Timeout']));
