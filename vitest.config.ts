@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import type { Reporter } from 'vitest/node';
 
 /** No test measures seconds; the limits only end a test that hangs. */
 const MINUTE_MS = 60_000;
@@ -28,9 +29,22 @@ function project(name: string, include: string[], exclude: string[], minutes: nu
   return { extends: true, test } as const;
 }
 
+/** The default reporter counts skipped tests, but does not say what they need. */
+const skipReasons: Reporter = {
+  onTestRunEnd(modules) {
+    for (const test of modules.flatMap(({ children }) => [...children.allTests('skipped')])) {
+      const result = test.result();
+      if (result.state === 'skipped' && result.note !== undefined) {
+        console.log(`skipped, ${result.note}: ${test.fullName}`);
+      }
+    }
+  },
+};
+
 export default defineConfig({
   test: {
     environment: 'node',
+    reporters: [skipReasons, 'default'],
     // Processes, not threads: a native store that crashes takes one test file down, not the run.
     pool: 'forks',
     // On two cores one of three mostly waits, for elections in real time.
