@@ -1,3 +1,4 @@
+import { editDistance } from './edit-distance.ts';
 import { hasMethod } from './has-method.ts';
 import { RaftError } from './raft-error.ts';
 
@@ -26,6 +27,30 @@ export function checkBytes(name: string, value: unknown): void {
 /** Throws unless `value` is an object. */
 export function checkObject(name: string, expected: string, value: unknown): void {
   if (typeof value !== 'object' || value === null) throwInvalid(name, expected, value);
+}
+
+/**
+ * Throws unless `value` is a plain object with no other keys than `known`: a misspelled option
+ * would leave its default in force. Returns a copy, so that each option is read once.
+ */
+export function readOptions<Key extends string>(
+  name: string,
+  value: unknown,
+  known: readonly Key[],
+): { readonly [K in Key]?: unknown } {
+  if (Object.prototype.toString.call(value) !== '[object Object]') {
+    throwInvalid(name, `an object with any of ${known.join(', ')}`, value);
+  }
+  const given: Record<string, unknown> = Object(value);
+  for (const key of Object.keys(given)) {
+    if (known.some((option) => option === key)) continue;
+    const [nearest] = known.toSorted((a, b) => editDistance(key, a) - editDistance(key, b));
+    const text = `${name} has no key ${describe(key)}, did you mean ${nearest}?`;
+    throw new RaftError('ERR_INVALID_ARGUMENT', `${text} It may have: ${known.join(', ')}`);
+  }
+  const copy: { [K in Key]?: unknown } = {};
+  for (const key of known) if (key in given) copy[key] = given[key];
+  return copy;
 }
 
 /** Throws unless `value` is an array. */
