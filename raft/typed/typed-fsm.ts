@@ -188,8 +188,10 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   }
 
   async *#items(reader: AsyncIterable<Uint8Array>): AsyncGenerator<Item, undefined> {
-    const { parseItem = (value: unknown) => value as Item } = this.#machine;
-    for await (const value of this.#format.read(reader)) yield parseItem(value);
+    const machine = this.#machine;
+    for await (const value of this.#format.read(reader)) {
+      yield machine.parseItem === undefined ? (value as Item) : machine.parseItem(value);
+    }
   }
 
   async #applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {
@@ -209,9 +211,10 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
 
   #decode({ index, data }: Log): Command {
     const bytes = data ?? new Uint8Array();
-    const { parseCommand = (value: unknown) => value as Command } = this.#machine;
+    const machine = this.#machine;
     try {
-      return parseCommand(this.#codec.decode(bytes));
+      const value = this.#codec.decode(bytes);
+      return machine.parseCommand === undefined ? (value as Command) : machine.parseCommand(value);
     } catch (thrown) {
       const failure = `expected a command at index ${index}, got ${excerpt(bytes)}`;
       throw wrapError('ERR_MALFORMED_COMMAND', failure, thrown);

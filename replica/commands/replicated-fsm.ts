@@ -126,8 +126,9 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     if (unknown !== undefined) throw missingMachine(unknown);
     const others = [...this.#machines.keys()].filter((name) => !machines.includes(name));
     for (const [place, name] of [...machines, ...others].entries()) {
-      const { parseItem = (item: unknown) => item } = this.#given(name);
-      await restoreItems(this.#given(name), items.of(place, parseItem));
+      const machine = this.#given(name);
+      const parse = (item: unknown) => (machine.parseItem ? machine.parseItem(item) : item);
+      await restoreItems(machine, items.of(place, parse));
       await items.skip(place);
     }
     this.#sessions.replace(sessions);
