@@ -1,7 +1,6 @@
 import { copyBytes } from '../../internal/bytes.ts';
 import { checkBytes } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { seededRandom } from '../../internal/random.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
@@ -15,22 +14,23 @@ import {
   checkCrashKind,
   checkDuration,
 } from './check-options.ts';
-import { InvariantChecker, type Violation } from './checker/invariant-checker.ts';
+import type { InvariantChecker, Violation } from './checker/invariant-checker.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
 import { type FaultKind, faultKinds } from './faults/fault-kinds.ts';
 import { isolate } from './faults/strike.ts';
 import { invariants } from './invariants/index.ts';
-import { SimNetwork } from './network/network.ts';
 import { readable } from './user-fsm/first-difference.ts';
 import type { MachineState } from './user-fsm/state-comparison.ts';
 import { UserMachines } from './user-fsm/user-machines.ts';
+import { plainCluster } from './world/plain-node.ts';
 import { leavePlatform } from './world/platform.ts';
 import { drawProfile } from './world/profile.ts';
 import { Scheduler, type SimProcess } from './world/scheduler.ts';
 import type { SimNode } from './world/sim-node.ts';
-import { SupervisedCluster } from './world/supervised-cluster.ts';
-import { hashText, Trace } from './world/trace.ts';
-import { newTraceRecorder, traceWriter, type WriteLine } from './world/trace-recorder.ts';
+import type { SupervisedCluster } from './world/supervised-cluster.ts';
+import type { Trace } from './world/trace.ts';
+import type { WriteLine } from './world/trace-recorder.ts';
+import { newWorld, randomsOf } from './world/world.ts';
 
 function durationOf(ms: number): string {
   if (ms < 1000) return `${ms} ms`;
@@ -87,33 +87,22 @@ export class SimulatedCluster<F extends FSM> {
     const { seed, nodes = 3, fsm, faults = [], onlyFaults = null } = options;
     const { faultEveryMs = DEFAULT_FAULT_EVERY_MS, traceLines = TRACE_LINES } = options;
     this.#seed = seed;
-    this.#trace = new Trace(traceLines);
-    const write = traceLines === 0 ? null : traceWriter(this.#trace, () => this.nowMs);
-    this.#write = write;
-    const randomFor = (what: string) => seededRandom(hashText(`${seed} ${what}`));
-    // That rule tells commands apart by their bytes; yours may come twice.
-    const rules = invariants.filter(({ name }) => name !== 'truthful-outcomes');
-    const recorder = write === null ? {} : newTraceRecorder(write);
-    this.#checker = new InvariantChecker(rules, recorder, () => this.#scheduler.nowMs);
-    const violated = (message: string) => this.#checker.violated('state machine', message);
-    this.#machines = new UserMachines(fsm, randomFor, violated, options.compareResults ?? true);
-    const network = new SimNetwork(this.#scheduler, randomFor('network'), this.#checker);
+    const randomFor = randomsOf(seed);
     const alone = { spares: 0, neighbours: 0, oldNodes: false };
     const roomy = { limits: NODE_LIMITS, maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES };
     const fixed = { nodes, ...alone, ...roomy, memberChanges: false, userRestores: false };
     // Soon enough for a short run: a state machine is restored in most of them.
     const snapshots = { snapshotIntervalMs: 100, snapshotThreshold: 8 };
-    const world = {
-      scheduler: this.#scheduler,
-      network,
-      checker: this.#checker,
-      profile: drawProfile(randomFor('profile'), { ...fixed, ...snapshots }),
-      write,
-      newFSM: (id: ServerID, process: SimProcess) => this.#machines.start(id, process),
-    };
-    this.#cluster = new SupervisedCluster(world, randomFor('cluster'), (id) =>
-      randomFor(`node ${id}`),
-    );
+    const profile = drawProfile(randomFor('profile'), { ...fixed, ...snapshots });
+    // That rule tells commands apart by their bytes; yours may come twice.
+    const rules = invariants.filter(({ name }) => name !== 'truthful-outcomes');
+    const world = newWorld({ seed, profile, rules, traceLines, scheduler: this.#scheduler });
+    this.#trace = world.trace;
+    this.#write = world.write;
+    this.#checker = world.checker;
+    const violated = (message: string) => this.#checker.violated('state machine', message);
+    this.#machines = new UserMachines(fsm, randomFor, violated, options.compareResults ?? true);
+    this.#cluster = plainCluster(world, (id, process) => this.#machines.start(id, process));
     const kinds = faults === 'all' ? faultKinds : faults;
     const random = randomFor('faults');
     this.#injector = new FaultInjector(this.#cluster, random, kinds, faultEveryMs, onlyFaults);
@@ -155,7 +144,7 @@ export class SimulatedCluster<F extends FSM> {
 
   /** The state machine of a server; `null` while it is down. */
   fsm(id: ServerID): F | null {
-    if (this.#node(id).userFSM === null) return null;
+    if (this.#node(id).fsm === null) return null;
     return this.#machines.get(id)?.fsm ?? null;
   }
 
@@ -264,8 +253,8 @@ export class SimulatedCluster<F extends FSM> {
     await this.until(() => this.#isSettled());
     const states: MachineState[] = [];
     for (const node of this.#cluster.nodes) {
-      const { id, userFSM, process } = node;
-      if (process === null || userFSM === null || node.isLost) continue;
+      const { id, fsm, process } = node;
+      if (process === null || fsm === null || node.isLost) continue;
       const count = states.length;
       const look = async (): Promise<void> => {
         const state = await this.#machines.get(id)?.watched.now();
@@ -344,12 +333,7 @@ export class SimulatedCluster<F extends FSM> {
   }
 
   async #until(isDone: () => boolean, ms: number): Promise<boolean> {
-    const untilMs = this.#scheduler.nowMs + ms;
-    await this.#scheduler.run(
-      () => this.#checker.violation !== null || isDone(),
-      untilMs,
-      (process) => this.#cluster.stepped(process),
-    );
+    await this.#cluster.until(isDone, ms);
     const { violation } = this.#checker;
     if (violation !== null) throw this.#failed(`${violation.invariant}: ${violation.message}`);
     return isDone();

@@ -1,4 +1,3 @@
-import type { Random } from '../../../internal/random.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
 import { encodeConfiguration } from '../../../raft/configuration-codec.ts';
@@ -6,9 +5,10 @@ import { LogType } from '../../../raft/ports/log.ts';
 import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { DiskWrite } from '../../../testing/sim/disk/disk-image.ts';
 import { FOREIGN_TERM } from '../../../testing/sim/faults/strangers.ts';
+import { plainCluster } from '../../../testing/sim/world/plain-node.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
-import type { World } from '../../../testing/sim/world/sim-node.ts';
-import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import type { World } from '../../../testing/sim/world/world.ts';
 import { Workload } from './clients/workload.ts';
 import { safetyRules } from './timing-rules.ts';
 
@@ -24,21 +24,18 @@ export class Neighbours {
   readonly #tested: InvariantChecker;
 
   /** @param world that of the cluster under test, whose checker is told what goes wrong */
-  constructor(world: World, randomFor: (what: string) => Random) {
-    const { network, checker, profile, scheduler } = world;
+  constructor(world: World) {
+    const { network, checker, profile, scheduler, randomFor } = world;
     this.#tested = checker;
     this.#checker = new InvariantChecker(safetyRules, {}, () => scheduler.nowMs);
-    this.cluster = new SupervisedCluster(
-      {
-        ...world,
-        site: 'far',
-        checker: this.#checker,
-        profile: { ...profile, nodes: profile.neighbours, segmentBytes: 0 },
-        write: null,
-      },
-      randomFor('neighbours'),
-      (id) => randomFor(`neighbour ${id}`),
-    );
+    this.cluster = plainCluster({
+      ...world,
+      site: 'far',
+      checker: this.#checker,
+      profile: { ...profile, nodes: profile.neighbours, segmentBytes: 0 },
+      randomFor: (purpose) => randomFor(`far ${purpose}`),
+      write: null,
+    });
     this.#workload = new Workload(this.cluster, randomFor('workload of neighbours'));
     network.watchers.set('far', this.#checker);
   }

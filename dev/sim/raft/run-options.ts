@@ -1,7 +1,6 @@
 import type { Random } from '../../../internal/random.ts';
 import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
-import type { MomentKind } from '../../../testing/sim/faults/moments.ts';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import type { NeedlessWork } from './needless-work.ts';
@@ -59,7 +58,7 @@ export interface SimulationResult {
   /** The newest term. */
   readonly newestTerm: number;
   /** How often each kind of fault was injected, and how often one at each kind of moment. */
-  readonly faults: ReadonlyMap<FaultKind | MomentKind, number>;
+  readonly faults: ReadonlyMap<string, number>;
   /** The numbers of the faults that came. */
   readonly strikes: readonly number[];
   /** How often a node changed its role, such as `Candidate to Leader`. */

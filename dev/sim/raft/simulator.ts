@@ -1,6 +1,5 @@
-import { type Random, seededRandom } from '../../../internal/random.ts';
 import { RaftState } from '../../../raft/state.ts';
-import { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { InvariantChecker } from '../../../testing/sim/checker/invariant-checker.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import {
   damageFaults,
@@ -9,15 +8,15 @@ import {
   swarmFaults,
   waitingFaults,
 } from '../../../testing/sim/faults/fault-kinds.ts';
-import { SimNetwork } from '../../../testing/sim/network/network.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from '../../../testing/sim/network/sim-transport.ts';
 import { MAX_JOURNEY_MS } from '../../../testing/sim/world/delays.ts';
+import { plainCluster } from '../../../testing/sim/world/plain-node.ts';
 import { drawProfile, drawSegmentBytes, drawSwarm } from '../../../testing/sim/world/profile.ts';
 import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
 import { drawTransportBytes } from '../../../testing/sim/world/small-limits.ts';
-import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
-import { hashText, Trace } from '../../../testing/sim/world/trace.ts';
-import { newTraceRecorder, traceWriter } from '../../../testing/sim/world/trace-recorder.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import type { Trace } from '../../../testing/sim/world/trace.ts';
+import { newWorld, randomsOf } from '../../../testing/sim/world/world.ts';
 import { Workload } from './clients/workload.ts';
 import { NeedlessWorkCounter } from './needless-work.ts';
 import { Neighbours } from './neighbours.ts';
@@ -70,22 +69,8 @@ class Simulation {
 
   constructor(options: SimulationOptions) {
     this.#options = options;
-    const randomFor = (what: string): Random => seededRandom(hashText(`${options.seed} ${what}`));
-    const lines = options.traceLines ?? DEFAULT_TRACE_LINES;
-    this.#trace = new Trace(lines);
-    const write = lines === 0 ? null : traceWriter(this.#trace, () => this.#scheduler.nowMs);
-    this.#checker = new InvariantChecker(
-      safetyRules,
-      write === null ? {} : newTraceRecorder(write),
-      () => this.#scheduler.nowMs,
-    );
-    for (const { name, watch } of timingRules) {
-      this.#checker.watch(watch(this.#checker.facts, (message) => this.#report(name, message)));
-    }
-    this.#needless = new NeedlessWorkCounter(this.#checker.facts);
-    this.#checker.watch(this.#needless.watcher);
-    const network = new SimNetwork(this.#scheduler, randomFor('network'), this.#checker);
-    const { nodes } = options;
+    const { seed, nodes, traceLines = DEFAULT_TRACE_LINES } = options;
+    const randomFor = randomsOf(seed);
     const random = randomFor('setup');
     const fixed = {
       realTransport: random.next() < 0.5,
@@ -96,12 +81,19 @@ class Simulation {
       ...(nodes === undefined ? {} : { nodes }),
     };
     const profile = drawProfile(random, fixed);
-    const alone = { scheduler: this.#scheduler, network, checker: this.#checker, profile, write };
-    this.#neighbours = profile.neighbours > 0 ? new Neighbours(alone, randomFor) : null;
-    const world = { ...alone, neighbours: this.#neighbours?.cluster.nodes ?? [] };
-    this.#cluster = new SupervisedCluster(world, randomFor('cluster'), (id) =>
-      randomFor(`node ${id}`),
-    );
+    const scheduler = this.#scheduler;
+    const world = newWorld({ seed, profile, rules: safetyRules, traceLines, scheduler });
+    const { network, write } = world;
+    this.#trace = world.trace;
+    this.#checker = world.checker;
+    for (const { name, watch } of timingRules) {
+      this.#checker.watch(watch(this.#checker.facts, (message) => this.#report(name, message)));
+    }
+    this.#needless = new NeedlessWorkCounter(this.#checker.facts);
+    this.#checker.watch(this.#needless.watcher);
+    this.#neighbours = profile.neighbours > 0 ? new Neighbours(world) : null;
+    this.#cluster = plainCluster(world);
+    this.#cluster.neighbours = this.#neighbours?.cluster.nodes ?? [];
     if (profile.sharedName) network.shareName(this.#cluster.nodes.map(({ address }) => address));
     this.#workload = new Workload(this.#cluster, randomFor('workload'));
     const swarm = drawSwarm<FaultKind>(random, swarmFaults);
@@ -327,19 +319,14 @@ class Simulation {
   async #until(isDone: () => boolean, ms: number): Promise<boolean> {
     if (this.#checker.violation !== null) return true;
     const maxEvents = MAX_EVENTS + 2 * (this.#options.steps ?? 0);
-    await this.#scheduler.run(
-      () => this.#checker.violation !== null || isDone(),
-      this.#scheduler.nowMs + ms,
-      (process) => {
-        this.#lastProcess = process.name;
-        this.#lastStepMs = this.#scheduler.nowMs;
-        this.#cluster.stepped(process);
-        this.#neighbours?.stepped(process, this.#cluster);
-        if (this.#scheduler.eventsRun > maxEvents) {
-          this.#checker.violated('liveness', `more than ${MAX_EVENTS} events: something spins`);
-        }
-      },
-    );
+    await this.#cluster.until(isDone, ms, (process) => {
+      this.#lastProcess = process.name;
+      this.#lastStepMs = this.#scheduler.nowMs;
+      this.#neighbours?.stepped(process, this.#cluster);
+      if (this.#scheduler.eventsRun > maxEvents) {
+        this.#checker.violated('liveness', `more than ${MAX_EVENTS} events: something spins`);
+      }
+    });
     return this.#checker.violation !== null || isDone();
   }
 }

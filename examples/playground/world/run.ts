@@ -1,14 +1,13 @@
-import { seededRandom } from '../../../internal/random.ts';
 import {
   InvariantChecker,
   type Violation,
 } from '../../../testing/sim/checker/invariant-checker.ts';
-import { DiskImage } from '../../../testing/sim/disk/disk-image.ts';
 import { invariants } from '../../../testing/sim/invariants/index.ts';
+import { plainCluster, plainNode } from '../../../testing/sim/world/plain-node.ts';
 import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
-import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
-import { hashText } from '../../../testing/sim/world/trace.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { randomsOf } from '../../../testing/sim/world/world.ts';
 import type { Action, ServerAction, Step } from './action.ts';
 import { Clients } from './clients.ts';
 import { type Life, type Link, linkOf, type Name } from './picture.ts';
@@ -40,7 +39,7 @@ export class Run {
   constructor(seed: number) {
     this.seed = seed;
     const nowMs = (): number => this.#scheduler.nowMs;
-    const random = (what: string) => seededRandom(hashText(`${seed} ${what}`));
+    const random = randomsOf(seed);
     this.#recorder = new Recorder(this.recording, nowMs, ({ index, term }) => {
       return this.#checker.facts.committedAt(index)?.term === term;
     });
@@ -55,12 +54,13 @@ export class Run {
       network: this.#network,
       checker: this.#checker,
       profile: PROFILE,
+      randomFor: random,
       write: null,
     };
-    this.#cluster = new SupervisedCluster(world, random('cluster'), (id) => random(`node ${id}`));
+    this.#cluster = plainCluster(world);
     this.#clients = new Clients(this.#cluster, this.#recorder, random('clients'));
     this.#cluster.nodes.forEach((node, at) => {
-      if (at < FIRST_SERVERS) this.#cluster.startNode(node);
+      if (at < FIRST_SERVERS) node.start();
       else this.#absent.add(node.id);
     });
     this.#lookAtAll();
@@ -136,7 +136,7 @@ export class Run {
       case 'stop':
         return node.crash('kill');
       case 'start':
-        return this.#absent.has(node.id) ? undefined : this.#cluster.startNode(node);
+        return this.#absent.has(node.id) ? undefined : node.start();
       case 'pause':
         return node.process?.pause();
       case 'resume':
@@ -162,9 +162,8 @@ export class Run {
 
   /** The disk is replaced by an empty one, and the server starts on it. */
   #wipe(node: SimNode): void {
-    node.crash('kill');
-    for (const disk of node.disks) disk.putBack(new DiskImage());
-    node.start(null);
+    node.wipe('kill');
+    node.start(plainNode());
   }
 
   #takeAway(node: SimNode): void {

@@ -152,6 +152,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
 
   /** A node runs from now on. */
   started(node: NodeView): void {
+    this.#byName.set(node.address, node);
     this.#restored.delete(node);
     this.#claimed.delete(node);
     this.facts.started(node);
@@ -207,7 +208,9 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
 
   /** A connection that a node opened was refused. */
   dialRefused(from: ServerAddress, to: ServerAddress): void {
-    const node = this.#node(from);
+    const node = this.#byName.get(from);
+    // A program that is no node may dial, too.
+    if (node === undefined) return;
     for (const tell of this.#watching('dialRefused')) tell(node, this.#byName.get(to));
   }
 

@@ -6,9 +6,9 @@ import { oneOf } from '../world/one-of.ts';
 import type { SimNode } from '../world/sim-node.ts';
 import type { SupervisedCluster } from '../world/supervised-cluster.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import { eventMoments, type Moment, type MomentKind, Moments, messageMoments } from './moments.ts';
+import { eventMoments, type Moment, Moments, messageMoments } from './moments.ts';
 import { askAsStrangers } from './strangers.ts';
-import { type FaultTarget, strike } from './strike.ts';
+import { type FaultTarget, type ProgramFault, strike } from './strike.ts';
 
 /** The longest time between a moment and the fault that waited for it, in milliseconds. */
 const MAX_DELAY_MS = 30;
@@ -17,7 +17,7 @@ const MAX_DELAY_MS = 30;
 interface Drawn {
   /** Which fault of the run it is, from 1. */
   readonly number: number;
-  readonly kind: FaultKind;
+  readonly kind: FaultKind | ProgramFault;
   /** Random numbers only for this fault, so that leaving it out does not change the others. */
   readonly random: Random;
 }
@@ -37,10 +37,10 @@ export class FaultInjector {
   readonly #cluster: SupervisedCluster;
   /** Draws when faults come. */
   readonly #schedule: Random;
-  readonly #kinds: readonly FaultKind[];
+  readonly #kinds: readonly (FaultKind | ProgramFault)[];
   readonly #maxPauseMs: number;
   readonly #moments: Moments;
-  readonly #struck = new Map<FaultKind | MomentKind, number>();
+  readonly #struck = new Map<string, number>();
   readonly #wanted: ReadonlySet<number> | null;
   readonly #strikes: number[] = [];
   #number = 0;
@@ -53,7 +53,7 @@ export class FaultInjector {
   constructor(
     cluster: SupervisedCluster,
     random: Random,
-    kinds: readonly FaultKind[],
+    kinds: readonly (FaultKind | ProgramFault)[],
     maxPauseMs: number,
     wanted: readonly number[] | null,
   ) {
@@ -66,7 +66,7 @@ export class FaultInjector {
   }
 
   /** How often each kind of fault struck, and how often one struck at each kind of moment. */
-  get struck(): ReadonlyMap<FaultKind | MomentKind, number> {
+  get struck(): ReadonlyMap<string, number> {
     return this.#struck;
   }
 
@@ -115,7 +115,7 @@ export class FaultInjector {
       if (node.fsm !== null) node.fsm.readsOwnOnly = false;
       node.process?.resume();
       if (node.disks.some(({ isHanging }) => isHanging)) node.crash('kill');
-      if (!node.isUp) this.#cluster.startNode(node);
+      node.start();
     }
   }
 
@@ -179,12 +179,13 @@ export class FaultInjector {
     const whileMs = randomInteger(random, 5, MAX_FAULT_MS);
     const later = this.#later.bind(this);
     if (!strike(kind, { ...target, cluster: this.#cluster, random, whileMs, later })) return;
-    this.#count(kind);
+    const name = typeof kind === 'string' ? kind : kind.name;
+    this.#count(name);
     const { write } = this.#cluster.world;
-    write?.('--', `fault ${number} strikes ${target.node.id}${why}: ${kind}, ${whileMs} ms`);
+    write?.('--', `fault ${number} strikes ${target.node.id}${why}: ${name}, ${whileMs} ms`);
   }
 
-  #count(what: FaultKind | MomentKind): void {
+  #count(what: string): void {
     this.#struck.set(what, (this.#struck.get(what) ?? 0) + 1);
   }
 

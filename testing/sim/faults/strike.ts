@@ -56,7 +56,7 @@ export interface FaultTarget {
 }
 
 /** A fault as it strikes. */
-interface Strike extends FaultTarget {
+export interface Strike extends FaultTarget {
   readonly cluster: SupervisedCluster;
   /** Random numbers only for this fault: leaving it out does not change the others. */
   readonly random: Random;
@@ -110,7 +110,8 @@ function split(network: SimNetwork, { cluster, node, others, random }: Strike): 
  * cluster yet would follow either, so all must have been told theirs.
  */
 function mixUpClusters({ cluster, node, random, whileMs, later }: Strike): boolean {
-  const { network, neighbours: others = [] } = cluster.world;
+  const { network } = cluster.world;
+  const others = cluster.neighbours;
   const other = oneOf(random, others);
   const all = [...cluster.nodes, ...others];
   if (other === undefined || !all.every(({ knowsCluster }) => knowsCluster)) return false;
@@ -302,7 +303,14 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
   'late-message': () => false,
 };
 
+/** A fault that only some programs can have, such as the end of one in order. */
+export interface ProgramFault {
+  /** What traces call it. */
+  readonly name: string;
+  readonly strike: Fault;
+}
+
 /** Lets a fault strike; false when it is not possible now. */
-export function strike(kind: FaultKind, how: Strike): boolean {
-  return faults[kind](how) !== false;
+export function strike(kind: FaultKind | ProgramFault, how: Strike): boolean {
+  return (typeof kind === 'string' ? faults[kind] : kind.strike)(how) !== false;
 }

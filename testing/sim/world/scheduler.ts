@@ -215,6 +215,8 @@ export class SimProcess implements Clock {
   #resumedMs = 0;
   /** How far the time of day was changed, in milliseconds. */
   #wallJumpMs = 0;
+  /** Is told what is done to it from outside. */
+  watcher: ((what: 'paused' | 'resumed' | 'ended') => void) | null = null;
 
   /** @param clockOffsetMs what the monotonic clock shows at virtual time 0 */
   constructor(scheduler: Scheduler, name: string, clockOffsetMs = 0) {
@@ -283,15 +285,18 @@ export class SimProcess implements Clock {
 
   /** Suspends it, as SIGSTOP does. */
   pause(): void {
+    if (!this.isRunning) return;
     this.#paused = true;
+    this.watcher?.('paused');
   }
 
   /**
    * Goes on: late timers fire first, as Node's event loop does it, then what has arrived is seen.
    */
   resume(): void {
-    if (!this.#paused) return;
+    if (!this.#paused || !this.#alive) return;
     this.#paused = false;
+    this.watcher?.('resumed');
     this.#resumedMs = this.#scheduler.nowMs;
     const held = this.#held;
     this.#held = [];
@@ -303,5 +308,6 @@ export class SimProcess implements Clock {
   kill(): void {
     this.#alive = false;
     this.#held = [];
+    this.watcher?.('ended');
   }
 }

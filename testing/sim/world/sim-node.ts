@@ -1,53 +1,42 @@
-import type { LogFields, Logger } from '../../../internal/log/logger.ts';
-import { silentLogger } from '../../../internal/log/logger.ts';
+import { type LogFields, type Logger, silentLogger } from '../../../internal/log/logger.ts';
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
-import { bootstrapCluster } from '../../../raft/bootstrap.ts';
-import type { Configuration, ServerAddress, ServerID } from '../../../raft/configuration.ts';
+import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { RaftNode } from '../../../raft/node.ts';
-import type { FSM } from '../../../raft/ports/fsm.ts';
-import { Raft } from '../../../raft/raft.ts';
 import { RaftState } from '../../../raft/state.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
-import { newLogCache } from '../../../store/log-cache.ts';
-import type { InvariantChecker } from '../checker/invariant-checker.ts';
 import type { NodeView } from '../checker/node-view.ts';
 import { judgedLogger } from '../checker/snapshot-errors.ts';
 import { type CrashKind, SimDisk } from '../disk/disk.ts';
+import { DiskImage } from '../disk/disk-image.ts';
 import { AtomicDiskStore, DiskStore } from '../disk/disk-log-store.ts';
 import { SimFileSystem } from '../disk/sim-file-system.ts';
 import { SimWALStore } from '../disk/sim-wal-store.ts';
-import type { SimNetwork } from '../network/network.ts';
-import { SimTransport } from '../network/sim-transport.ts';
-import { WatchedTransport } from '../network/watched-transport.ts';
-import { OldStable, oldSnapshots } from './old-node.ts';
-import { configOf, mixedProfile, type Profile, type SnapshotSettings } from './profile.ts';
-import { type Scheduler, SimProcess } from './scheduler.ts';
-import { BatchingSimFSM, SimFSM } from './sim-fsm.ts';
-import type { WriteLine } from './trace-recorder.ts';
+import { mixedProfile, type Profile, type SnapshotSettings } from './profile.ts';
+import { SimProcess } from './scheduler.ts';
+import type { SimFSM } from './sim-fsm.ts';
+import type { World } from './world.ts';
 
 /** No state is larger. A store makes two buffers of this size for each snapshot. */
 const MAX_CHUNK_BYTES = 8_192;
 
-/** What nodes share. */
-export interface World {
-  /** The scheduler of virtual time. */
-  readonly scheduler: Scheduler;
-  /** How nodes talk. */
-  readonly network: SimNetwork;
-  /** What their addresses begin with. Default: `sim`. */
-  readonly site?: string;
-  /** Who judges them. */
-  readonly checker: InvariantChecker;
-  /** What the run is like. */
-  readonly profile: Profile;
-  /** The servers of another cluster, which are met when addresses are mixed up. */
-  readonly neighbours?: readonly SimNode[];
-  /** Writes a line into the trace; `null` if there is none. */
-  readonly write: WriteLine | null;
-  /** Makes the state machines, in place of those that the simulator brings. */
-  readonly newFSM?: (id: ServerID, process: SimProcess) => FSM;
+/** A program that has started. */
+export interface Running {
+  /** Its node of Raft, which the rules look at; `null` while it has none. */
+  readonly raft: RaftNode | null;
+  /** True once it has stopped, though its process lives. */
+  readonly hasStopped: boolean;
+  /** Why it has stopped by itself, as far as it says so. */
+  readonly stopCause: Error | null;
+  /** Stops it in order. */
+  close(): Promise<unknown>;
 }
+
+/** What a process runs, such as a plain node of Raft. Called inside each new process of a node. */
+export type Program<R extends Running = Running> = (
+  node: SimNode,
+  process: SimProcess,
+) => Promise<R>;
 
 function describeFields(fields: LogFields): string {
   return Object.entries(fields)
@@ -55,52 +44,54 @@ function describeFields(fields: LogFields): string {
     .join(' ');
 }
 
-/** One server: a disk that lasts, and one process after the other that uses it. */
-export class SimNode implements NodeView {
+/** One server: a disk that lasts, and one process after the other that runs a program on it. */
+export class SimNode<R extends Running = Running> implements NodeView {
   /** Its name. */
   readonly id: ServerID;
-  /** Where it is reached. */
-  readonly address: ServerAddress;
-  readonly disk: SimDisk;
-  readonly stableDisk: SimDisk;
+  /** Where it is reached. It may change while the node is down. */
+  address: ServerAddress;
+  disk: SimDisk;
+  stableDisk: SimDisk;
   /** How this node is tuned. */
   readonly profile: Profile;
-  readonly #world: World;
-  readonly #random: Random;
+  readonly world: World;
+  /** Draws what happens to this node alone. */
+  readonly random: Random;
+  /** The state machine that the rules read, if the program has put one here; `null` while down. */
+  fsm: SimFSM | null = null;
+  readonly #program: Program<R>;
   #process: SimProcess | null = null;
-  #raft: RaftNode | null = null;
-  #fsm: SimFSM | null = null;
-  #userFSM: FSM | null = null;
+  #running: R | null = null;
   #startFailure: Error | null = null;
   #snapshotSettings: SnapshotSettings;
   #isLost = false;
-  #isOld: boolean;
 
-  constructor(world: World, random: Random, id: ServerID) {
-    this.#world = world;
-    this.#random = random;
+  constructor(world: World, id: ServerID, program: Program<R>) {
+    const { profile, randomFor, site = 'sim' } = world;
+    this.world = world;
+    this.random = randomFor(`node ${id}`);
     this.id = id;
-    const { scheduler, profile, checker, site = 'sim' } = world;
+    this.#program = program;
     this.address = `${site}:${id}`;
-    this.profile = profile.mixedConfigs ? mixedProfile(profile, random) : profile;
+    this.profile = profile.mixedConfigs ? mixedProfile(profile, this.random) : profile;
     this.#snapshotSettings = this.profile;
-    this.#isOld = profile.oldNodes && random.next() < 0.5;
-    const tears = !profile.atomicStores;
-    const newDisk = (): SimDisk =>
-      new SimDisk(scheduler, random, id, profile.diskSpeed, checker, tears);
-    this.disk = newDisk();
-    this.stableDisk = profile.separateStores ? newDisk() : this.disk;
+    [this.disk, this.stableDisk] = this.#newDisks();
+  }
+
+  /** Its program, `null` while it is down or starting. */
+  get running(): R | null {
+    return this.#running;
   }
 
   get raft(): RaftNode | null {
-    return this.#raft;
+    return this.#running?.raft ?? null;
   }
 
   get heardAtMs(): number | null {
-    const heard = this.#raft?.lastContact() ?? null;
+    const heard = this.raft?.lastContact() ?? null;
     if (heard === null || this.#process === null) return null;
     const agoMs = this.#process.wallTime().getTime() - heard.getTime();
-    return this.#world.scheduler.nowMs - agoMs;
+    return this.world.scheduler.nowMs - agoMs;
   }
 
   get resumedMs(): number {
@@ -108,7 +99,7 @@ export class SimNode implements NodeView {
   }
 
   get isRestoring(): boolean {
-    return this.#fsm?.isRestoring ?? false;
+    return this.fsm?.isRestoring ?? false;
   }
 
   get snapshotSettings(): SnapshotSettings {
@@ -121,16 +112,6 @@ export class SimNode implements NodeView {
     const changes = { trailingLogs, snapshotThreshold, snapshotInterval };
     raft.reloadConfig({ ...raft.reloadableConfig(), ...changes });
     this.#snapshotSettings = settings;
-  }
-
-  /** Its state machine, `null` while it is down. */
-  get fsm(): SimFSM | null {
-    return this.#fsm;
-  }
-
-  /** The state machine that the user brought, `null` while it is down or when there is none. */
-  get userFSM(): FSM | null {
-    return this.#userFSM;
   }
 
   /** Its process, `null` while it is down. */
@@ -150,12 +131,7 @@ export class SimNode implements NodeView {
 
   /** True while its role is leader. */
   get isLeader(): boolean {
-    return this.#raft?.state() === RaftState.Leader;
-  }
-
-  /** True while it knows nothing of cluster IDs, as Go's nodes. */
-  get isOld(): boolean {
-    return this.#isOld;
+    return this.raft?.state() === RaftState.Leader;
   }
 
   /** True when a restart finds the ID of its cluster again. */
@@ -165,12 +141,12 @@ export class SimNode implements NodeView {
 
   /** True if the node has stopped by itself and was not restarted yet. */
   get hasStopped(): boolean {
-    return this.#startFailure !== null || this.#raft?.state() === RaftState.Shutdown;
+    return this.#startFailure !== null || this.#running?.hasStopped === true;
   }
 
   /** Why it stopped, as far as it says so. */
   get stopCause(): Error | null {
-    return this.#startFailure ?? this.#raft?.fatal ?? null;
+    return this.#startFailure ?? this.#running?.stopCause ?? null;
   }
 
   /** True if data on its disk is damaged, also before the node has noticed. */
@@ -188,25 +164,20 @@ export class SimNode implements NodeView {
     if (this.hasStopped && this.isDamaged) this.#isLost = true;
   }
 
-  /** Starts a new process; the first one of a first member writes the first configuration. */
-  start(bootstrap: Configuration | null): void {
+  /** Starts a new process, unless one lives. It runs the node's own program, or another one. */
+  start(program: Program<R> = this.#program): void {
     if (this.#process !== null || this.#isLost) return;
-    const { scheduler, checker, network, write } = this.#world;
-    const offsetMs = randomInteger(this.#random, 1, 1_000_000);
-    const process = new SimProcess(scheduler, this.id, offsetMs);
-    // What runs again may be a newer version.
-    if (this.#isOld && bootstrap === null) this.#isOld = this.#random.next() < 0.6;
-    if (this.#isOld) network.old.add(this.address);
-    else network.old.delete(this.address);
+    const { scheduler, checker, write } = this.world;
+    const process = new SimProcess(scheduler, this.id, randomInteger(this.random, 1, 1_000_000));
     this.#process = process;
     this.#startFailure = null;
     this.#snapshotSettings = this.profile;
     checker.started(this);
     write?.(this.id, 'starts');
     process.deliver(0, () => {
-      this.#boot(process, bootstrap).then(
-        (raft) => {
-          this.#raft = raft;
+      program(this, process).then(
+        (running) => {
+          this.#running = running;
           write?.(this.id, 'is up');
         },
         (error: unknown) => {
@@ -220,89 +191,57 @@ export class SimNode implements NodeView {
   /** Crashes the process. The power can also fail while there is none. */
   crash(kind: CrashKind): void {
     if (this.#process === null && kind === 'kill') return;
-    this.#world.write?.(this.id, `crashes: ${kind}`);
+    this.world.write?.(this.id, `crashes: ${kind}`);
     this.#process?.kill();
-    this.#world.network.crashed(this.address, kind === 'kill');
+    this.world.network.crashed(this.address, kind === 'kill');
     for (const disk of this.disks) disk.crash(kind);
     this.#process = null;
-    this.#raft = null;
-    this.#fsm = null;
-    this.#userFSM = null;
+    this.#running = null;
+    this.fsm = null;
   }
 
-  async #boot(process: SimProcess, bootstrap: Configuration | null): Promise<RaftNode> {
-    const { checker } = this.#world;
-    const { profile } = this;
+  /** Crashes the process, and replaces the disks by empty ones. */
+  wipe(kind: CrashKind): void {
+    this.crash(kind);
+    this.world.write?.(this.id, 'gets an empty disk');
+    [this.disk, this.stableDisk] = this.#newDisks();
+    // The rules forget what a node has promised only when its disk was put back.
+    for (const disk of this.disks) disk.putBack(new DiskImage());
+    this.#isLost = false;
+  }
+
+  /** Random numbers for a part of its program. */
+  newRandom(): Random {
+    return seededRandom(randomInteger(this.random, 0, 2 ** 31));
+  }
+
+  /** Opens the store on its disk, of the kind that the profile names. */
+  async openStore(process: SimProcess): Promise<DiskStore | SimWALStore> {
+    const { disk, profile } = this;
+    if (profile.segmentBytes > 0) return SimWALStore.open(disk, process, profile);
     const Store = profile.atomicStores ? AtomicDiskStore : DiskStore;
-    const Fsm = profile.batchingFSM ? BatchingSimFSM : SimFSM;
-    const store =
-      profile.segmentBytes === 0
-        ? new Store(this.disk, process, profile.readDelayMs)
-        : await SimWALStore.open(this.disk, process, profile);
-    const { separateStores } = profile;
-    const kept = separateStores ? new Store(this.stableDisk, process, 0) : store;
-    const stable = this.#isOld ? new OldStable(kept) : kept;
-    const logs = profile.cachedEntries === 0 ? store : newLogCache(profile.cachedEntries, store);
-    const files = await FileSnapshotStore.open('data', profile.retainedSnapshots, {
-      fileSystem: new SimFileSystem(this.disk, process),
-      logger: judgedLogger(this.disk, process, checker),
+    return new Store(disk, process, profile.readDelayMs);
+  }
+
+  /** Opens the snapshots on its disk. */
+  openSnapshots(process: SimProcess): Promise<FileSnapshotStore> {
+    const { disk, profile } = this;
+    return FileSnapshotStore.open('data', profile.retainedSnapshots, {
+      fileSystem: new SimFileSystem(disk, process),
+      logger: judgedLogger(disk, process, this.world.checker),
       clock: process,
       chunkBytes: Math.min(profile.chunkBytes, MAX_CHUNK_BYTES),
       buffersPerSync: profile.buffersPerSync,
     });
-    const snapshots = this.#isOld ? oldSnapshots(files) : files;
-    const transport = this.#newTransport(process);
-    // Go's nodes do not notice that their leader has closed its connections.
-    if (this.#isOld || !profile.noticesDeadLeaders) transport.setDisconnectHandler = () => {};
-    const watcher = {
-      applied: checker.applied.bind(checker, this),
-      restored: checker.restored.bind(checker, this),
-      captured: checker.captured.bind(checker, this),
-      overlapped: checker.overlapped.bind(checker, this),
-    };
-    const { applyMs, restoreMs } = profile;
-    this.#fsm = new Fsm(watcher, applyMs === 0 ? null : () => process.sleep(applyMs));
-    if (restoreMs > 0) this.#fsm.pauseInRestore = () => process.sleep(restoreMs);
-    const config = {
-      ...configOf(profile),
-      localID: this.id,
-      clock: process,
-      random: seededRandom(randomInteger(this.#random, 0, 2 ** 31)),
-      logger: this.#logger(process),
-    };
-    // A bootstrap that a crash interrupted may have been written.
-    if (bootstrap !== null && this.disk.visible.lastIndex === 0) {
-      await bootstrapCluster(config, logs, stable, snapshots, transport, bootstrap);
-    }
-    this.#userFSM = this.#world.newFSM?.(this.id, process) ?? null;
-    const fsm = this.#userFSM ?? this.#fsm;
-    const { limits } = profile;
-    return Raft.start({ config, fsm, logs, stable, snaps: snapshots, trans: transport, limits });
   }
 
-  #newTransport(process: SimProcess): SimTransport | WatchedTransport {
-    const { network } = this.#world;
-    const { rpcTimeoutMs: timeoutMs, realTransport, transportBytes } = this.profile;
-    if (!realTransport) return new SimTransport(network, process, this.address, timeoutMs);
-    const random = seededRandom(randomInteger(this.#random, 0, 2 ** 31));
-    const logger = this.#logger(process);
-    return new WatchedTransport({
-      network,
-      process,
-      address: this.address,
-      random,
-      timeoutMs,
-      maxBytes: transportBytes,
-      logger,
-    });
-  }
-
-  #logger(process: SimProcess): Logger {
-    const { write } = this.#world;
-    const line = (level: string) => (fields: LogFields, message: string) => {
-      if (process.isAlive) write?.(this.id, `${level} ${message} ${describeFields(fields)}`);
-    };
+  /** A logger that writes into the trace while the process lives. */
+  newLogger(process: SimProcess): Logger {
+    const { write } = this.world;
     if (write === null) return silentLogger;
+    const line = (level: string) => (fields: LogFields, message: string) => {
+      if (process.isAlive) write(this.id, `${level} ${message} ${describeFields(fields)}`);
+    };
     return {
       trace() {},
       debug() {},
@@ -310,5 +249,14 @@ export class SimNode implements NodeView {
       warn: line('WARN'),
       error: line('ERROR'),
     };
+  }
+
+  #newDisks(): [disk: SimDisk, stableDisk: SimDisk] {
+    const { scheduler, checker, profile } = this.world;
+    const { diskSpeed, atomicStores, separateStores } = profile;
+    const newDisk = (): SimDisk =>
+      new SimDisk(scheduler, this.random, this.id, diskSpeed, checker, !atomicStores);
+    const disk = newDisk();
+    return [disk, separateStores ? newDisk() : disk];
   }
 }

@@ -1,11 +1,11 @@
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { Configuration, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
 import { RaftState, raftStateToString } from '../../../raft/state.ts';
 import type { CrashKind } from '../disk/disk.ts';
 import { oneOf } from './one-of.ts';
 import type { SimProcess } from './scheduler.ts';
-import type { World } from './sim-node.ts';
-import { SimNode } from './sim-node.ts';
+import { type Program, type Running, SimNode } from './sim-node.ts';
+import type { World } from './world.ts';
 
 /** How long a node that stopped by itself may still answer requests before it is restarted. */
 const RETIREMENT_MS = 400;
@@ -18,37 +18,48 @@ function highest(reached: Map<ServerID, number>, id: ServerID, index: number): n
 }
 
 /** The nodes of a run, and the supervisor that restarts what has stopped. */
-export class SupervisedCluster {
-  /** Its servers, also those that are down. */
-  readonly nodes: readonly SimNode[];
-  /** What they share. */
+export class SupervisedCluster<R extends Running = Running> {
+  /** What its nodes share. */
   readonly world: World;
+  /** The servers of another cluster, which are met when addresses are mixed up. */
+  neighbours: readonly SimNode[] = [];
+  readonly #program: Program<R>;
   readonly #random: Random;
-  readonly #byName: ReadonlyMap<string, SimNode>;
+  #nodes: readonly SimNode<R>[] = [];
+  readonly #byName = new Map<string, SimNode<R>>();
   readonly #roles = new Map<ServerID, RaftState>();
   readonly #roleChanges = new Map<string, number>();
   readonly #retiring = new Set<ServerID>();
   readonly #applied = new Map<ServerID, number>();
   readonly #stored = new Map<ServerID, number>();
-  readonly #first: Configuration;
   /** The last act: what stops stays stopped. */
   #closing = false;
 
-  constructor(world: World, random: Random, diskRandom: (id: ServerID) => Random) {
+  /** @param program what the processes of its nodes run */
+  constructor(world: World, program: Program<R>) {
     this.world = world;
-    this.#random = random;
-    const { nodes, spares } = world.profile;
-    this.nodes = Array.from({ length: nodes + spares }, (_, i) => {
-      const id = `n${i + 1}`;
-      return new SimNode(world, diskRandom(id), id);
-    });
-    this.#byName = new Map(this.nodes.map((node) => [node.id, node]));
-    for (const node of this.nodes) world.checker.addNode(node);
-    this.#first = new Configuration(
-      this.nodes
-        .slice(0, nodes)
-        .map(({ id, address }) => ({ suffrage: ServerSuffrage.Voter, id, address })),
-    );
+    this.#program = program;
+    this.#random = world.randomFor('cluster');
+  }
+
+  /** Its servers, also those that are down. */
+  get nodes(): readonly SimNode<R>[] {
+    return this.#nodes;
+  }
+
+  /** One more server, with an empty disk. It is down until it is started. */
+  add(id: ServerID): SimNode<R> {
+    const node = new SimNode(this.world, id, this.#program);
+    this.#nodes = [...this.#nodes, node];
+    this.#byName.set(id, node);
+    this.world.checker.addNode(node);
+    return node;
+  }
+
+  /** A machine is lost for good, with its disk. */
+  lose(node: SimNode<R>): void {
+    node.crash('power-loss');
+    this.#nodes = this.#nodes.filter((other) => other !== node);
   }
 
   /** How often a node changed its role, such as `Candidate to Leader`. */
@@ -74,47 +85,53 @@ export class SupervisedCluster {
     return sum;
   }
 
-  /** Starts every node; the members of the first configuration write it down. */
+  /** Starts every node that is down. */
   start(): void {
-    this.nodes.forEach((node) => {
-      this.startNode(node);
-    });
-  }
-
-  /**
-   * Starts a node. A first member that has nothing on its disk is bootstrapped; so is one that died
-   * inside its bootstrap, with a term and no configuration.
-   */
-  startNode(node: SimNode): void {
-    const { visible } = node.disk;
-    const keys = node.stableDisk.visible;
-    const hasLog = visible.lastIndex > 0 || visible.snapshotIndex > 0;
-    const hasTerm = keys.number('CurrentTerm') > 1 || keys.has('LastVoteTerm');
-    const isFirst = this.#first.servers.some(({ id }) => id === node.id);
-    node.start(isFirst && !hasLog && !hasTerm ? this.#first : null);
+    for (const node of this.nodes) node.start();
   }
 
   /** Crashes a node and starts it again after `downMs`. */
   crash(node: SimNode, kind: CrashKind, downMs: number): void {
     node.crash(kind);
-    this.world.scheduler.schedule(downMs, () => this.startNode(node));
+    this.world.scheduler.schedule(downMs, () => {
+      if (this.nodes.some((one) => one === node)) node.start();
+    });
   }
 
   /** A node in the role of leader; one of several at random. */
-  someLeader(random: Random): SimNode | undefined {
+  someLeader(random: Random): SimNode<R> | undefined {
     const leaders = this.nodes.filter((node) => node.isLeader);
     return oneOf(random, leaders);
   }
 
   /** The leader of the newest term that has one. */
-  newestLeader(): SimNode | undefined {
-    let newest: SimNode | undefined;
+  newestLeader(): SimNode<R> | undefined {
+    let newest: SimNode<R> | undefined;
     let newestTerm = 0;
     for (const node of this.nodes) {
       const term = node.isLeader ? (node.raft?.currentTerm() ?? 0) : 0;
       if (term > newestTerm) [newest, newestTerm] = [node, term];
     }
     return newest;
+  }
+
+  /**
+   * Lets virtual time pass until `isDone` (true), at most `ms`. A broken rule ends it at once.
+   *
+   * @param stepped is told after every event of a process, also of one that is no node here
+   */
+  async until(
+    isDone: () => boolean,
+    ms: number,
+    stepped?: (process: SimProcess) => void,
+  ): Promise<boolean> {
+    const { scheduler, checker } = this.world;
+    const isOver = (): boolean => checker.violation !== null || isDone();
+    await scheduler.run(isOver, scheduler.nowMs + ms, (process) => {
+      this.stepped(process);
+      stepped?.(process);
+    });
+    return isDone();
   }
 
   /** Judges the node whose process has just run, and looks after it. */
@@ -136,14 +153,9 @@ export class SupervisedCluster {
   /** Shuts every node down, for good. The function that is returned tells when all have ended. */
   shutDown(): () => boolean {
     this.close();
-    const open = new Set(this.nodes.filter(({ raft }) => raft !== null));
+    const open = new Set(this.nodes.filter(({ running }) => running !== null));
     for (const node of open) {
-      node.process?.deliver(0, () => {
-        void node.raft
-          ?.shutdown()
-          .error()
-          .then(() => open.delete(node));
-      });
+      node.process?.deliver(0, () => void node.running?.close().then(() => open.delete(node)));
     }
     return () => open.size === 0;
   }

@@ -1,6 +1,7 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
-import { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
+import type { DiskImage } from '../../../../testing/sim/disk/disk-image.ts';
 import { flood } from '../../../../testing/sim/faults/strike.ts';
+import { plainNode } from '../../../../testing/sim/world/plain-node.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
@@ -11,7 +12,7 @@ export const FOUNDER_RUN_MS = 4000;
 function putBack(cluster: SupervisedCluster, node: SimNode, image: DiskImage): void {
   node.crash('kill');
   node.disk.putBack(image);
-  cluster.world.scheduler.schedule(1, () => cluster.startNode(node));
+  cluster.world.scheduler.schedule(1, () => node.start());
 }
 
 /**
@@ -106,9 +107,8 @@ export function wipeTheFounder(cluster: SupervisedCluster, random: Random): void
       if (scheduler.nowMs + 10 < FOUNDER_RUN_MS) scheduler.schedule(10, wipe);
       return;
     }
-    founder.crash('kill');
-    founder.disk.putBack(new DiskImage());
-    founder.start(null);
+    founder.wipe('kill');
+    founder.start(plainNode());
     watch();
   };
   scheduler.schedule(1400, wipe);

@@ -77,7 +77,8 @@ export function sleepThroughElections(cluster: SupervisedCluster, random: Random
 
 /** Each time a cluster gets a command, its neighbour in the same process gets another one. */
 export function writeToNeighbours(cluster: SupervisedCluster, random: Random): void {
-  const { scheduler, neighbours = [] } = cluster.world;
+  const { scheduler } = cluster.world;
+  const { neighbours } = cluster;
   for (let atMs = 700; atMs < 1900; atMs += 50) {
     scheduler.schedule(atMs, () => {
       for (const group of [cluster.nodes, neighbours]) {

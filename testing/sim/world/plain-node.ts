@@ -1,0 +1,122 @@
+import { bootstrapCluster } from '../../../raft/bootstrap.ts';
+import { Configuration, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
+import type { FSM } from '../../../raft/ports/fsm.ts';
+import { Raft } from '../../../raft/raft.ts';
+import { RaftState } from '../../../raft/state.ts';
+import { newLogCache } from '../../../store/log-cache.ts';
+import { AtomicDiskStore, DiskStore } from '../disk/disk-log-store.ts';
+import { SimTransport } from '../network/sim-transport.ts';
+import { WatchedTransport } from '../network/watched-transport.ts';
+import { OldStable, oldSnapshots } from './old-node.ts';
+import { configOf } from './profile.ts';
+import type { SimProcess } from './scheduler.ts';
+import { BatchingSimFSM, SimFSM } from './sim-fsm.ts';
+import type { Program, Running, SimNode } from './sim-node.ts';
+import { SupervisedCluster } from './supervised-cluster.ts';
+import type { World } from './world.ts';
+
+/** Makes the state machine of a process, in place of the one that the simulator brings. */
+export type NewFSM = (id: ServerID, process: SimProcess) => FSM;
+
+/** The servers `n1`, `n2` and so on of the profile, each a plain node of Raft; not started yet. */
+export function plainCluster(world: World, newFSM?: NewFSM): SupervisedCluster {
+  const { profile, site = 'sim' } = world;
+  const ids = Array.from({ length: profile.nodes + profile.spares }, (_, i) => `n${i + 1}`);
+  const servers = ids
+    .slice(0, profile.nodes)
+    .map((id) => ({ suffrage: ServerSuffrage.Voter, id, address: `${site}:${id}` }));
+  const cluster = new SupervisedCluster(world, plainNode(new Configuration(servers), newFSM));
+  for (const id of ids) cluster.add(id);
+  return cluster;
+}
+
+/**
+ * A node of Raft and its state machine, and nothing else.
+ *
+ * @param first its members write it down while they have no data. Default: nobody does
+ */
+export function plainNode(first = new Configuration(), newFSM?: NewFSM): Program {
+  return async (node, process) => {
+    const { id, profile } = node;
+    const founds = first.servers.some((server) => server.id === id) && isEmpty(node);
+    const isOld = drawIsOld(node, founds);
+    const store = await node.openStore(process);
+    const Store = profile.atomicStores ? AtomicDiskStore : DiskStore;
+    const kept = profile.separateStores ? new Store(node.stableDisk, process, 0) : store;
+    const stable = isOld ? new OldStable(kept) : kept;
+    const logs = profile.cachedEntries === 0 ? store : newLogCache(profile.cachedEntries, store);
+    const files = await node.openSnapshots(process);
+    const snaps = isOld ? oldSnapshots(files) : files;
+    const trans = newTransport(node, process);
+    // Go's nodes do not notice that their leader has closed its connections.
+    if (isOld || !profile.noticesDeadLeaders) trans.setDisconnectHandler = () => {};
+    const own = { clock: process, random: node.newRandom(), logger: node.newLogger(process) };
+    const config = { ...configOf(profile), localID: id, ...own };
+    // A bootstrap that a crash interrupted may have been written.
+    if (founds && node.disk.visible.lastIndex === 0) {
+      await bootstrapCluster(config, logs, stable, snaps, trans, first);
+    }
+    node.fsm = newSimFSM(node, process);
+    const fsm = newFSM?.(id, process) ?? node.fsm;
+    const { limits } = profile;
+    return new RunningNode(await Raft.start({ config, fsm, logs, stable, snaps, trans, limits }));
+  };
+}
+
+class RunningNode implements Running {
+  readonly raft: Raft;
+
+  constructor(raft: Raft) {
+    this.raft = raft;
+  }
+
+  get hasStopped(): boolean {
+    return this.raft.state() === RaftState.Shutdown;
+  }
+
+  get stopCause(): Error | null {
+    return this.raft.fatal;
+  }
+
+  close(): Promise<unknown> {
+    return this.raft.shutdown().error();
+  }
+}
+
+/** Also true for a node that died inside its bootstrap, with a term and no configuration. */
+function isEmpty({ disk: { visible }, stableDisk: { visible: keys } }: SimNode): boolean {
+  const hasLog = visible.lastIndex > 0 || visible.snapshotIndex > 0;
+  return !hasLog && keys.number('CurrentTerm') <= 1 && !keys.has('LastVoteTerm');
+}
+
+/** Whether the new process knows nothing of cluster IDs, as Go's. It may be a newer version. */
+function drawIsOld({ world, address, disk, random }: SimNode, founds: boolean): boolean {
+  const { old } = world.network;
+  if (world.profile.oldNodes && disk.epoch === 0 && random.next() < 0.5) old.add(address);
+  if (old.has(address) && !founds && random.next() >= 0.6) old.delete(address);
+  return old.has(address);
+}
+
+function newSimFSM(node: SimNode, process: SimProcess): SimFSM {
+  const { checker } = node.world;
+  const { batchingFSM, applyMs, restoreMs } = node.profile;
+  const watcher = {
+    applied: checker.applied.bind(checker, node),
+    restored: checker.restored.bind(checker, node),
+    captured: checker.captured.bind(checker, node),
+    overlapped: checker.overlapped.bind(checker, node),
+  };
+  const Fsm = batchingFSM ? BatchingSimFSM : SimFSM;
+  const fsm = new Fsm(watcher, applyMs === 0 ? null : () => process.sleep(applyMs));
+  if (restoreMs > 0) fsm.pauseInRestore = () => process.sleep(restoreMs);
+  return fsm;
+}
+
+function newTransport(node: SimNode, process: SimProcess): SimTransport | WatchedTransport {
+  const { address, profile } = node;
+  const { network } = node.world;
+  const { rpcTimeoutMs: timeoutMs, realTransport, transportBytes: maxBytes } = profile;
+  if (!realTransport) return new SimTransport(network, process, address, timeoutMs);
+  const own = { random: node.newRandom(), logger: node.newLogger(process) };
+  return new WatchedTransport({ network, process, address, timeoutMs, maxBytes, ...own });
+}
