@@ -6,6 +6,11 @@ export function utf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
+/** Replaces each half of a surrogate pair, which UTF-8 cannot hold, by U+FFFD. */
+export function wellFormed(text: string): string {
+  return text.replace(/\p{Surrogate}/gu, '\ufffd');
+}
+
 /** A decoded string and a copy of its bytes. */
 interface Spelled {
   readonly bytes: Uint8Array;

@@ -1,33 +1,21 @@
-// These two sub-paths load no native code, unlike the package's root.
-import { Packr } from 'msgpackr/pack';
-import { Unpackr } from 'msgpackr/unpack';
+import { readValue } from '../internal/msgpack/read-value.ts';
+import type { ValueLimits } from '../internal/msgpack/value-format.ts';
+import { writeValue } from '../internal/msgpack/write-value.ts';
 import type { Codec } from '../raft/typed/item-frames.ts';
 
-// Without records every value is plain msgpack, which other languages read as well.
-const packr = new Packr({ useRecords: false, variableMapSize: true });
-const unpackr = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
-
-/** The byte that msgpack never uses; the decoder would return an object for it. */
-const NEVER_USED = 0xc1;
-
-/** Returns the same bytes as a plain array: a part of a Node `Buffer` would be a `Buffer` again. */
-function plain(bytes: Uint8Array): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
+const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxParts: 1_000_000 };
+/** One item may be a whole state, which holds the deepest command some levels down. */
+const ITEM_LIMITS: ValueLimits = { maxDepth: 1200, maxParts: Number.POSITIVE_INFINITY };
 
 /**
- * Values as msgpack: null, booleans, numbers, strings, bigints of 64 bits, `Uint8Array`, `Date`,
- * arrays and plain objects of these.
+ * Values as plain msgpack: null, booleans, numbers, strings, bigints of 64 bits, `Uint8Array`,
+ * `Date`, and arrays and plain objects of these and of `undefined`. A value comes back equal, or
+ * `encode` throws a `TypeError` with the path, such as `set[1].tags: a Set`. What `encode` and
+ * `decode` return has memory of its own. The table is in `docs/replicas.md`.
  */
 export const msgpackCodec: Codec = Object.freeze({
-  encode(value: unknown): Uint8Array {
-    if (value === undefined || typeof value === 'function') {
-      throw new TypeError(`expected a value that msgpack has, got ${typeof value}`);
-    }
-    return plain(packr.pack(value));
-  },
-  decode(bytes: Uint8Array): unknown {
-    if (bytes[0] === NEVER_USED) throw new TypeError('expected a msgpack value, got 0xc1');
-    return unpackr.unpack(plain(bytes));
-  },
+  encode: (value: unknown) => writeValue(value, COMMAND_LIMITS).slice(),
+  decode: (bytes: Uint8Array) => readValue(bytes, COMMAND_LIMITS),
+  encodeItem: (item: unknown) => writeValue(item, ITEM_LIMITS),
+  decodeItem: (bytes: Uint8Array) => readValue(bytes, ITEM_LIMITS),
 });

@@ -7,8 +7,18 @@ import type { SnapshotSink } from '../ports/snapshot.ts';
 export interface Codec {
   /** Encodes a value to at least one byte; throws if that is impossible. */
   encode(value: unknown): Uint8Array;
-  /** Decodes bytes; throws unless they are exactly one value. */
+  /**
+   * Decodes bytes; throws unless they are exactly one value. It must accept the same bytes on every
+   * node, so it needs a limit for nesting that does not depend on the size of the stack.
+   */
   decode(bytes: Uint8Array): unknown;
+  /**
+   * Optional: takes the place of `encode` for the items of a snapshot, which may be larger than any
+   * command. Its result is valid only until the codec is called again.
+   */
+  encodeItem?(item: unknown): Uint8Array;
+  /** Optional: takes the place of `decode` for the items of a snapshot. */
+  decodeItem?(bytes: Uint8Array): unknown;
 }
 
 /** Writes the items of a state to a snapshot and reads them again. */
@@ -32,7 +42,7 @@ function malformed(text: string, cause?: unknown): RaftError {
 }
 
 function encodeItem(codec: Codec, item: unknown): Uint8Array {
-  const bytes = codec.encode(item);
+  const bytes = codec.encodeItem ? codec.encodeItem(item) : codec.encode(item);
   if (bytes.length > 0 && bytes.length <= MAX_ITEM_BYTES) return bytes;
   const text = `an item of a snapshot must have 1 to ${MAX_ITEM_BYTES} bytes, got ${bytes.length}`;
   throw new RaftError('ERR_INVALID_ARGUMENT', text);
@@ -166,7 +176,7 @@ async function nextItem(input: ByteReader, count: number): Promise<Uint8Array | 
 
 function decodeItem(codec: Codec, bytes: Uint8Array, count: number): unknown {
   try {
-    return codec.decode(bytes);
+    return codec.decodeItem ? codec.decodeItem(bytes) : codec.decode(bytes);
   } catch (thrown) {
     const { message } = asError(thrown);
     throw malformed(`item ${count} cannot be decoded: ${message}`, thrown);

@@ -64,7 +64,7 @@ describe('a typed state machine', () => {
     Uint8Array.of(0, 255),
     new Date(1_700_000_000_123),
     [1, [2, { a: null }]],
-    { nested: { deep: ['x'] }, __proto__: null },
+    { nested: { deep: ['x'] } },
   ])('gets the value that was proposed: %o', (value) => {
     const { fsm } = keyValues();
     const response = fsm.apply(logFor(fsm, { op: 'set', key: 'k', value }));
@@ -332,20 +332,20 @@ describe('a command that could not be applied', () => {
     [
       'because some replica may be unable to decode it',
       { op: 'set', key: 'k', value: nested(1000) },
-      'ERR_INVALID_COMMAND',
-      'expected at most 1000 levels in a command, got more',
+      'ERR_INVALID_ARGUMENT',
+      '[0]...: more than 1000 levels',
     ],
     [
       'because it contains itself',
       { op: 'set', key: 'k', value: endless },
       'ERR_INVALID_ARGUMENT',
-      'it contains itself, or is nested too deep',
+      'value.self: a value that contains itself',
     ],
     [
       'because its number has more than 64 bits',
       { op: 'set', key: 'k', value: 2n ** 70n },
       'ERR_INVALID_ARGUMENT',
-      'was too large to fit in MessagePack 64-bit integer format',
+      'value: a bigint of more than 64 bits',
     ],
     [
       'because it is too large',

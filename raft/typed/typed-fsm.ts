@@ -58,29 +58,6 @@ export interface TypedStateMachine<Command, Response, Item> {
   parseItem?(value: unknown): Item;
 }
 
-/** Maximum nesting of arrays and objects in one command. */
-const MAX_COMMAND_DEPTH = 1000;
-/** Maximum number of values in one command. Each needs up to 60 bytes of memory. */
-const MAX_COMMAND_VALUES = 1_000_000;
-
-/** Throws for a value that is nested too deep or has too many parts. */
-function checkShape(command: unknown): void {
-  let values = 0;
-  const visit = (value: unknown, depth: number): void => {
-    values += 1;
-    if (values > MAX_COMMAND_VALUES) {
-      throw new RangeError(`expected at most ${MAX_COMMAND_VALUES} values in a command, got more`);
-    }
-    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return;
-    if (depth === MAX_COMMAND_DEPTH) {
-      throw new RangeError(`expected at most ${depth} levels in a command, got more`);
-    }
-    const parts: Iterable<unknown> = Array.isArray(value) ? value : Object.values(value);
-    for (const part of parts) visit(part, depth + 1);
-  };
-  visit(command, 0);
-}
-
 /** Shows invalid bytes in an error message. */
 function excerpt(data: Uint8Array): string {
   const hex = [...data.subarray(0, 16)].map((byte) => byte.toString(16).padStart(2, '0'));
@@ -145,23 +122,14 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
       return this.#codec.encode(command);
     } catch (thrown) {
       const cause = asError(thrown);
-      const isEndless = cause instanceof RangeError && /stack/i.test(cause.message);
-      const reason = isEndless ? 'it contains itself, or is nested too deep' : cause.message;
-      const text = `command must be a value that can be encoded: ${reason}`;
+      const text = `command must be a value that can be encoded: ${cause.message}`;
       throw new RaftError('ERR_INVALID_ARGUMENT', text, { cause });
     }
   }
 
-  /**
-   * Throws for bytes that are not a command, and for a command that another node might fail to
-   * decode: the maximum nesting depends on how much of the codec the engine has compiled. See
-   * `CheckingFSM`.
-   */
+  /** Throws for bytes that are not a command. See `CheckingFSM`. */
   checkCommand(data: Uint8Array | null): void {
-    const bytes = data ?? new Uint8Array();
-    const value = this.#codec.decode(bytes);
-    // Each level and each value needs at least one byte, so most commands need no check.
-    if (bytes.length > MAX_COMMAND_DEPTH) checkShape(value);
+    const value = this.#codec.decode(data ?? new Uint8Array());
     this.#machine.parseCommand?.(value);
   }
 

@@ -1,7 +1,9 @@
+import { readValue } from '../../internal/msgpack/read-value.ts';
+import type { ValueLimits } from '../../internal/msgpack/value-format.ts';
+import { writeValue } from '../../internal/msgpack/write-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 
 /**
  * A process that sends commands announces itself. Its session takes the place of the one that the
@@ -45,6 +47,8 @@ const MARK = 0xc1;
 /** The format of what follows. */
 const VERSION = 1;
 const HEADER_BYTES = 2;
+/** The largest entry lists the state machines of a replica; a command in an entry is bytes. */
+const ENTRY_LIMITS: ValueLimits = { maxDepth: 4, maxParts: 4096 };
 
 /** The upper half of the first byte of an array of up to 15 elements. */
 const SHORT_ARRAY = 0x9;
@@ -63,7 +67,7 @@ function fieldsOf(entry: Entry): unknown[] {
 
 /** The bytes of an entry. */
 export function encodeEntry(entry: Entry): Uint8Array {
-  const fields = msgpackCodec.encode(fieldsOf(entry));
+  const fields = writeValue(fieldsOf(entry), ENTRY_LIMITS);
   const bytes = new Uint8Array(HEADER_BYTES + fields.length);
   bytes[0] = MARK;
   bytes[1] = VERSION;
@@ -118,7 +122,7 @@ export function decodeEntry(data: Uint8Array): Entry {
   }
   let cause: Error | undefined;
   try {
-    const entry = entryOf(msgpackCodec.decode(data.subarray(HEADER_BYTES)));
+    const entry = entryOf(readValue(data.subarray(HEADER_BYTES), ENTRY_LIMITS));
     if (entry !== null) return entry;
   } catch (error) {
     cause = asError(error);

@@ -1,6 +1,7 @@
-import { Decoder } from '../../internal/msgpack/decode.ts';
+import { readValue } from '../../internal/msgpack/read-value.ts';
+import type { ValueLimits } from '../../internal/msgpack/value-format.ts';
+import { writeValue } from '../../internal/msgpack/write-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
 /** The first byte of a connection between replicas; see `docs/formats.md`. */
@@ -54,10 +55,12 @@ export interface ReceivedFrame extends PeerFrame {
 
 const HEAD_BYTES = 9;
 const AFTER_LENGTH = 4;
+/** A body is flat. The largest has about 2,000 commands, and each counts as four parts. */
+const BODY_LIMITS: ValueLimits = { maxDepth: 1, maxParts: 16_384 };
 
 /** The bytes of a frame: length of the rest (four bytes), id (four), kind (one), and the body. */
 export function encodeFrame({ id, kind, body }: PeerFrame): Uint8Array {
-  const content = msgpackCodec.encode(body);
+  const content = writeValue(body, BODY_LIMITS);
   const bytes = new Uint8Array(HEAD_BYTES + content.length);
   const head = new DataView(bytes.buffer);
   head.setUint32(0, bytes.length - AFTER_LENGTH);
@@ -65,36 +68,6 @@ export function encodeFrame({ id, kind, body }: PeerFrame): Uint8Array {
   head.setUint8(8, kind);
   bytes.set(content, HEAD_BYTES);
   return bytes;
-}
-
-/** Parts of one body: the commands of a request are the most, up to about 2,000. */
-const MAX_PARTS = 4096;
-
-function isArray(head: number): boolean {
-  return (head >= 0x90 && head <= 0x9f) || head === 0xdc || head === 0xdd;
-}
-
-function isMap(head: number): boolean {
-  return (head >= 0x80 && head <= 0x8f) || head === 0xde || head === 0xdf;
-}
-
-/**
- * Throws for a body that no replica sends: with too many parts, or parts that have parts. A few
- * megabytes of empty objects would take seconds to decode, and stop everything else meanwhile.
- */
-function checkBody(body: Uint8Array): void {
-  const decoder = Decoder.ofWhole(body);
-  const head = decoder.peek();
-  let parts = 0;
-  if (isArray(head)) parts = decoder.arrayHeader(MAX_PARTS);
-  else if (isMap(head)) parts = 2 * decoder.mapHeader();
-  let isFlat = parts <= MAX_PARTS;
-  for (; isFlat && parts > 0; parts -= 1) {
-    isFlat = !(isArray(decoder.peek()) || isMap(decoder.peek()));
-    decoder.skip();
-  }
-  if (isFlat) return;
-  throw new RaftError('ERR_MALFORMED_MESSAGE', 'expected a flat value, got nested or many ones');
 }
 
 /** Puts frames together from bytes that arrive in pieces. */
@@ -119,7 +92,7 @@ export class FrameReader {
     this.#buffer.push(chunk);
   }
 
-  /** The complete frames, each decoded when it is taken. Throws `ERR_MALFORMED_MESSAGE`. */
+  /** The complete frames, each decoded when it is taken. Throws for malformed ones. */
   *take(): Generator<ReceivedFrame, void> {
     for (;;) {
       this.#head ??= this.#takeHead();
@@ -127,8 +100,7 @@ export class FrameReader {
       const bodyBytes = this.#head.sizeBytes - HEAD_BYTES;
       if (this.#buffer.length < bodyBytes) return;
       const bytes = this.#buffer.takeBytes(bodyBytes);
-      checkBody(bytes);
-      const frame = { ...this.#head, body: msgpackCodec.decode(bytes) };
+      const frame = { ...this.#head, body: readValue(bytes, BODY_LIMITS) };
       this.#head = null;
       yield frame;
     }

@@ -262,10 +262,10 @@ describe('a connection of a stranger', () => {
 
 describe('a frame', () => {
   it.each([
-    ['4 million empty objects', [0xdd, 0, 0x3d, 0x09, 0], 0x80, /at most 4096 elements/],
-    ['nested arrays', [], 0x91, /expected a whole value/],
-    ['an array in an array', [0x91, 0x91], 0xc0, /expected a flat value/],
-    ['an object with too many keys', [0xdf, 0, 0x1e, 0x84, 0x80], 0xc0, /expected a flat value/],
+    ['4 million empty objects', [0xdd, 0, 0x3d, 0x09, 0], 0x80, /at most 16384 parts/],
+    ['an extension before them', [0xd4, 0x73, 0, 0xdd, 0, 0x3d, 0x09, 0], 0x80, /an extension/],
+    ['an array in an array', [0x91, 0x91], 0xc0, /at most 1 levels/],
+    ['an object with too many keys', [0xdf, 0, 0x1e, 0x84, 0x80], 0xc0, /at most 16384 parts/],
   ])('with %s is refused before it is decoded', (_name, head, filling, text) => {
     const frame = new Uint8Array(9 + 4_000_005).fill(filling);
     new DataView(frame.buffer).setUint32(0, frame.length - 4);

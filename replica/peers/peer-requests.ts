@@ -1,4 +1,5 @@
 import { type ServerStats, serverStats } from '../../autopilot/index.ts';
+import { wellFormed } from '../../internal/bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -229,7 +230,7 @@ export class PeerRequests {
     const [cluster, ...entries] = Array.isArray(body) ? body : [];
     this.#checkCluster(cluster);
     const refusal = await duties.propose(entriesOf(entries));
-    return refusal && { place: refusal.place, message: refusal.error.message };
+    return refusal && { place: refusal.place, message: wellFormed(refusal.error.message) };
   }
 
   /** Stops this replica, unless it only has the address that another one had. */

@@ -1,3 +1,4 @@
+import { wellFormed } from '../../internal/bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -201,7 +202,8 @@ class PeerConversation implements StreamHandler, LimitedConnection {
     } catch (thrown) {
       const error: Error & { readonly code?: unknown } = asError(thrown);
       const { message, code = 'ERR_REMOTE' } = error;
-      answer = encodeFrame({ id, kind: AnswerKind.Error, body: { code: String(code), message } });
+      const failure = { code: wellFormed(String(code)), message: wellFormed(message) };
+      answer = encodeFrame({ id, kind: AnswerKind.Error, body: failure });
     }
     this.#unanswered -= 1;
     this.#unansweredBytes -= sizeBytes;

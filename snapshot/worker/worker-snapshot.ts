@@ -55,8 +55,9 @@ function encodeTo<Item>(
  * any other store gets the bytes through `SnapshotSink.write`. Beyond Go.
  *
  * The default encoding, msgpack, has null, booleans, numbers, strings, bigints of 64 bits,
- * `Uint8Array`, `Date`, arrays and plain objects. The bytes are the same as those of `typedFSM`:
- * each can read the snapshots of the other.
+ * `Uint8Array`, `Date`, arrays and plain objects. Items reach the thread by `structuredClone`, so
+ * an instance of your own class is written as a plain object. The bytes are the same as those of
+ * `typedFSM`: each can read the snapshots of the other.
  *
  * `persist()` rejects with a `RaftError`: `ERR_SNAPSHOT_WORKER` if the worker crashed, ran out of
  * memory or could not write (see `cause`), `ERR_SNAPSHOT_CANCELLED` if `signal` was aborted or the

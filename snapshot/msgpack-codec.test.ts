@@ -1,0 +1,175 @@
+import { isDeepStrictEqual } from 'node:util';
+import { runInNewContext } from 'node:vm';
+import fc from 'fast-check';
+import { pack, unpack } from 'msgpackr';
+import { describe, expect, it } from 'vitest';
+import { SEED } from '../dev/fixtures/tier.ts';
+import { readItems, writeItems } from '../raft/typed/item-frames.ts';
+import { msgpackCodec } from './msgpack-codec.ts';
+
+const { encode, decode } = msgpackCodec;
+const hex = (text: string): Uint8Array => Buffer.from(text.replaceAll(' ', ''), 'hex');
+const nested = (depth: number): unknown => JSON.parse('['.repeat(depth) + ']'.repeat(depth));
+
+/** The numbers on both sides of each change of format. */
+const EDGES = [5, 7, 8, 15, 16, 31, 32, 53].flatMap((bits) =>
+  [-1, 0, 1].flatMap((step) => [2 ** bits + step, -(2 ** bits) + step]),
+);
+const SIZES = [0, 1, 15, 16, 31, 32, 40, 41, 64, 65, 127, 128, 255, 256, 65_535, 65_536];
+
+describe('a value', () => {
+  it.each<[string, unknown]>([
+    ['numbers', [...EDGES, 0, -0, 0.1, Number.NaN, -Infinity, Number.MIN_VALUE]],
+    ['bigints', [0n, 1n, -1n, 2n ** 63n, 2n ** 64n - 1n, -(2n ** 63n)]],
+    ['strings', SIZES.flatMap((size) => ['x', 'é', '😀'].map((one) => one.repeat(size)))],
+    ['odd characters', ['\ufeffmark', '\0', '\ufffd']],
+    ['bytes', SIZES.map((size) => new Uint8Array(size).fill(7))],
+    ['arrays', [15, 16, 65_536].map((length) => Array.from({ length }, () => null))],
+    ['dates', [0, -1, 1, 8.64e15, -8.64e15, 8.64e15 - 1].map((timeMs) => new Date(timeMs))],
+    ['undefined', { set: undefined, list: [undefined] }],
+    ['odd keys', JSON.parse('{"__proto__":{"a":1},"constructor":1,"":2,"7":3,"1073741824":4}')],
+    ['1,000 levels', nested(1000)],
+  ])('with %s comes back equal', (_name, value) => {
+    expect(isDeepStrictEqual(decode(encode(value)), value)).toBe(true);
+  });
+
+  it('comes back with the classes of this realm, and a Buffer as a Uint8Array', () => {
+    const foreign: unknown = runInNewContext('({ list: [new Date(5), Uint8Array.of(1)] })');
+    expect(decode(encode([foreign, Buffer.of(2)]))).toStrictEqual([
+      { list: [new Date(5), Uint8Array.of(1)] },
+      Uint8Array.of(2),
+    ]);
+  });
+
+  it('has what a getter returned, also if that encodes another value', () => {
+    const value = {
+      first: 'one',
+      get second() {
+        return encode('two');
+      },
+    };
+    expect(decode(encode(value))).toEqual({ first: 'one', second: encode('two') });
+  });
+
+  const cycle = { list: [{}] };
+  cycle.list.push(cycle);
+  it.each<[string, unknown]>([
+    ['a Set', new Set()],
+    ['a Map', new Map()],
+    ['a Float64Array', new Float64Array(2)],
+    ['an ArrayBuffer', new ArrayBuffer(2)],
+    ['an Error', new Error('no')],
+    ['a Number', Object(1)],
+    ['a URL', new URL('http://localhost')],
+    ['a Point', new (class Point {})()],
+    ['a List', new (class List extends Array {})()],
+    ['a function', () => {}],
+    ['a symbol', Symbol('s')],
+    ['an invalid Date', new Date(Number.NaN)],
+    ['a bigint of more than 64 bits', 2n ** 64n],
+    ['a bigint of more than 64 bits', -(2n ** 63n) - 1n],
+    ['a string with half of a surrogate pair', '😀'.slice(0, 1)],
+    ['an object without a prototype; copy it with { ...it }', Object.create(null)],
+    ['an object that is not plain', Object.create({ inherited: 1 })],
+    ['an object that is not plain', Object.setPrototypeOf(new Date(0), Object.prototype)],
+    ['an object with the key Symbol(s)', { [Symbol('s')]: 1 }],
+    ['an array with the property "index"', /a/.exec('a')],
+    ['a Date with the property "zone"', Object.assign(new Date(0), { zone: 1 })],
+  ])('with %s is refused, with the path', (what, tags) => {
+    expect(() => encode({ set: ['k', { tags }] })).toThrow(new TypeError(`set[1].tags: ${what}`));
+  });
+
+  it.each<[string, unknown]>([
+    ['undefined', undefined],
+    ['[0]: a hole in an array', new Array(1)],
+    ['toJSON: a function', { toJSON: () => 1 }],
+    ['["\\ud83d"]: a string with half', { '\ud83d': 1 }],
+    ['a key of more than 16000 characters', { ['k'.repeat(16_001)]: 1 }],
+    ['list[1]: a value that contains itself', cycle],
+    ['[0]...: more than 1000 levels', nested(1001)],
+  ])('is refused as "%s"', (text, value) => {
+    expect(() => encode(value)).toThrow(text);
+  });
+
+  it('shares no memory with its bytes, nor do these with other bytes', () => {
+    const part = new Uint8Array(100).fill(1);
+    const bytes = encode([part, part]);
+    expect(bytes.buffer.byteLength).toBe(bytes.length);
+    const input = Buffer.from(bytes);
+    const [first, second]: Uint8Array[] = Object(decode(input));
+    input.fill(0);
+    first?.fill(0);
+    expect([second, second?.buffer.byteLength]).toStrictEqual([part, 100]);
+  });
+
+  it('is read by another library, and from its bytes', () => {
+    const property = fc.property(fc.jsonValue(), fc.date({ noInvalidDate: true }), (json, date) => {
+      // That library changes -0 and the key `__proto__`.
+      const value = [JSON.parse(JSON.stringify(json).replaceAll('__proto__', '')), date, 5n];
+      expect(unpack(encode(value))).toEqual(value);
+      expect(decode(pack(value))).toEqual(value);
+    });
+    fc.assert(property, { seed: SEED });
+    expect(decode(hex('92 ca 3fc00000 d6 ff 00000001'))).toEqual([1.5, new Date(1000)]);
+  });
+});
+
+describe('decoding', () => {
+  it.each([
+    ['8 million parts', 'dd 007a1200', 'at most 1000000 parts'],
+    ['more parts than bytes', 'dc 0005 dc 0005 c0 c0 c0 c0', 'expected 10 parts, got only 10'],
+    ['1,001 levels', `${'91'.repeat(1001)} c0`, 'at most 1000 levels'],
+    ['a record of msgpackr', 'd4 72 40 91 a1 61 01', 'an extension of type 114'],
+    ['a set of msgpackr', 'd4 73 00 90', 'an extension of type 115'],
+    ['a key that is no string', '81 90 01', 'as key'],
+    ['a long key', `81 da 3e81 ${'61'.repeat(16_001)} 01`, 'as key'],
+    ['a string that is not UTF-8', 'a3 ed a0 bd', 'UTF-8'],
+    ['a time beyond all dates', 'c7 0c ff 00000000 7fffffffffffffff', 'the time of a Date'],
+    ['bytes that are missing', 'c6 ffffffff 00', 'expected 4294967295 more bytes, got 1'],
+    ['two values', '01 02', '1 bytes after it'],
+    ['the unused byte', '91 c1', '0xc1'],
+  ])('refuses %s', (_name, bytes, text) => {
+    expect(() => decode(hex(bytes))).toThrow(text);
+  });
+
+  it('gives only values that can be encoded again', () => {
+    const property = fc.property(fc.uint8Array({ maxLength: 6 }), (bytes) => {
+      let value: unknown;
+      try {
+        value = decode(bytes);
+      } catch (error) {
+        return Object(error).code === 'ERR_MSGPACK';
+      }
+      return isDeepStrictEqual(decode(encode(value)), value);
+    });
+    fc.assert(property, { seed: SEED, numRuns: 2000 });
+  });
+
+  it('allocates no array for an object with a number as key', () => {
+    const bytes = hex(`dc 7530 ${'81 a4 31303030 00'.repeat(30_000)}`);
+    const beforeBytes = process.memoryUsage().heapUsed;
+    const value = decode(bytes);
+    // With an array, each of these objects takes 12,000 bytes.
+    expect(process.memoryUsage().heapUsed - beforeBytes).toBeLessThan(30_000 * 2000);
+    expect(Object(value)[0]).toEqual({ 1000: 0 });
+  });
+
+  it('counts parts as encoding does', () => {
+    const partsOf = (count: number) => [{ key: new Uint8Array() }, new Array(count - 7).fill(0)];
+    const bytes = encode(partsOf(1_000_000));
+    expect(decode(bytes)).toHaveLength(2);
+    expect(() => encode(partsOf(1_000_001))).toThrow('more than 1000000 parts');
+    expect(() => decode(Buffer.concat([hex('91'), bytes]))).toThrow('at most 1000000 parts');
+  });
+
+  it('reads an item of a snapshot that is larger and deeper than any command', async () => {
+    const chunks: Uint8Array[] = [];
+    const write = async (chunk: Uint8Array): Promise<number> => chunks.push(chunk.slice());
+    await writeItems({ write }, [[new Array(1_000_001).fill(0), nested(1000)]], msgpackCodec);
+    async function* written(): AsyncGenerator<Uint8Array> {
+      yield* chunks;
+    }
+    const { value } = await readItems(written(), msgpackCodec).next();
+    expect(Object(value)[0].length).toBe(1_000_001);
+  });
+});
