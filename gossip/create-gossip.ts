@@ -1,5 +1,6 @@
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { systemRandom } from '../internal/random.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import { parseAddress } from './core/address.ts';
 import { newGossipNode } from './core/node.ts';
 import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from './core/versions.ts';
@@ -16,6 +17,7 @@ import {
   splitAddress,
   splitIPAddress,
 } from './options.ts';
+import { lookupHost } from './seeds.ts';
 import { encodeTags } from './tags.ts';
 import { packetRoomBytes } from './wire/packet.ts';
 
@@ -86,6 +88,14 @@ export async function createGossip(options: GossipOptions): Promise<Gossip> {
       incarnation: Math.floor(Date.now() / 1000),
     },
   );
-  gossip = new Gossip({ node, network, keys, logger, seeds });
+  gossip = new Gossip({
+    node,
+    network,
+    clock: systemClock,
+    lookup: lookupHost,
+    keys,
+    logger,
+    seeds,
+  });
   return gossip;
 }

@@ -1,6 +1,6 @@
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { PartLogger } from '../internal/log/part-logger.ts';
-import { systemClock } from '../internal/time/clock.ts';
+import type { Clock } from '../internal/time/clock.ts';
 import { type Endpoint, isSameEndpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
@@ -15,7 +15,7 @@ import type { GossipKeys } from './gossip-keys.ts';
 import type { GossipNetwork } from './network.ts';
 import { type Peer, peerOf } from './peer.ts';
 import { GossipRunner } from './runner.ts';
-import { resolveAddress, tendSeeds } from './seeds.ts';
+import { type FindAddresses, resolveAddress, tendSeeds } from './seeds.ts';
 import { StateAccess } from './state-access.ts';
 import type { StateValue } from './state-codec.ts';
 import { encodeTags, type Tags } from './tags.ts';
@@ -29,7 +29,9 @@ const MAX_EVENT_BYTES = 512;
 /** What {@link Gossip} is made of. */
 export interface GossipParts {
   readonly node: GossipNode;
-  readonly network: GossipNetwork;
+  readonly network: Pick<GossipNetwork, 'send' | 'request' | 'respond' | 'close'>;
+  readonly clock: Clock;
+  readonly lookup: FindAddresses;
   readonly keys: GossipKeys | null;
   readonly logger: PartLogger;
   readonly seeds: readonly string[];
@@ -43,7 +45,9 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   /** Replaces the keys while the node runs; `null` if it was started without encryption. */
   readonly keys: GossipKeys | null;
   readonly #runner: GossipRunner;
-  readonly #network: GossipNetwork;
+  readonly #network: GossipParts['network'];
+  readonly #clock: Clock;
+  readonly #lookup: FindAddresses;
   readonly #logger: PartLogger;
   readonly #events: GossipEventHub;
   readonly #state: StateAccess;
@@ -53,19 +57,22 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   #lastJoinID = 0;
 
   /** @internal */
-  constructor({ node, network, keys, logger, seeds }: GossipParts) {
-    this.#runner = new GossipRunner(node, systemClock, (effect) => this.#perform(effect));
+  constructor({ node, network, clock, lookup, keys, logger, seeds }: GossipParts) {
+    this.#runner = new GossipRunner(node, clock, (effect) => this.#perform(effect));
     this.#network = network;
+    this.#clock = clock;
+    this.#lookup = lookup;
     this.#logger = logger;
     this.keys = keys;
     this.#events = new GossipEventHub((error) => logger.error({ error }, 'a listener has thrown'));
-    this.#state = new StateAccess(this.#runner);
+    this.#state = new StateAccess(this.#runner, clock);
     this.input({ kind: 'start' });
     void tendSeeds({
       seeds,
       intervalMs: node.config.reconnectInterval,
       signal: this.#closing.signal,
-      clock: systemClock,
+      clock,
+      lookup,
       isKnown: (endpoint) => this.#isKnown(endpoint),
       hasPeers: () =>
         this.members().some(({ name, status }) => name !== this.name && status === 'alive'),
@@ -117,7 +124,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     const errors = await Promise.all(
       addresses.map(async (address) => {
         try {
-          const endpoints = await resolveAddress(address, signal);
+          const endpoints = await resolveAddress(address, signal, this.#lookup);
           const ended = await Promise.all(endpoints.map((endpoint) => this.#joinOne(endpoint)));
           return ended.includes(null) ? null : `${address}: ${ended[0]}`;
         } catch (error) {
@@ -137,9 +144,9 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   async leave(): Promise<void> {
     this.#checkOpen();
     this.#runner.input({ kind: 'leave' });
-    const timer = setTimeout(() => this.#left.resolve(), LEAVE_TIMEOUT_MS);
+    const timer = this.#clock.setTimer(LEAVE_TIMEOUT_MS, () => this.#left.resolve());
     await this.#left.promise;
-    clearTimeout(timer);
+    timer.cancel();
   }
 
   /**

@@ -13,7 +13,8 @@ const MAX_ADDRESSES = 32;
 /** Finds the IP addresses of a host. */
 export type FindAddresses = (host: string, signal: AbortSignal) => Promise<readonly string[]>;
 
-const lookupHost: FindAddresses = async (host, signal) =>
+/** Asks the resolver of the system. */
+export const lookupHost: FindAddresses = async (host, signal) =>
   (await hostLookup.find(host, signal)).map(({ address }) => address);
 
 /** The endpoints of an address such as `db.example:7946`. Rejects if the name is not known. */

@@ -1,12 +1,15 @@
+import type { Clock } from '../internal/time/clock.ts';
 import type { GossipRunner } from './runner.ts';
 import { encodeState, isCurrent, type StateEntries, type StateValue } from './state-codec.ts';
 
 /** The state of members, as the application reads and writes it. */
 export class StateAccess {
   readonly #runner: GossipRunner;
+  readonly #clock: Clock;
 
-  constructor(runner: GossipRunner) {
+  constructor(runner: GossipRunner, clock: Clock) {
     this.#runner = runner;
+    this.#clock = clock;
   }
 
   /** Sets or deletes a value of this member. Throws `ERR_GOSSIP_TOO_LARGE`. */
@@ -30,7 +33,7 @@ export class StateAccess {
 
   #currentEntries(name: string): StateEntries {
     const entries = this.#runner.node.states.get(name)?.entries ?? new Map();
-    const wallMs = Date.now();
+    const wallMs = this.#clock.wallTime().getTime();
     return new Map([...entries].filter(([, entry]) => isCurrent(entry, wallMs)));
   }
 }
