@@ -30,9 +30,6 @@ export function checkKeys({ bind = '', secretKeys = [] }: DiscoverOptions): void
   throw new RaftError('ERR_INVALID_CONFIG', `${need}: ${why}`);
 }
 
-/** The part of {@link Gossip} that tells of the others. */
-export type GossipView = Pick<Gossip, 'name' | 'members' | 'setTags' | 'leave' | 'close'>;
-
 /** What a replica says of itself before it is a member of a cluster. */
 export function tagsOf(address: ServerAddress): Tags {
   return { [TAGS.address]: address };
@@ -41,12 +38,12 @@ export function tagsOf(address: ServerAddress): Tags {
 /** Finds the other replicas by gossip. */
 export class GossipDiscovery implements Discovery {
   readonly expect: number;
-  readonly #gossip: GossipView;
+  readonly #gossip: Gossip;
   readonly #tags: Tags;
   #closed: Promise<void> | null = null;
 
   /** @param gossip runs already, with the {@link tagsOf} this replica */
-  constructor(gossip: GossipView, tags: Tags, expect: number) {
+  constructor(gossip: Gossip, tags: Tags, expect: number) {
     this.#gossip = gossip;
     this.#tags = tags;
     this.expect = expect;

@@ -1,10 +1,12 @@
-import { randomInteger } from '../../../internal/random.ts';
+import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import { type ServerAddress, type ServerID, votersOf } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import { RaftState } from '../../../raft/state.ts';
+import { GossipDiscovery, tagsOf } from '../../../replica/membership/discovery.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { openMember } from '../gossip/sim-member.ts';
+import { SimSockets } from '../gossip/sim-sockets.ts';
 import { Register } from './register.ts';
-import { SimulatedDiscovery } from './simulated-discovery.ts';
 import { type SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';
 import { drawReplicaLimits } from './small-limits.ts';
 import { ANY_TROUBLE, makeTrouble } from './trouble.ts';
@@ -45,7 +47,7 @@ const REPLACED_MS = 180_000;
  */
 class Replacements {
   readonly #replicas: SimulatedReplicas<Register>;
-  readonly #discovery: SimulatedDiscovery<Register>;
+  readonly #sockets: SimSockets;
   readonly #writers: Writers;
   /** Replicas that had the data, and so must not be removed while their machines exist. */
   readonly #members = new Set<ServerID>();
@@ -58,7 +60,7 @@ class Replacements {
       config: SLOW,
       limits: drawReplicaLimits(seed),
     });
-    this.#discovery = new SimulatedDiscovery(this.#replicas, seed);
+    this.#sockets = new SimSockets(this.#replicas.network, seededRandom(seed));
     this.#writers = new Writers(this.#replicas.random);
   }
 
@@ -96,21 +98,31 @@ class Replacements {
 
   #start(id: ServerID, expect: number, address?: ServerAddress): void {
     const replica = this.#replicas.add(id, null, address);
-    replica.discover = () => this.#discovery.open(replica, expect);
+    replica.discover = () => this.#discover(replica, expect);
     this.#replicas.start([replica]);
+  }
+
+  /** All replicas know one name, which leads to those that run. */
+  #discover({ id, address, process }: SimulatedReplica<Register>, expect: number): GossipDiscovery {
+    if (process === null) throw new Error(`expected ${id} to run`);
+    const random = seededRandom(randomInteger(this.#replicas.random, 0, 2 ** 31));
+    const tags = tagsOf(address);
+    const options = { name: id, address, process, random, tags, seeds: ['replicas'] };
+    return new GossipDiscovery(openMember(this.#sockets, options).gossip, tags, expect);
   }
 
   /** Short troubles; gossip may be disturbed for longer, or reach one of the members no more. */
   async #disturb(): Promise<void> {
     const { random, scheduler } = this.#replicas;
-    const { gossip, unheard } = this.#discovery;
-    const member = oneOf(random, [...this.#members]);
-    gossip.network.loss = random.next() * 0.3;
-    unheard.clear();
-    if (member !== undefined && random.next() < 0.3) unheard.add(member);
+    const sockets = this.#sockets;
+    const members = this.#replicas.replicas.filter(({ id }) => this.#members.has(id));
+    const member = oneOf(random, members);
+    sockets.loss = random.next() * 0.3;
+    sockets.blocked.clear();
+    if (member !== undefined && random.next() < 0.3) sockets.blocked.add(member.address);
     scheduler.schedule(randomInteger(random, 0, MAX_UNHEARD_MS), () => {
-      gossip.network.loss = 0;
-      unheard.clear();
+      sockets.loss = 0;
+      sockets.blocked.clear();
     });
     const count = randomInteger(random, 0, MAX_TROUBLES);
     await makeTrouble(this.#replicas, { kinds: KINDS, count, act: (r) => this.#act(r) });

@@ -127,6 +127,11 @@ export class SimNetwork {
   /** Lets a process receive what is sent to `address`. */
   listen(address: ServerAddress, endpoint: SimEndpoint): void {
     this.#endpoints.set(address, endpoint);
+    this.powerOn(address);
+  }
+
+  /** The machine at an address has power again. */
+  powerOn(address: ServerAddress): void {
     this.#dark.delete(address);
   }
 

@@ -1,0 +1,74 @@
+import { type GossipConfig, LAN_PROFILE } from '../../../gossip/core/config.ts';
+import { type GossipNode, newGossipNode } from '../../../gossip/core/node.ts';
+import { SERF_VERSIONS } from '../../../gossip/core/versions.ts';
+import { Gossip } from '../../../gossip/gossip.ts';
+import { encodeTags, type Tags } from '../../../gossip/tags.ts';
+import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
+import { PartLogger } from '../../../internal/log/part-logger.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimSocket, SimSockets } from './sim-sockets.ts';
+
+/** Settings of the simulated members, unless a test has its own. */
+export const SIMULATED_CONFIG: GossipConfig = {
+  ...LAN_PROFILE,
+  packetBytes: 1350,
+  speaksSerf: true,
+};
+
+/** How a member differs from the usual one. */
+export interface MemberSettings {
+  readonly config?: GossipConfig;
+  readonly vsn?: Uint8Array;
+  readonly tags?: Tags;
+  /** Any name that is no IP address leads to all members that run. Default: none. */
+  readonly seeds?: readonly string[];
+}
+
+/** Who a member is, and where it runs. */
+export interface MemberOptions extends MemberSettings {
+  readonly name: string;
+  /** Of its machine, in the network. */
+  readonly address: ServerAddress;
+  readonly process: SimProcess;
+  readonly random: Random;
+  readonly logger?: Logger;
+}
+
+/** The real `Gossip` in a simulated process. */
+export interface SimMember extends SimSocket {
+  readonly name: string;
+  readonly gossip: Gossip;
+  /** What its rules know. */
+  readonly node: GossipNode;
+}
+
+/** What `createGossip` does, with the clock and the sockets of a simulated process. */
+export function openMember(sockets: SimSockets, options: MemberOptions): SimMember {
+  const { name, address, process, random, logger = silentLogger } = options;
+  const { config = SIMULATED_CONFIG, vsn = SERF_VERSIONS, tags = {}, seeds = [] } = options;
+  const node = newGossipNode(config, random, {
+    name,
+    ...sockets.endpointOf(address),
+    meta: encodeTags(tags),
+    vsn,
+    incarnation: process.wallTime().unixSeconds,
+  });
+  const socket: SimSocket = {
+    address,
+    process,
+    unread: new Set(),
+    receive: (input) => gossip.input(input),
+  };
+  const gossip: Gossip = new Gossip({
+    node,
+    network: sockets.open(socket),
+    clock: process,
+    lookup: async () => sockets.listening(),
+    keys: null,
+    logger: new PartLogger('memberlist', logger),
+    seeds,
+  });
+  return Object.assign(socket, { name, gossip, node });
+}

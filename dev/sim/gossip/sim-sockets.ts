@@ -1,0 +1,165 @@
+import { type Endpoint, formatEndpoint } from '../../../gossip/core/address.ts';
+import type { GossipInput } from '../../../gossip/core/input.ts';
+import type { GossipParts } from '../../../gossip/gossip.ts';
+import type { PacketMessage } from '../../../gossip/wire/packet.ts';
+import type { StreamMessage } from '../../../gossip/wire/stream-body.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { ServerAddress } from '../../../raft/configuration.ts';
+import type { SimNetwork } from '../../../testing/sim/network/network.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+
+const PORT = 7946;
+/** Packets that the socket of a paused process holds; the system drops the others. */
+const MAX_UNREAD_PACKETS = 150;
+/** Node reads few packets in a round of its loop, so after a pause timers run before most. */
+const BACKLOG_MS = 2;
+/** TCP sends again what was lost after this time, and doubles it each time. */
+const FIRST_RETRY_MS = 200;
+
+/** A packet that has reached a machine. */
+export interface UnreadPacket {
+  readonly arrivedMs: number;
+  readonly messages: readonly PacketMessage[];
+}
+
+/** The port of gossip in one process. */
+export interface SimSocket {
+  /** Of the machine, in the network. */
+  readonly address: ServerAddress;
+  readonly process: SimProcess;
+  /** What has arrived while the process was paused, until it is read. */
+  readonly unread: Set<UnreadPacket>;
+  /** Called inside the process. */
+  receive(input: GossipInput): void;
+}
+
+/** UDP and TCP of gossip on the simulated network. Messages travel whole, without the codec. */
+export class SimSockets {
+  /** The share of packets that are lost beyond those that the network loses; 1 blocks UDP. */
+  loss = 0;
+  /** Machines whose port of gossip is blocked, while their other ports work. */
+  readonly blocked = new Set<ServerAddress>();
+  /** Sees each packet that is sent to an open socket. */
+  onPacket: (to: SimSocket, messages: readonly PacketMessage[], from: Endpoint) => void = () => {};
+  readonly #network: SimNetwork;
+  readonly #random: Random;
+  readonly #endpoints = new Map<ServerAddress, Endpoint>();
+  /** The newest socket of each machine, by its endpoint. */
+  readonly #sockets = new Map<string, SimSocket>();
+  readonly #closed = new WeakSet<SimSocket>();
+  /** Sends the answer to a request that has arrived. */
+  readonly #answers = new Map<number, (message: StreamMessage | null) => void>();
+  #lastRequestID = 0;
+
+  constructor(network: SimNetwork, random: Random) {
+    this.#network = network;
+    this.#random = random;
+  }
+
+  /** The IP address and port of a machine. */
+  endpointOf(address: ServerAddress): Endpoint {
+    const host = this.#endpoints.size + 1;
+    const endpoint = this.#endpoints.get(address) ?? {
+      addr: Uint8Array.of(10, 0, host >> 8, host & 0xff),
+      port: PORT,
+    };
+    this.#endpoints.set(address, endpoint);
+    return endpoint;
+  }
+
+  /** The IP addresses of all that listen, as the name of a service in DNS has them. */
+  listening(): string[] {
+    const open = [...this.#sockets.values()].filter((socket) => this.#isOpen(socket));
+    return open.map(({ address }) => this.endpointOf(address).addr.join('.'));
+  }
+
+  /** Binds the port of a machine. */
+  open(socket: SimSocket): GossipParts['network'] {
+    const endpoint = this.endpointOf(socket.address);
+    this.#sockets.set(formatEndpoint(endpoint), socket);
+    this.#network.powerOn(socket.address);
+    return {
+      send: ({ to, messages }) => this.#send(socket.address, endpoint, to, messages),
+      request: ({ to, message, timeoutMs }) => this.#request(socket, to, message, timeoutMs),
+      respond: ({ requestID, message }) => {
+        this.#answers.get(requestID)?.(message);
+        this.#answers.delete(requestID);
+      },
+      close: async () => void this.#closed.add(socket),
+    };
+  }
+
+  #isOpen(socket: SimSocket | undefined): socket is SimSocket {
+    return socket?.process.isAlive === true && !this.#closed.has(socket);
+  }
+
+  #isBlocked(from: ServerAddress, to: ServerAddress): boolean {
+    return this.blocked.has(from) || this.blocked.has(to);
+  }
+
+  #send(sender: ServerAddress, from: Endpoint, to: Endpoint, messages: readonly PacketMessage[]) {
+    const key = formatEndpoint(to);
+    const meant = this.#sockets.get(key);
+    if (meant === undefined || this.#isBlocked(sender, meant.address)) return;
+    if (this.loss > 0 && this.#random.next() < this.loss) return;
+    this.onPacket(meant, messages, from);
+    const arrive = (): void => {
+      // Another process may have the port by now.
+      const socket = this.#sockets.get(key);
+      if (!this.#isOpen(socket)) return;
+      const { process, unread } = socket;
+      const read = (): void => socket.receive({ kind: 'packet', from, messages });
+      if (!process.isPaused) process.deliver(0, read);
+      else if (unread.size < MAX_UNREAD_PACKETS) {
+        const packet = { arrivedMs: this.#network.scheduler.nowMs, messages };
+        unread.add(packet);
+        const readLate = (): void => {
+          unread.delete(packet);
+          read();
+        };
+        process.deliver(0, () => process.deliver(BACKLOG_MS, readLate));
+      }
+    };
+    this.#network.carry(sender, meant.address, arrive, true);
+  }
+
+  #request(client: SimSocket, to: Endpoint, message: StreamMessage, timeoutMs: number) {
+    return new Promise<StreamMessage>((resolve, reject) => {
+      const { process } = client;
+      const untilMs = this.#network.scheduler.nowMs + timeoutMs;
+      const timer = process.setTimer(timeoutMs, () => reject(new Error('no answer in time')));
+      const key = formatEndpoint(to);
+      const machine = this.#sockets.get(key)?.address;
+      if (machine === undefined) return;
+      const end = (answer: StreamMessage | null): void => {
+        timer.cancel();
+        if (answer === null) reject(new Error('the connection was closed without an answer'));
+        else resolve(answer);
+      };
+      const answer = (reply: StreamMessage | null): void =>
+        this.#stream(machine, client.address, untilMs, () => process.deliver(0, () => end(reply)));
+      this.#stream(client.address, machine, untilMs, () => {
+        const server = this.#sockets.get(key);
+        if (!this.#isOpen(server)) return answer(null);
+        server.process.deliver(0, () => {
+          this.#lastRequestID += 1;
+          this.#answers.set(this.#lastRequestID, answer);
+          server.receive({ kind: 'request', requestID: this.#lastRequestID, message });
+        });
+      });
+    });
+  }
+
+  /** Carries a message over TCP, which needs both directions, and tries again until `untilMs`. */
+  #stream(from: ServerAddress, to: ServerAddress, untilMs: number, arrive: () => void): void {
+    const network = this.#network;
+    const attempt = (retryMs: number): void => {
+      if (network.scheduler.nowMs > untilMs) return;
+      const isLinked = network.reaches(from, to) && network.reaches(to, from);
+      const delayMs = isLinked && !this.#isBlocked(from, to) ? network.journeyMs(from, to) : null;
+      if (delayMs === null) network.scheduler.schedule(retryMs, () => attempt(2 * retryMs));
+      else network.scheduler.schedule(delayMs, arrive);
+    };
+    attempt(FIRST_RETRY_MS);
+  }
+}
