@@ -244,7 +244,11 @@ export class ClientSession {
     return true;
   }
 
-  /** A command that was given up or refused must not be applied later: nothing takes its number. */
+  /**
+   * The entry that is sent for a command. If the command was given up or refused, an entry of the
+   * kind `nothing` is sent with its number: later commands are applied only when that number is
+   * used, and a delayed copy of the command is dropped from then on.
+   */
   #entryOf({ command, isGivenUp, refusal }: PendingCommand, number: number): Entry {
     const own = { server: this.#server, session: this.#id, number };
     if (isGivenUp || refusal !== null) return { kind: 'nothing', ...own };
@@ -260,7 +264,11 @@ export class ClientSession {
     this.#out.push({ kind: 'wait', delayMs: randomInteger(this.#random, FIRST_WAIT_MS, limitMs) });
   }
 
-  /** An earlier attempt may have succeeded: the caller learns it when the number is taken. */
+  /**
+   * The leader refuses a command for good. A former leader may have appended it before, so the
+   * caller is not told yet. A `nothing` is sent with the same number, and whichever of the two is
+   * applied first decides the outcome.
+   */
   #refused(number: number, error: Error): void {
     const pending = this.#inFlight.at(number - this.#oldest());
     if (pending === undefined) return this.#backOff();
@@ -273,7 +281,8 @@ export class ClientSession {
     const pending = this.#inFlight.at(0);
     const isOurs = pending !== undefined && entry.number === this.#oldest();
     if (!isOurs || !isSame(entry, pending.command)) {
-      // This process was copied while it ran, and its copy uses the same session.
+      // The entry has the name of this session, but this process did not send it. So the process
+      // was copied while it ran (a cloned virtual machine), and both number their commands alike.
       this.#abandonSession();
       return;
     }
@@ -289,7 +298,8 @@ export class ClientSession {
     if (this.#current !== this.#id) {
       if (this.#state === 'open') this.#abandonSession();
       else if (opened === this.#id) {
-        // Another session came first: replace that one.
+        // An earlier process of this server opened a session just before our entry was applied, so
+        // our entry named the wrong session to replace. Open again, naming that one.
         this.#state = 'closed';
         this.#send([]);
       }
@@ -304,11 +314,13 @@ export class ClientSession {
       return;
     }
     if (next < this.#oldest() || next > this.#next) {
-      // A backup was restored.
+      // The replicated session expects a number that is confirmed already, or was never sent. That
+      // happens only after a backup has replaced the state.
       this.#abandonSession();
       return;
     }
-    // A snapshot has brought the effects of these commands, but not their answers.
+    // The other replicas applied these commands, and then this one received a snapshot in place of
+    // their entries. The snapshot has their effects, but not their responses.
     while (this.#oldest() < next) {
       const pending = this.#inFlight.at(0);
       this.#dropOldest();
@@ -318,8 +330,8 @@ export class ClientSession {
   }
 
   /**
-   * Begins a new session. Commands of the old one must not be sent again, as they may have been
-   * applied.
+   * Begins a new session. Commands in flight end as unknown: they may have been applied in the old
+   * session, and with new numbers they would be applied a second time.
    */
   #abandonSession(): void {
     while (this.#inFlight.length > 0) {

@@ -41,7 +41,7 @@ export interface NodeEventsOptions {
   readonly closing: AbortSignal;
 }
 
-/** Makes the events of a replica of what its node does. */
+/** Turns what the node does into the events of the replica. */
 export class NodeEvents {
   readonly #hub: ReplicaEventHub;
   readonly #machines: Readonly<Record<string, StateMachine>>;
@@ -102,7 +102,10 @@ export class NodeEvents {
     }
   }
 
-  /** A snapshot has replaced the state. The members in it are known when it is installed. */
+  /**
+   * A snapshot has replaced the state. The node takes over the members of the snapshot only after
+   * this call, so they are compared later, when the applied index has moved on.
+   */
   restored(): void {
     this.#changed();
     const raft = this.#raft;
@@ -112,9 +115,12 @@ export class NodeEvents {
   }
 
   /**
-   * A state machine has applied a command. Returns a promise if the next one must wait: listeners
-   * may store the command, too. It is on the disk of this replica before they get it. Once the
-   * replica closes, they get no more: they may not have stored the one before.
+   * A state machine has applied a command. If there are listeners of "apply", returns a promise for
+   * which the next command waits: first the command is on the disk of this replica, then the
+   * listeners get it and may store it elsewhere.
+   *
+   * When the replica closes, it stops waiting for a listener that may still be storing a command.
+   * Listeners get no later command, or they could store it without the one before.
    */
   applied(name: string, { index, data }: Log): Promise<void> | undefined {
     this.#changed();
@@ -126,7 +132,8 @@ export class NodeEvents {
     // Commands of the replicas themselves.
     if (name === LOCKS || (isTimed(machine) && 'tick' in Object(command))) return undefined;
     const stored = this.#store({ index, machine: name, command });
-    // Racing against one promise for all commands would keep each of them in memory.
+    // No Promise.race with a promise for the closing: that promise would keep every race, and so
+    // every command, in memory until the replica closes.
     return new Promise((resolve) => {
       const stopListening = onAbort(this.#closing, resolve);
       void stored.then(() => {
@@ -146,7 +153,10 @@ export class NodeEvents {
     await Promise.all(this.#hub.emit('apply', applied).filter(isPromiseLike));
   }
 
-  /** Gets a snapshot from the listeners, unless they take too long: the leader has one, too. */
+  /**
+   * Gets a snapshot from the listeners. Rejects if they take too long; the leader then sends its
+   * own.
+   */
   async #loadSnapshot(index: number): Promise<OpenSnapshot | null> {
     const found = await repeat(
       {

@@ -21,8 +21,9 @@ export interface SnapshotRequestsOptions {
 }
 
 /**
- * The requests for a node. If a leader wants to send a snapshot, one from elsewhere takes its
- * place, if there is one: then the leader need not send its own. Meanwhile the node goes on.
+ * Passes requests from the transport to the node, but holds back an InstallSnapshot request while
+ * the listeners of "refresh" look for a snapshot. If they find one, the node gets that in place of
+ * the leader's. Other requests pass meanwhile.
  */
 export class SnapshotRequests extends Channel<RPC> {
   readonly #options: SnapshotRequestsOptions;
@@ -57,7 +58,8 @@ export class SnapshotRequests extends Channel<RPC> {
     const { command } = rpc;
     if (!(command instanceof InstallSnapshotRequest) || this.#passed.has(rpc)) return false;
     if (this.#held !== null) {
-      // A leader has asked again. Its first connection stays open until it has an answer.
+      // The leader's first request timed out while the listeners were loading, and it has sent
+      // another. The first one is answered, as its connection would stay open otherwise.
       this.#held.respond(null, new RaftError('ERR_ABORTED', 'a newer request has arrived'));
       this.#held = rpc;
       return true;
@@ -85,7 +87,8 @@ export class SnapshotRequests extends Channel<RPC> {
   #replaced(rpc: RPC, found: OpenSnapshot | Error): RPC {
     const { command } = rpc;
     if (!(command instanceof InstallSnapshotRequest)) return rpc;
-    // The leader may have asked for a newer one meanwhile.
+    // While the listeners were loading, the leader may have offered a newer snapshot. So the one
+    // that they found is checked against the newest request.
     const error = found instanceof Error ? found : validateSnapshot(found, command);
     if (error !== null || found instanceof Error) {
       this.#options.logger.error(

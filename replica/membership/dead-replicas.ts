@@ -16,7 +16,7 @@ import type { Observation } from '../../raft/observation.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Discovery } from './discovered-founding.ts';
 
-/** Longer than a restart takes, as removing a replica that returns is needless work. */
+/** Silence after which a member is removed. A restart takes less, and so removes nobody. */
 const DEAD_AFTER_MS = 60_000;
 
 /** Replicas get a vote when they join, so one without a vote was demoted on purpose. */
@@ -33,15 +33,16 @@ export interface DeadReplicasOptions {
 }
 
 /**
- * While this replica leads, removes others that are dead, as long as three voters are left: so a
- * dead one goes when there is another one in its place. Ends with the node.
+ * While this replica leads, removes dead voters, as long as three voters remain. So in a cluster of
+ * three, a dead voter stays until its replacement has joined. Ends when the node stops.
  */
 export function removeDeadReplicas(options: DeadReplicasOptions): void {
   const { raft, discovery, logger, clock, statsOf } = options;
   const knownServers = (): ReadonlyMap<ServerID, AutopilotServer> => {
     const known = new Map<ServerID, AutopilotServer>();
     for (const [id, address] of discovery.others()) {
-      // Gossip need not forget one that has failed, as it may return.
+      // Autopilot removes only servers that have 'left'. Gossip keeps a dead one as 'failed', in
+      // case it returns, so every server that is not alive is reported as 'left'.
       known.set(id, { id, address, nodeStatus: discovery.isAlive(id) ? 'alive' : 'left' });
     }
     return known;
@@ -60,10 +61,10 @@ export function removeDeadReplicas(options: DeadReplicasOptions): void {
 }
 
 /**
- * While this replica leads, removes others without a vote that are silent: most are pages that
- * nobody opens again. One that does return joins again by itself.
+ * While this replica leads, removes nonvoters that have not answered for a minute. Most are web
+ * pages that were closed for good. A nonvoter that starts again joins again by itself.
  *
- * @param keeps tells of servers that stay in any case
+ * @param keeps true for a server that is never removed
  */
 export function removeSilentNonvoters(
   raft: Raft,

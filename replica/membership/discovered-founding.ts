@@ -3,7 +3,10 @@ import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { readBytes, type StableStore } from '../../raft/ports/stable.ts';
 import { Founding, type FoundingStep, type IdentityAnswer, type Introduction } from './founding.ts';
 
-/** What gossip tells of the other replicas. It may be wrong: only their own answers count. */
+/**
+ * What gossip says about the other replicas. It may be out of date, so a replica asks the others
+ * directly before it founds or joins a cluster.
+ */
 export interface Discovery {
   /** How many replicas found a cluster; 0 if this one may only join. */
   readonly expect: number;
@@ -41,13 +44,17 @@ function foundersOf({ peers }: Introduction): string | null {
 }
 
 /**
- * A {@link Founding} without a list of peers: the empty replicas agree on one first. The smallest
- * ID proposes a list, and if there are several, all take the smallest one.
+ * A {@link Founding} without a list of peers: the empty replicas first agree on a list of founders.
+ * The replica with the smallest ID proposes a list. If several lists are proposed, all replicas
+ * move to the one that sorts first.
  *
- * A list is founded only while all its members hold it. A member gives it up only after its first
- * one has, who alone could found it, and nobody returns to a list. So of two lists that share a
- * member only one is ever founded, whatever gossip says. The list is on the disk before others hear
- * of it, as a restart must not free a member.
+ * Two lists that share a member never both become a cluster, whatever gossip says:
+ * 1. Only the first member of a list founds it, and only while all members hold that list.
+ * 2. Another member drops the list only after the first member has dropped it.
+ * 3. No replica returns to a list that it has dropped.
+ *
+ * A replica stores its list before it tells the others. Otherwise it could agree to one list,
+ * restart, and agree to another one while the first is being founded.
  */
 export class DiscoveredFounding {
   readonly #options: DiscoveredFoundingOptions;
@@ -65,7 +72,7 @@ export class DiscoveredFounding {
     return `${PREFIX} ${this.#list}`;
   }
 
-  /** The founders, where they have answered last. */
+  /** The founders, each with the address at which it was last asked. */
   get peers(): ReadonlyMap<ServerID, ServerAddress> {
     return this.#peers;
   }
@@ -76,9 +83,9 @@ export class DiscoveredFounding {
   }
 
   /**
-   * Decides by what the others have answered.
+   * Decides the next step from the answers of the other replicas.
    *
-   * @param others whom this replica has asked, and where
+   * @param others the replicas that were asked, with their addresses
    */
   async step(
     others: ReadonlyMap<ServerID, ServerAddress>,
@@ -108,7 +115,8 @@ export class DiscoveredFounding {
       return waitFor(`${other.id} has not agreed yet to found a cluster of ${this.#list}`);
     }
     const step = this.#foundingAmong(ids, self, others).step(founders);
-    // The first one may still give up the list, unless it has founded the cluster.
+    // Until the first member has founded the cluster, it may move to another list. This replica
+    // must be able to follow it then, so it starts its node only after a founder has data.
     return step.kind === 'start' && !hasData ? waitFor('') : step;
   }
 
@@ -164,7 +172,9 @@ function nextList(
   const ids = held.split(' ');
   const [first = ''] = ids;
   const newer = lists.get(first) ?? '';
-  // If one of them is silent, it may have data of a cluster whose first member has lost its disk.
+  // The first member may have founded this list, lost its disk, and then taken another list. A
+  // member that does not answer may have the data of that cluster. So this replica follows the
+  // first member only after all members have answered that they are empty.
   const areEmpty = ids.every((id) => id === self.id || lists.has(id));
   const isFree = first === self.id || !ids.includes(self.id);
   return isFree || (areEmpty && newer !== '' && newer < held) ? smallest : held;

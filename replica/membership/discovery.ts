@@ -16,10 +16,13 @@ export interface DiscoverOptions extends Omit<GossipOptions, 'name' | 'tags' | '
   readonly expect?: number;
 }
 
-/** Two replicas cannot go on without each other, and one would found a cluster whenever alone. */
+/**
+ * With 2, the cluster would stop when either replica fails. With 1, a replica that starts empty
+ * while the others are unreachable would found a second cluster.
+ */
 const MIN_EXPECT = 3;
 
-/** Tags of a replica, whose name is its ID; the last one is there once it is a member. */
+/** The gossip tags of a replica. It sets `cluster` when it has become a member. */
 const TAGS = { address: 'raft_addr', cluster: 'raft_cluster' } as const;
 
 /** Throws `ERR_INVALID_CONFIG` if strangers could take part in the gossip. */
@@ -92,7 +95,10 @@ export class GossipDiscovery implements Discovery {
     this.#gossip.setTags({ ...this.#tags, [TAGS.cluster]: clusterID });
   }
 
-  /** Leaves, so that the replica may return with another address at once. */
+  /**
+   * Announces that this replica leaves, then stops. Without the announcement, the others would
+   * refuse a restart at another address until they have declared the old one dead.
+   */
   close(): Promise<void> {
     this.#closed ??= this.#gossip.leave().then(() => this.#gossip.close());
     return this.#closed;

@@ -15,7 +15,10 @@ export interface Introduction {
   readonly voters: number;
   /** The leader's address; '' if it knows none. */
   readonly leader: ServerAddress;
-  /** It saw the process that asks when the cluster was founded: that one was empty then, too. */
+  /**
+   * True if the asking process was among the empty ones when this replica agreed to found the
+   * cluster. That process is then a founder that starts late, and has lost no data.
+   */
   readonly knowsYou: boolean;
 }
 
@@ -30,7 +33,10 @@ export type FoundingStep =
   | { readonly kind: 'found' }
   /** Start without data, and wait for those of the leader. */
   | { readonly kind: 'start' }
-  /** The cluster is older than this disk: its leader must remove this server before it may vote. */
+  /**
+   * The cluster existed before this disk, so this server may have voted and acknowledged entries
+   * that it has lost. The leader must remove it before it starts and joins as a new member.
+   */
   | { readonly kind: 'replace' };
 
 /** A replica without data, which must find out whether there is a cluster. */
@@ -47,8 +53,9 @@ export class Founding {
   }
 
   /**
-   * Decides by what the other peers have answered. A cluster is founded only when all of them are
-   * there and none has data: if some have lost their disks, the others still have what was written.
+   * Decides the next step from the answers of the other peers. A cluster is founded only when all
+   * peers answer and none has data: the peers that answer may have lost their disks, while a silent
+   * one still has the data of the cluster.
    */
   step(answers: ReadonlyMap<ServerID, IdentityAnswer>): FoundingStep {
     const known: Introduction[] = [];
@@ -76,7 +83,9 @@ export class Founding {
       this.#emptyProcesses = null;
       return { kind: 'wait', reason: problem };
     }
-    // Answers are of different moments. The same processes twice were all empty in between.
+    // The peers answer at different times: one may answer "empty" and get data, before another
+    // loses its disk and answers "empty", too. A process never loses data while it runs. So if the
+    // same processes answer "empty" in two rounds, all were empty between the rounds.
     const processes = JSON.stringify(known.map(({ process }) => process));
     const isConfirmed = processes === this.#emptyProcesses || known.length === 0;
     this.#emptyProcesses = processes;
@@ -88,15 +97,17 @@ export class Founding {
   /** Some have data: there is a cluster. */
   #joinExisting(known: readonly Introduction[]): FoundingStep {
     const isFounder = known.some(({ knowsYou }) => knowsYou);
-    // Nothing was committed before the first leader gave the cluster its ID. A server that does not
-    // answer may know more.
+    // The first leader gives the cluster its ID before it commits a command. If no peer knows an
+    // ID, this replica cannot have lost a committed command. All peers must say so: a silent one
+    // may know the ID.
     const isComplete = known.length === this.#peers.size - 1;
     const isNew = isComplete && known.every(({ clusterID }) => clusterID === '');
     const unread = known.find(({ hasData, voters }) => hasData && voters === 0);
     if (isNew && !isFounder && unread !== undefined) {
       return { kind: 'wait', reason: `${unread.id} has not read its data yet` };
     }
-    // Of two voters the other one has everything that was committed.
+    // With two voters, every committed entry is on both, so the other one has all that this one
+    // lost. It could not remove this replica anyway: alone, it is no majority.
     const isPair = this.#peers.size === 2 && known.some(({ voters }) => voters === 2);
     return { kind: isFounder || isNew || isPair ? 'start' : 'replace' };
   }
@@ -115,7 +126,10 @@ export class Founding {
   }
 }
 
-/** Replicas wait for each other before they are ready, so their names must resolve before, too. */
+/**
+ * Advice for a name that does not resolve. By default Kubernetes publishes the name of a pod when
+ * it is ready, but a replica is ready only after it has reached the others by their names.
+ */
 function hint({ message }: Error): string {
   if (!/ENOTFOUND|EAI_AGAIN/.test(message)) return '';
   return ' (in Kubernetes, the service needs publishNotReadyAddresses: true)';

@@ -89,8 +89,8 @@ export class Joining {
   }
 
   /**
-   * Looks for a cluster at this address, too. Throws if this replica was started to found one: the
-   * others count on it.
+   * Adds an address at which to look for a cluster. Throws if this replica waits to found one: if
+   * it joined another cluster, its fellow founders would wait for it for ever.
    */
   invite(address: ServerAddress): void {
     const { hasData, id } = this.#options;
@@ -129,10 +129,11 @@ export class Joining {
   }
 
   /**
-   * Comes back after others have removed this replica, because it could not be reached for long.
-   * Nobody tells it: it only has no leader any more.
+   * Joins again after the leader has removed this replica for being unreachable. The leader sends
+   * nothing to a removed server, so this replica only sees that it has no leader. Each time that
+   * happens, it asks to be admitted.
    *
-   * @param isEnough ends it when true; it also ends when this replica closes
+   * @param isEnough true when no more watching is needed; it also ends when this replica closes
    */
   async rejoin(isEnough: () => boolean): Promise<void> {
     for (;;) {
@@ -160,7 +161,8 @@ export class Joining {
       const next =
         discovered === null ? founding.step(answers) : await discovered.step(others, answers);
       if (next.kind === 'wait') throw this.#waits(next.reason);
-      // If this fails, the others may have lost their data, too: then a cluster can be founded.
+      // Only one attempt: if it fails, the next round asks all peers again. They may have lost
+      // their data meanwhile, and then no leader will come, and a cluster must be founded.
       if (next.kind === 'replace') await this.#askLeader(false);
       this.#founders = emptyProcesses(answers);
       return next;
@@ -188,7 +190,7 @@ export class Joining {
     if (conflict !== null) throw conflict;
   }
 
-  /** One attempt of that. Returns the error for which this replica must stop, or `null`. */
+  /** Asks the leader once. Returns the error for which this replica must stop, or `null`. */
   async #askLeader(isRunning: boolean): Promise<RaftError | null> {
     const { id, process, isVoter } = this.#options;
     const leader = await this.#findLeader();
@@ -202,13 +204,14 @@ export class Joining {
       });
       return null;
     } catch (error) {
-      // Another process has taken its place. Its old data must not vote for that one's id.
+      // While this replica was away, another process joined with the same id. If this one went on
+      // with its old data, two processes would vote under one id.
       if (isRunning && error instanceof RaftError && error.code === 'ERR_ID_IN_USE') return error;
       throw this.#waits(`the leader has not admitted it: ${asError(error).message}`);
     }
   }
 
-  /** Everywhere else where a member may be. */
+  /** All addresses, except its own, at which this replica may find a member. */
   #contacts(): ReadonlySet<ServerAddress> {
     const { join, peers, discovery } = this.#options;
     const members = this.#options.raft()?.getConfiguration().configuration().servers ?? [];
@@ -233,11 +236,12 @@ export class Joining {
     const own = raft?.clusterID() ?? '';
     for (const answer of answers) {
       if (answer instanceof Error || answer.leader === '') continue;
-      // Another cluster may have the address of a former member, or a server with the same id.
+      // After a member has moved, a server of another cluster may have got its address.
       if (own !== '' && answer.clusterID !== own) continue;
       if (!leaders.has(answer.clusterID)) leaders.set(answer.clusterID, answer.leader);
     }
-    // A new cluster has no ID for a moment.
+    // Members of a new cluster learn its ID one after the other. An answer without an ID is
+    // therefore no sign of a second cluster.
     if (leaders.size > 1) leaders.delete('');
     const [leader, other] = leaders.values();
     if (other !== undefined) {

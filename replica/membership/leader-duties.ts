@@ -19,8 +19,8 @@ export interface Applicant {
   readonly id: ServerID;
   readonly address: ServerAddress;
   /**
-   * False before it takes part in Raft: it has no data, and must not vote as long as the cluster
-   * counts on what its disk had.
+   * False for a server without data that has not started its node. It asks to be removed first: as
+   * a member, it may have voted and acknowledged entries that it has now lost.
    */
   readonly isRunning: boolean;
   /** False for one that must count for no majority. */
@@ -61,7 +61,8 @@ export class LeaderDuties {
     for (const entry of entries) {
       const future = this.#raft.apply(entry);
       futures.push(future);
-      // The sender sends those behind a refused entry again.
+      // Raft has refused this entry at once. Sessions apply commands only in order, so the later
+      // entries would be dropped; the sender sends them again.
       if (future instanceof SettableFuture && future.isSettled) break;
     }
     for (const [place, future] of futures.entries()) {
@@ -89,11 +90,15 @@ export class LeaderDuties {
     if (isRunning && hasVote && !isVoter) await this.#raft.demoteVoter(id, 0, CHANGE_TIMEOUT_MS);
     if (isRunning) await (this.#adding.get(id) ?? this.#add(applicant));
     else if (known !== undefined) await this.#raft.removeServer(id, 0, CHANGE_TIMEOUT_MS);
-    // An earlier request may have removed it, and until that is committed its vote may count.
+    // An earlier request may have removed it by an entry that is not committed yet. If this leader
+    // failed now, the server would be a voter again. The barrier waits for that commit.
     else await this.#raft.barrier(CHANGE_TIMEOUT_MS);
   }
 
-  /** Removes a member, unless it has moved: the replica that asks may not know that yet. */
+  /**
+   * Removes a member. Refuses if the member has another address by now: the caller chose it by its
+   * old address, and may have meant another server.
+   */
   async remove({ id, address }: Pick<Server, 'id' | 'address'>): Promise<void> {
     if (this.#raft.state() !== RaftState.Leader) throw ErrNotLeader;
     const members = this.#raft.getConfiguration();
@@ -116,7 +121,9 @@ export class LeaderDuties {
     throw new RaftError('ERR_NOT_MEMBER', `${server} is no member of this cluster`);
   }
 
-  /** Throws if the member runs in another process: the applicant only has the same id. */
+  /**
+   * Throws if another process with the id of the applicant answers at the address of the member.
+   */
   async #expectSilence({ id, address }: Server, applicant: Applicant): Promise<void> {
     let found: Introduction;
     try {
@@ -124,7 +131,8 @@ export class LeaderDuties {
     } catch {
       return;
     }
-    // A process that asks to be removed has no data yet.
+    // A replica asks to be removed only while it has no data. If the process has data, the request
+    // is an old one, or somebody else has sent it in its name.
     const isApplicant =
       found.process === applicant.process && (applicant.isRunning || !found.hasData);
     if (found.id !== id || isApplicant) return;
@@ -133,9 +141,12 @@ export class LeaderDuties {
   }
 
   /**
-   * Takes the address of the applicant from a member that had it before, and has moved or died. No
-   * two members may have one address, so that one gets none that leads anywhere until it says where
-   * it is. It keeps its vote, as nobody knows which of them have what was written.
+   * Frees the address of the applicant if another member is listed with it. That member has moved
+   * or died, and then the applicant got its address. Two members cannot share an address, so the
+   * former one gets an address that does not resolve, until it reports its new one.
+   *
+   * It keeps its vote: it may have acknowledged entries that only a bare majority has, and may come
+   * back with them.
    */
   async #freeAddress({ id, address, process }: Applicant): Promise<void> {
     const members = this.#raft.getConfiguration();
@@ -165,9 +176,10 @@ export class LeaderDuties {
 }
 
 /**
- * A leader has restored a backup, which may have sessions of servers that are no members. They
- * would block new state machines. All replicas end them at the next configuration entry, so the
- * leader writes one: removing a server that is no member changes nothing else.
+ * Ends the sessions of servers that are no members, after a leader has restored a backup that has
+ * such sessions. They would block the commands of each state machine that they do not name. Every
+ * replica drops them when it applies a configuration entry, so the leader writes one: it removes a
+ * server that is no member, which changes nothing else.
  */
 export function endFormerSessions(raft: Raft | null, servers: readonly ServerID[]): void {
   if (raft?.state() !== RaftState.Leader) return;

@@ -65,7 +65,9 @@ export class MembershipChanges {
     const remove = (): Promise<void> => peerRequests.remove(server);
     await this.#repeat(timeout, `${server.id} was not removed`, remove);
     if (address === peerRequests.address) return;
-    // Some replicas come back when they are removed. One that is down need not be told.
+    // A nonvoter, or a replica with `discover`, joins again when it finds itself removed. So it is
+    // told to stop, and then removed once more, in case it has joined in between. A replica that
+    // does not answer is taken to be down.
     const isTold = await peerRequests.tellToLeave(server).catch(() => false);
     if (isTold) await this.#repeat(timeout, `${server.id} was not removed`, remove);
   }
@@ -77,7 +79,8 @@ export class MembershipChanges {
     const node = raft();
     const members = node?.getConfiguration().configuration();
     const own = node?.clusterID();
-    // A member may run elsewhere, and this one only have its id.
+    // The id alone proves nothing: a member with that id may run at another address. The invited
+    // replica has joined only when it also reports the ID of this cluster.
     const isSame = other.clusterID === own;
     if (isSame && members !== undefined && inConfiguration(members, other.id)) return;
     if (other.hasData && other.clusterID !== '' && other.clusterID !== own) {

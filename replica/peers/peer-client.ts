@@ -122,7 +122,8 @@ class PeerConnection implements StreamHandler {
     const error = new RaftError('ERR_TRANSPORT_TIMEOUT', text);
     this.#pending.delete(id);
     pending.answer.reject(error);
-    // Other requests may still be answered, unless nothing at all comes back.
+    // If anything has arrived since this request was sent, the other replica is alive, and may
+    // still answer the other requests. If nothing has, the connection is taken for dead.
     if (this.#heardMs < pending.sentMs) this.destroy(error);
   }
 }

@@ -50,9 +50,9 @@ export interface PeerRequestsOptions {
 }
 
 /**
- * The other replicas: asks them, and answers what they ask. A request for the leader goes to the
- * leader that this replica knows. One that arrives here is never sent on (so two replicas that take
- * each other for the leader do not send it back and forth).
+ * Sends requests to the other replicas, and answers theirs. A request for the leader goes to the
+ * leader that this replica knows. A request that arrives here is never forwarded: two replicas that
+ * take each other for the leader would send it back and forth.
  */
 export class PeerRequests {
   readonly #options: PeerRequestsOptions;
@@ -155,8 +155,12 @@ export class PeerRequests {
   }
 
   /**
-   * Nobody says that a leader has lost its power after it received the request. Another one without
-   * an answer ends the connection, and so both.
+   * Sends a request that may take long, and checks every second that the leader is alive.
+   *
+   * If the machine of the leader loses power after the request has arrived, nothing closes the
+   * connection, and the request would wait for its whole timeout. The check uses the same
+   * connection with a short timeout. When it gets no answer, the client closes the connection,
+   * which fails the request, too.
    */
   async #askLeader(
     leader: ServerAddress,
@@ -233,7 +237,7 @@ export class PeerRequests {
     return refusal && { place: refusal.place, message: wellFormed(refusal.error.message) };
   }
 
-  /** Stops this replica, unless it only has the address that another one had. */
+  /** Stops this replica. Refuses a request for another server, which had this address before. */
   #leave({ clusterID, id }: Removal): void {
     this.#checkCluster(clusterID);
     const own = this.#options.introduce({ process: '' }).id;
@@ -248,8 +252,9 @@ export class PeerRequests {
   }
 
   /**
-   * Throws for a request that is meant for another cluster, whose leader had the address of this
-   * replica before: a read there would miss its newest writes.
+   * Throws for a request from another cluster. Its leader had this address, then moved, and its
+   * followers still send here. With the read index of this cluster, they would miss their own
+   * newest writes.
    */
   #checkCluster(cluster: unknown): void {
     if (typeof cluster !== 'string') throw malformed('the ID of a cluster', cluster);

@@ -127,7 +127,7 @@ class PeerConversation implements StreamHandler, LimitedConnection {
     this.destroy();
   }
 
-  /** Starts requests that have arrived, as many as may be. */
+  /** Starts the requests that have arrived, until a limit is reached. */
   #startRequests(): void {
     if (this.#isClosed) return;
     const { startedAtOnce } = this.#options.limits;
@@ -170,7 +170,10 @@ class PeerConversation implements StreamHandler, LimitedConnection {
     return false;
   }
 
-  /** Pauses the other replica while it must wait, and ends when nothing is left to answer. */
+  /**
+   * Stops reading while a limit is reached, and reads on afterwards. Closes the connection when the
+   * other side has ended and has all its answers.
+   */
   #regulate(): void {
     if (this.#isClosed) return;
     const isBlocked = this.#isBlocked();
