@@ -137,6 +137,7 @@ export type RaftErrorCode =
   | 'ERR_SESSION_LOST'
   | 'ERR_TIMEOUT'
   | 'ERR_TOO_MANY_COMMANDS'
+  | 'ERR_TOO_MANY_LOCKS'
   | 'ERR_TOO_MANY_SERVERS'
   | 'ERR_UNKNOWN_MACHINE'
   // Autopilot

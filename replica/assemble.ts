@@ -4,7 +4,6 @@ import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { systemClock } from '../internal/time/clock.ts';
 import { checkParts } from '../raft/arguments.ts';
 import { type Config, defaultConfig, validateConfig } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
@@ -12,8 +11,6 @@ import { newNetworkTransportWithConfig } from '../transport/network/new-network-
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
-import { LOCKS, LockTable } from './locks/lock-table.ts';
-import { Locks } from './locks/locks.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
@@ -151,7 +148,6 @@ export async function assembleReplica<
     const hasDiscovery = discovery !== null;
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
-    const table = new LockTable();
     const config = { ...platform.config(store), ...settings };
     const log = new PartLogger(
       'replica',
@@ -165,7 +161,7 @@ export async function assembleReplica<
       join: options.join ?? null,
       listeners: options.on ?? {},
       layer,
-      machines: { ...machines, '': machine, [LOCKS]: table },
+      machines: { ...machines, '': machine },
       logger: log,
       openTransport: (provider) =>
         newNetworkTransportWithConfig({
@@ -175,13 +171,7 @@ export async function assembleReplica<
           ...(hasDiscovery && { serverAddressProvider: provider }),
         }),
     });
-    const locks = new Locks({
-      table,
-      clock: config.clock ?? systemClock,
-      apply: (command, timeout) => node.apply(LOCKS, command, timeout),
-      clusterID: () => node.clusterID,
-    });
-    return new Replica<M, Others>(node, locks, id, Object.keys(machines ?? {}));
+    return new Replica<M, Others>(node);
   } catch (error) {
     await layer?.close();
     await stream?.close();

@@ -37,13 +37,23 @@ export type {
   ReplicaListeners,
 } from './events/listeners.ts';
 export type { SnapshotStream, WebStream } from './events/snapshot-stream.ts';
-export type { Lock, LockOptions, OnceOptions } from './locks/locks.ts';
+export type { Job } from './locks/jobs.ts';
+export type { Lock, ReleasableLock } from './locks/lock.ts';
+export type { LockMode } from './locks/lock-command.ts';
+export type { LockInfo, LockManager, LockManagerSnapshot } from './locks/lock-manager.ts';
+export type {
+  LeaseOptions,
+  LockOptions,
+  LockRequestOptions,
+  OnceOptions,
+} from './locks/lock-options.ts';
 export type { MapChange, WatchOptions } from './map/map-history.ts';
 export { type MapCommand, ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export type { DiscoverOptions } from './membership/discovery.ts';
 export type { ReplicaOptions, ReplicaStore } from './options.ts';
 export {
   type Applier,
+  type ApplyOptions,
   type CommandOf,
   Replica,
   type ReplicaStatus,

@@ -1,5 +1,8 @@
 const MIB = 1024 * 1024;
 
+/** The limit for a call whose caller gives none, in milliseconds. */
+export const DEFAULT_TIMEOUT_MS = 10_000;
+
 /**
  * Limits on what a replica holds at once. When one is reached, the caller or the other replica
  * waits, or something is rejected or dropped. All replicas use {@link REPLICA_LIMITS}; the
@@ -15,6 +18,8 @@ export interface ReplicaLimits {
   readonly waitingCommands: number;
   /** Bytes of them. */
   readonly waitingBytes: number;
+  /** Locks that this process holds or waits for. */
+  readonly lockRequests: number;
   /** Connections from other replicas at a time; a new one closes the least useful one. */
   readonly connections: number;
   /** Bytes of incomplete requests from other replicas. */
@@ -35,6 +40,7 @@ export const REPLICA_LIMITS: ReplicaLimits = Object.freeze({
   inFlightBytes: 4 * MIB,
   waitingCommands: 65_536,
   waitingBytes: 256 * MIB,
+  lockRequests: 65_536,
   connections: 64,
   incompleteBytes: 256 * MIB,
   startedAtOnce: 16,

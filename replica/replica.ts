@@ -7,22 +7,39 @@ import {
 } from '../raft/configuration.ts';
 import type { Raft } from '../raft/raft.ts';
 import { raftStateToString } from '../raft/state.ts';
-import type { Timeout } from '../raft/timeout.ts';
+import { parseTimeout, type Timeout, type TimeoutOptions } from '../raft/timeout.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaEvents, ReplicaListener } from './events/listeners.ts';
-import type { Lock, LockOptions, Locks, OnceOptions } from './locks/locks.ts';
+import { type Job, Jobs } from './locks/jobs.ts';
+import type { Lock, ReleasableLock } from './locks/lock.ts';
+import { type LockManager, newLockManager } from './locks/lock-manager.ts';
+import {
+  type LeaseOptions,
+  type LockOptions,
+  type OnceOptions,
+  tokenOf,
+} from './locks/lock-options.ts';
+import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { ReplicaRunner } from './runner.ts';
-import type { Tick } from './time/cluster-clock.ts';
 
 /** The commands of a state machine. */
-export type CommandOf<M extends StateMachine> = Exclude<Parameters<M['apply']>[0], Tick>;
+export type CommandOf<M extends StateMachine> = Parameters<M['apply']>[0];
 /** The result of a command. An `Error` that `apply` returns is thrown to the caller. */
 export type ResponseOf<M extends StateMachine> = Exclude<Awaited<ReturnType<M['apply']>>, Error>;
+
+/** Options of {@link Replica.apply}. */
+export interface ApplyOptions extends TimeoutOptions {
+  /**
+   * A lock or its token, from any replica. The command is applied only if that lock is still held
+   * at the command's place in the log.
+   */
+  readonly lock?: Pick<Lock, 'token'> | number;
+}
 
 /** Applies commands to one of the state machines of a replica. */
 export interface Applier<M extends StateMachine> {
   /** See {@link Replica.apply}. */
-  apply(command: CommandOf<M>, timeout?: Timeout): Promise<ResponseOf<M>>;
+  apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>>;
 }
 
 /** What {@link Replica.status} shows. */
@@ -51,9 +68,6 @@ export interface ReplicaStatus {
   readonly members: readonly Server[];
 }
 
-/** Default limit for a call, in milliseconds. */
-const DEFAULT_TIMEOUT_MS = 10_000;
-
 /**
  * One copy of replicated state machines, in this process. Made by {@link startReplica}. Every
  * method works on every replica, whichever leads.
@@ -65,24 +79,22 @@ export class Replica<
 {
   /** Its name. */
   readonly id: ServerID;
-  /** The state machines that were given as `machines`: `replica.machines.locks.apply(command)`. */
+  /** The state machines that were given as `machines`: `replica.machines.flags.apply(command)`. */
   readonly machines: { readonly [Name in keyof Others]: Applier<Others[Name]> };
+  /** Web Locks across machines: `replica.locks.request(name, callback)`. */
+  readonly locks: LockManager;
   readonly #runner: ReplicaRunner;
-  readonly #locks: Locks;
+  readonly #jobs: Jobs;
 
   /** @internal Use {@link startReplica}. */
-  constructor(
-    runner: ReplicaRunner,
-    locks: Locks,
-    id: ServerID,
-    names: readonly (keyof Others & string)[],
-  ) {
+  constructor(runner: ReplicaRunner) {
     this.#runner = runner;
-    this.#locks = locks;
-    void runner.stopped.then(() => locks.close());
-    this.id = id;
+    this.#jobs = new Jobs(runner.locks);
+    this.id = runner.id;
+    this.locks = newLockManager(runner.locks, (...until) => runner.syncUntil(...until));
+    const names = runner.machineNames;
     const applierOf = (name: string): Applier<StateMachine> => ({
-      apply: (command, timeout = DEFAULT_TIMEOUT_MS) => runner.apply(name, command, timeout),
+      apply: (command, options) => this.#apply(name, command, options),
     });
     // The names are those of `Others`, and each applier gives its commands to that state machine.
     this.machines = Object.fromEntries(names.map((name) => [name, applierOf(name)])) as {
@@ -99,15 +111,30 @@ export class Replica<
    * command was then applied at most once.
    *
    * @param command data: what JSON has, and bytes, dates and bigints
-   * @param timeout limit for the whole call, in milliseconds, 0 for none; or an object with an
-   *   `AbortSignal`. Default: 10,000
+   * @param options limit for the whole call, in milliseconds, 0 for none; or an object with that
+   *   `timeout`, an `AbortSignal` and a `lock`. Default: 10,000
    * @returns the result of `apply` of the state machine; an `Error` that it returned is thrown.
    *   After `ERR_NOT_APPLIED` and `ERR_INVALID_ARGUMENT` the command was not applied, and never
-   *   will be; after `ERR_OUTCOME_UNKNOWN` it may have been applied, or may be in a moment
+   *   will be; after `ERR_OUTCOME_UNKNOWN` it may have been applied, or may be in a moment.
+   *   If `lock` is no longer held, the cause of `ERR_NOT_APPLIED` is `ERR_LOCK_LOST`
    */
-  apply(command: CommandOf<M>, timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<ResponseOf<M>> {
+  apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>> {
     // The state machine named '' is `M`.
-    return this.#runner.apply('', command, timeout) as Promise<ResponseOf<M>>;
+    return this.#apply('', command, options) as Promise<ResponseOf<M>>;
+  }
+
+  async #apply(
+    machine: string,
+    command: unknown,
+    options: number | ApplyOptions = DEFAULT_TIMEOUT_MS,
+  ): Promise<unknown> {
+    if (typeof options !== 'object' || options === null || !('lock' in options)) {
+      return await this.#runner.apply(machine, command, options);
+    }
+    // `lock: undefined` is refused: the caller believes that the command is fenced.
+    const { lock, ...limits } = options;
+    const timeout = { timeout: DEFAULT_TIMEOUT_MS, ...limits };
+    return await this.#runner.apply(machine, command, timeout, tokenOf(lock));
   }
 
   /**
@@ -123,53 +150,46 @@ export class Replica<
   }
 
   /**
-   * Waits until this process has a lock that no other one has. It renews itself, and ends `ttl`
-   * after its holder has died. The clocks of the machines need not agree.
+   * Waits for a lock, as {@link LockManager.request} does, and holds it until it is released:
+   * `await using lock = await replica.lock('invoices')`.
    *
-   * If this process is paused for a minute, another one gets the lock. When this one goes on, its
-   * signal is aborted, but it may do one more step before it notices: only {@link Lock.token}
-   * protects other systems from that.
+   * If this process is paused for longer than `ttl`, another one gets the lock. When this one goes
+   * on, it may do one more step before its signal is aborted: only {@link Lock.token} protects from
+   * that.
    *
-   * @param name any name; all replicas mean the same lock
-   * @returns rejects with `ERR_ABORTED`, or the reason for which the replica has closed
+   * @returns rejects with `ERR_INVALID_ARGUMENT`, and otherwise as `locks.request` does
    */
-  lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    return this.#locks.acquire(name, options);
+  lock(name: string, options: LockOptions = {}): Promise<ReleasableLock> {
+    return this.#jobs.lock(name, options);
   }
 
   /**
    * Runs a job on one replica at a time: call it on all of them. When the replica that runs the job
-   * fails, another one starts it, after about 10 seconds. It is a {@link Replica.lock} with a job,
-   * and guarantees the same: if this process is paused for a minute, another replica runs the job
-   * meanwhile, and this one goes on with it until it notices its signal.
+   * dies, another one starts it after `ttl`. A job whose signal was aborted has to end, and then
+   * waits for its turn again. It holds a lock, so what {@link Replica.lock} says of pauses is true.
    *
-   * @param job gets a signal, which is aborted when another replica may take over (it must end
-   *   then), and a fencing token, see {@link Lock.token}
-   * @returns what the job returned; `undefined` when the replica closes. Rejects with what the job
-   *   threw. Then the job starts on another replica that has called this
+   * @param name jobs with different names run side by side
+   * @returns what the job returned or threw while its signal was not aborted; then the next replica
+   *   starts it. `undefined` when the replica closes or stops. Rejects with `ERR_INVALID_ARGUMENT`
+   *   or `ERR_TOO_MANY_LOCKS`
    */
-  whileLeader<T>(job: (signal: AbortSignal, token: number) => Promise<T>): Promise<T | undefined> {
-    return this.#locks.whileHeld('quorate/leader', job);
+  whileLeader<T>(name: string, job: Job<T>, options: LeaseOptions = {}): Promise<T | undefined> {
+    return this.#jobs.whileLeader(name, job, options);
   }
 
   /**
    * Runs a job on one of all replicas that call this with the same name, and never again:
-   * `replica.once('report/2026-12-17', writeReport)`. All calls wait until it is done.
-   *
-   * If the process that runs it is paused for a minute, it counts as dead: another one runs the job
-   * again, unless `interrupted` is `leave`.
+   * `replica.once('report/2026-12-17', writeReport)`. All calls wait until it is done. It is done if
+   * it has resolved, its signal was not aborted, and its lock was still held.
    *
    * @param name a name for this run, such as the time for which it is planned, in UTC
-   * @param job gets a signal and a token, as with {@link Replica.whileLeader}
-   * @returns what the job returned on the replica that ran it, `undefined` on the others. Rejects
-   *   with what the job threw; then another replica runs it, unless `interrupted` is `leave`
+   * @returns what the job returned on the replica that ran it, `undefined` on the others. If the
+   *   job is not done, the next caller runs it, unless `interrupted` is `leave`. This call then
+   *   rejects with what the job threw, or with `ERR_LOCK_LOST`. After `ERR_OUTCOME_UNKNOWN` it may
+   *   count as done or not. Also rejects as {@link Replica.lock} does
    */
-  once<T>(
-    name: string,
-    job: (signal: AbortSignal, token: number) => Promise<T>,
-    options: OnceOptions = {},
-  ): Promise<T | undefined> {
-    return this.#locks.once(name, job, options);
+  once<T>(name: string, job: Job<T>, options: OnceOptions = {}): Promise<T | undefined> {
+    return this.#jobs.once(name, job, options);
   }
 
   /**
@@ -223,7 +243,7 @@ export class Replica<
     if (address !== undefined && address !== this.#runner.address) {
       return this.#runner.membership.leave(address, timeout);
     }
-    await this.#locks.close();
+    parseTimeout(timeout);
     await this.#runner.leave(timeout);
   }
 
@@ -283,13 +303,20 @@ export class Replica<
   }
 
   /**
-   * Stops in order: releases its locks, waits a moment for commands under way, lets another replica
-   * lead, and closes port and files. Call it on SIGTERM. The replica stays a member, and goes on
-   * when it is started again.
+   * Stops in order. Call it on SIGTERM. The replica stays a member, and goes on when it is started
+   * again.
+   *
+   * It rejects the requests that wait for a lock, aborts the signals of locks and of `whileLeader`,
+   * and lets jobs of `once` finish. Until they have all ended, they can read and write. Then it
+   * waits a moment for commands under way, lets another replica lead, and closes port and files.
+   *
+   * @param timeout how long it waits for jobs and locks, as for {@link Replica.apply}. After that it
+   *   aborts their signals and names them in the log, and their locks stay taken for `ttl`
+   * @returns rejects only with `ERR_INVALID_ARGUMENT`, before anything is closed
    */
-  async close(): Promise<void> {
-    await this.#locks.close();
-    await this.#runner.close();
+  async close(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
+    parseTimeout(timeout);
+    await this.#runner.close(timeout);
   }
 
   /** Closes the replica when the block ends that declared it with `await using`. */

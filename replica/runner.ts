@@ -3,20 +3,19 @@ import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
+import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { isWithin } from '../internal/time/wait.ts';
-import { bootstrapCluster, hasExistingState } from '../raft/bootstrap.ts';
+import { hasExistingState } from '../raft/bootstrap.ts';
 import {
   Configuration,
   inConfiguration,
   type ServerAddress,
   type ServerID,
-  serverOf,
 } from '../raft/configuration.ts';
 import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
-import { supportsClose, type Transport } from '../raft/ports/transport.ts';
+import type { Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
 import { RaftState } from '../raft/state.ts';
 import type { Timeout } from '../raft/timeout.ts';
@@ -25,15 +24,20 @@ import { ReplicatedFSM, type StateMachine } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
+import { LOCKS } from './locks/lock-command.ts';
+import { LockRunner } from './locks/lock-runner.ts';
 import { ReplicatedMap } from './map/replicated-map.ts';
 import { removeDeadReplicas, removeSilentNonvoters } from './membership/dead-replicas.ts';
 import { Joining } from './membership/joining.ts';
 import { endFormerSessions, LeaderDuties } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
+import { openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
+import { randomName } from './random-name.ts';
 import { repeat } from './repeat.ts';
+import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { RunnerParts } from './runner-parts.ts';
-import { isTimed, Ticker } from './time/ticker.ts';
+import { writeTicks } from './time/ticker.ts';
 
 /**
  * The largest command that any config allows, and room for others that are sent with it. So a
@@ -50,6 +54,7 @@ export class ReplicaRunner {
   readonly stopped: Promise<Error | null>;
   readonly events: NodeEvents;
   readonly membership: MembershipChanges;
+  readonly locks: LockRunner;
   readonly #parts: RunnerParts;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -68,7 +73,7 @@ export class ReplicaRunner {
   #stopping: Promise<void> | null = null;
 
   private constructor(parts: RunnerParts, hasData: boolean) {
-    const { id, machines, listeners, config, limits, logger, layer } = parts;
+    const { id, listeners, config, limits, logger, layer } = parts;
     const { clock = systemClock, random = systemRandom } = config;
     this.#parts = parts;
     this.#clock = clock;
@@ -76,6 +81,15 @@ export class ReplicaRunner {
     this.stopped = this.#end.promise;
     const process = randomName(random);
     const closing = this.#closing.signal;
+    this.locks = new LockRunner({
+      server: id,
+      clock,
+      random,
+      logger,
+      maxRequests: limits.lockRequests,
+      apply: (command, timeout) => this.apply(LOCKS, command, timeout),
+    });
+    const machines = { ...parts.machines, [LOCKS]: this.locks.table };
     const session = new ClientSession(id, Object.keys(machines), random, limits);
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
     this.#peerRequests = new PeerRequests({
@@ -100,11 +114,14 @@ export class ReplicaRunner {
       server: id,
       machines,
       logger,
+      isHeld: (token) => this.locks.table.isHeld(token),
+      expired: () => this.events.changed(),
       tellClient: (input) => this.#session.tell(input),
       applied: (name, command) => this.events.applied(name, command),
       configured: (configuration) => this.#configured(configuration),
       restored: (servers) => {
         this.events.restored();
+        this.locks.tell({ kind: 'restored' });
         endFormerSessions(this.#raft, servers);
       },
     });
@@ -128,7 +145,7 @@ export class ReplicaRunner {
       isReady: () => this.#isReady,
     });
     this.#started.promise.catch(() => {});
-    for (const [name, machine] of Object.entries(machines)) this.#host(name, machine);
+    for (const machine of Object.values(machines)) this.#host(machine);
     this.#entering = this.#enter();
   }
 
@@ -154,6 +171,15 @@ export class ReplicaRunner {
     return this.#raft;
   }
 
+  get id(): ServerID {
+    return this.#parts.id;
+  }
+
+  /** The names of the machines beside the main one. */
+  get machineNames(): string[] {
+    return Object.keys(this.#parts.machines).filter((name) => name !== '');
+  }
+
   /** The ID of the cluster; '' until that is known. */
   get clusterID(): string {
     return this.#raft?.clusterID() ?? '';
@@ -165,7 +191,7 @@ export class ReplicaRunner {
   }
 
   get isReady(): boolean {
-    return this.#isReady;
+    return this.#isReady && this.locks.refusal === null;
   }
 
   get isLive(): boolean {
@@ -181,10 +207,15 @@ export class ReplicaRunner {
     return this.#joining.waitsFor;
   }
 
-  /** Applies a command once, with the state machine of this name. */
-  async apply(machine: string, command: unknown, timeout: Timeout): Promise<unknown> {
+  /** Applies a command once, with the state machine of this name; if `token`'s lock is held. */
+  async apply(
+    machine: string,
+    command: unknown,
+    timeout: Timeout,
+    token?: number,
+  ): Promise<unknown> {
     const data = this.#fsm.encode(machine, command);
-    return await this.#session.apply({ machine, data }, timeout);
+    return await this.#session.apply({ machine, data, token }, timeout);
   }
 
   /** Waits until this replica has applied all that was committed before the call. */
@@ -194,6 +225,14 @@ export class ReplicaRunner {
     return repeat({ clock, closing, timeout, everyMs: READ_RETRY_MS, failure }, attempt);
   }
 
+  /** The same, and until `isReached` is true. */
+  syncUntil(timeout: Timeout, isReached: () => boolean): Promise<void> {
+    return this.sync(timeout, async () => {
+      await this.#readNewest(timeout);
+      if (!isReached()) throw new Error('earlier requests of this process are still under way');
+    });
+  }
+
   /** See `Replica.snapshot`. */
   snapshot(index: number): Promise<AsyncIterable<Uint8Array>> {
     return snapshotUpTo(index, this.#raft, this.#parts.snapshots);
@@ -201,17 +240,23 @@ export class ReplicaRunner {
 
   /** Ends the membership of this replica, and closes it in any case. */
   async leave(timeout: Timeout): Promise<void> {
+    await this.#endJobs(timeout);
     this.#isLeaving = true;
     try {
       await this.membership.leave(this.address, timeout);
     } finally {
-      await this.close();
+      await this.#stop(null);
     }
   }
 
-  /** Transfers the leadership, and closes everything. */
-  close(): Promise<void> {
-    return this.#stop(null);
+  /** Waits for jobs, transfers the leadership, and closes everything. */
+  async close(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
+    if (!this.locks.isIdle) await this.#endJobs(timeout);
+    await this.#stop(null);
+  }
+
+  #endJobs(timeout: Timeout): Promise<void> {
+    return this.locks.close(closed(), timeout);
   }
 
   /** One attempt of {@link ReplicaRunner.sync}. */
@@ -227,21 +272,11 @@ export class ReplicaRunner {
     if (!inConfiguration(members, this.#parts.id)) throw removed(this.#parts.id);
   }
 
-  /** Tells a state machine of the time, and a map that its watches end. */
-  #host(name: string, machine: StateMachine): void {
-    const closing = this.#closing.signal;
-    if (machine instanceof ReplicatedMap) {
-      machine.useLimits(this.#parts.limits);
-      onAbort(closing, () => machine.closed());
-    }
-    if (!isTimed(machine)) return;
-    const ticker = new Ticker({
-      machine,
-      clock: this.#clock,
-      apply: (tick, timeoutMs) => this.apply(name, tick, timeoutMs),
-      leads: () => this.#raft?.state() === RaftState.Leader,
-    });
-    onAbort(closing, () => ticker.close());
+  /** Tells a map its limits, and when its watches end. */
+  #host(machine: StateMachine): void {
+    if (!(machine instanceof ReplicatedMap)) return;
+    machine.useLimits(this.#parts.limits);
+    onAbort(this.#closing.signal, () => machine.closed());
   }
 
   async #enter(): Promise<void> {
@@ -266,17 +301,9 @@ export class ReplicaRunner {
   }
 
   async #start(founders: ReadonlyMap<ServerID, ServerAddress> | null): Promise<void> {
-    const { config, logs, stable, snapshots, openTransport, newRaft } = this.#parts;
-    let transport: Transport | null = null;
     try {
-      transport = openTransport({ serverAddr: (id) => this.#addressOf(id) });
-      this.events.watch(transport);
-      if (founders !== null) {
-        const servers = Array.from(founders, ([id, address]) => ({ id, address }));
-        const members = new Configuration(servers);
-        await bootstrapCluster(config, logs, stable, snapshots, transport, members);
-      }
-      const raft = await newRaft(config, this.#fsm, logs, stable, snapshots, transport);
+      const watch = (transport: Transport): void => this.events.watch(transport);
+      const raft = await openRaft(this.#parts, this.#fsm, founders, watch);
       this.#raft = raft;
       this.#peerRequests.use(
         new LeaderDuties(raft, (address) => this.#peerRequests.identify(address)),
@@ -287,9 +314,9 @@ export class ReplicaRunner {
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });
       void raft.stopped.then((error) => this.#stop(error));
       this.#removeDead(raft);
+      writeTicks(raft, this.#fsm, this.#clock, this.#closing.signal);
       this.#started.resolve();
     } catch (error) {
-      if (transport !== null && supportsClose(transport)) await transport.close();
       this.#started.reject(error);
       throw error;
     }
@@ -307,20 +334,6 @@ export class ReplicaRunner {
       clock: this.#clock,
       statsOf: (address) => this.#peerRequests.statsOf(address),
     });
-  }
-
-  /**
-   * Where a member is. Gossip knows it even if all members have moved at once. Old news do no harm,
-   * as Raft checks who answers; keys or TLS keep strangers out.
-   */
-  #addressOf(id: ServerID): ServerAddress {
-    const { peers, discovery } = this.#parts;
-    const found = peers.get(id) ?? discovery?.others().get(id);
-    if (found !== undefined) return found;
-    const configuration = this.#raft?.getConfiguration().configuration();
-    const server = configuration && serverOf(configuration, id);
-    if (server !== undefined) return server.address;
-    throw new RaftError('ERR_NOT_MEMBER', `${id} is no member of this cluster`);
   }
 
   #observe({ data }: Observation): undefined {
@@ -345,7 +358,8 @@ export class ReplicaRunner {
   async #shutDown(cause: Error | null): Promise<void> {
     this.#isReady = false;
     if (cause !== null) this.#logger.error({ error: cause }, 'this replica stops');
-    const reason = cause ?? new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed');
+    const reason = cause ?? closed();
+    this.locks.stop(reason);
     if (cause === null) await this.#session.drain(reason, IDLE_LIMIT_MS);
     // `shutdown()` waits for a transfer that the application has started.
     const transferLeadership =
@@ -375,15 +389,11 @@ export class ReplicaRunner {
   }
 }
 
+function closed(): RaftError {
+  return new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed');
+}
+
 function removed(id: ServerID): RaftError {
   const text = `${id} was removed from the cluster; started again, it would join as a new member`;
   return new RaftError('ERR_REMOVED', text);
-}
-
-function randomName(random: Random): string {
-  const half = (): string =>
-    randomInteger(random, 0, 2 ** 32 - 1)
-      .toString(16)
-      .padStart(8, '0');
-  return half() + half();
 }

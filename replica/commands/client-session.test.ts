@@ -9,7 +9,7 @@ import {
   type SessionEffect,
   type SessionInput,
 } from './client-session.ts';
-import { decodeEntry, type Entry, encodeEntry } from './entry.ts';
+import { decodeEntry, encodeEntry, type SessionEntry } from './entry.ts';
 import { SessionTable } from './session-table.ts';
 
 const commandOf = (text: string): Command => ({ machine: '', data: utf8(text) });
@@ -20,7 +20,7 @@ class Process {
   readonly table: SessionTable;
   readonly outcomes = new Map<Command, CommandOutcome>();
   readonly applied: string[] = [];
-  sent: Entry[] = [];
+  sent: SessionEntry[] = [];
   attempt = 0;
   waitMs: number | null = null;
 
@@ -34,13 +34,14 @@ class Process {
   }
 
   /** What was sent, once. */
-  take(): Entry[] {
+  take(): SessionEntry[] {
     return this.sent.splice(0);
   }
 
   /** The replicas commit an entry. */
-  commit(entry: Entry): void {
+  commit(entry: SessionEntry): void {
     const read = decodeEntry(encodeEntry(entry));
+    if (read.kind === 'tick') throw new Error('expected an entry of a session');
     if (read.kind === 'open') {
       this.table.open(read);
       this.tellSession(read.session);
@@ -76,7 +77,7 @@ function sending(...texts: string[]) {
   return { process, commands };
 }
 
-const numbersOf = (entries: readonly Entry[]) =>
+const numbersOf = (entries: readonly SessionEntry[]) =>
   entries.map((entry) => `${entry.kind} ${entry.kind === 'open' ? '' : entry.number}`);
 
 describe('commands of a session', () => {

@@ -4,14 +4,18 @@ import { type Random, randomInteger } from '../../internal/random.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { cappedBackoffMs } from '../../internal/time/backoff.ts';
 import type { ServerID } from '../../raft/configuration.ts';
+import { LOCKS } from '../locks/lock-command.ts';
+import { randomName } from '../random-name.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
-import type { Entry, Nothing, SessionCommand } from './entry.ts';
+import type { Nothing, SessionCommand, SessionEntry } from './entry.ts';
 import type { Session } from './session-table.ts';
 
 /** A command of a caller. */
 export interface Command {
   readonly machine: string;
   readonly data: Uint8Array;
+  /** See {@link SessionCommand.token}. Default: none. */
+  readonly token?: number | undefined;
 }
 
 /** How a command ended. */
@@ -57,7 +61,7 @@ export type SessionInput =
 /** What a {@link ClientSession} wants to be done, in order. */
 export type SessionEffect =
   /** Brings entries to the leader, in this order. */
-  | { readonly kind: 'send'; readonly attempt: number; readonly entries: readonly Entry[] }
+  | { readonly kind: 'send'; readonly attempt: number; readonly entries: readonly SessionEntry[] }
   /** Sets the timer for `retry`, and replaces an earlier one. */
   | { readonly kind: 'wait'; readonly delayMs: number }
   /** Tells the caller of a command how it ended; once for each command. */
@@ -126,7 +130,7 @@ export class ClientSession {
     this.#machines = machines;
     this.#random = random;
     this.#limits = limits;
-    this.#id = this.#newName();
+    this.#id = randomName(this.#random);
   }
 
   /** Commands whose callers wait. */
@@ -170,7 +174,9 @@ export class ClientSession {
     const pending = { command, isSent: false, isGivenUp: false, refusal: null };
     this.#pending.set(command, pending);
     const { waitingCommands, waitingBytes } = this.#limits;
-    if (this.#unsent.length >= waitingCommands || this.#unsentBytes >= waitingBytes) {
+    const isFull = this.#unsent.length >= waitingCommands || this.#unsentBytes >= waitingBytes;
+    // Locks have a limit of their own: a burst of writes must not refuse a renewal or a release.
+    if (isFull && command.machine !== LOCKS) {
       // Limit: commands that wait to be sent
       const most = `${waitingCommands} waiting commands or ${waitingBytes} bytes of them`;
       const text = `expected at most ${most}, got more`;
@@ -196,7 +202,7 @@ export class ClientSession {
     this.#isBackingOff = false;
     if (this.#state === 'opening') this.#state = 'closed';
     const first = this.#oldest();
-    const entries: Entry[] = [];
+    const entries: SessionEntry[] = [];
     for (let i = 0; i < this.#inFlight.length; i += 1) {
       const pending = this.#inFlight.at(i);
       if (pending !== undefined) entries.push(this.#entryOf(pending, first + i));
@@ -205,7 +211,7 @@ export class ClientSession {
   }
 
   /** Sends `entries`, and new commands as far as there is room for them. */
-  #send(entries: Entry[]): void {
+  #send(entries: SessionEntry[]): void {
     if (this.#isBackingOff) return;
     if (this.#state !== 'open') {
       if (this.#state === 'opening') return;
@@ -249,10 +255,11 @@ export class ClientSession {
    * kind `nothing` is sent with its number: later commands are applied only when that number is
    * used, and a delayed copy of the command is dropped from then on.
    */
-  #entryOf({ command, isGivenUp, refusal }: PendingCommand, number: number): Entry {
+  #entryOf({ command, isGivenUp, refusal }: PendingCommand, number: number): SessionEntry {
     const own = { server: this.#server, session: this.#id, number };
     if (isGivenUp || refusal !== null) return { kind: 'nothing', ...own };
-    return { kind: 'command', ...own, machine: command.machine, data: command.data };
+    const { machine, data, token = null } = command;
+    return { kind: 'command', ...own, machine, data, token };
   }
 
   #backOff(): void {
@@ -339,7 +346,7 @@ export class ClientSession {
       this.#dropOldest();
       if (pending !== undefined) this.#settle(pending, UNKNOWN);
     }
-    this.#id = this.#newName();
+    this.#id = randomName(this.#random);
     this.#state = 'closed';
     this.#attempt += 1;
     this.#send([]);
@@ -359,12 +366,6 @@ export class ClientSession {
     pending.isGivenUp = true;
     this.#pending.delete(pending.command);
     this.#out.push({ kind: 'settle', command: pending.command, outcome });
-  }
-
-  /** 64 random bits. */
-  #newName(): string {
-    const half = (): string => randomInteger(this.#random, 0, 2 ** 32 - 1).toString(16);
-    return half().padStart(8, '0') + half().padStart(8, '0');
   }
 }
 

@@ -4,6 +4,7 @@ import { writeValue } from '../../internal/msgpack/write-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
+import type { Tick } from '../time/cluster-clock.ts';
 
 /**
  * A process that sends commands announces itself. Its session takes the place of the one that the
@@ -29,6 +30,8 @@ export interface SessionCommand {
   /** The name of the state machine. */
   readonly machine: string;
   readonly data: Uint8Array;
+  /** The token of a lock that must be held for the command to be applied; `null` for none. */
+  readonly token: number | null;
 }
 
 /** Takes the number of a command that was given up, so that it can never be applied later. */
@@ -39,8 +42,15 @@ export interface Nothing {
   readonly number: number;
 }
 
+/** Lets time pass. It needs no session, as a second tick of the same number changes nothing. */
+export interface TickEntry extends Tick {
+  readonly kind: 'tick';
+}
+
+/** What a client session writes to the log. */
+export type SessionEntry = OpenSession | SessionCommand | Nothing;
 /** What a replica writes to the log. */
-export type Entry = OpenSession | SessionCommand | Nothing;
+export type Entry = SessionEntry | TickEntry;
 
 /** Every entry begins with this byte, which no other encoder of this package begins with. */
 const MARK = 0xc1;
@@ -56,13 +66,15 @@ const SHORT_ARRAY = 0x9;
 const OPEN = 0;
 const COMMAND = 1;
 const NOTHING = 2;
+const TICK = 3;
 
 function fieldsOf(entry: Entry): unknown[] {
+  if (entry.kind === 'tick') return [TICK, entry.tick, entry.elapsedMs];
   const { server, session } = entry;
   if (entry.kind === 'open') return [OPEN, server, session, entry.replaces, entry.machines];
   const { number } = entry;
   if (entry.kind === 'nothing') return [NOTHING, server, session, number];
-  return [COMMAND, server, session, number, entry.machine, entry.data];
+  return [COMMAND, server, session, number, entry.machine, entry.data, entry.token];
 }
 
 /** The bytes of an entry. */
@@ -84,9 +96,16 @@ function isText(value: unknown): value is string {
   return typeof value === 'string';
 }
 
+function tickOf([, tick, elapsedMs]: readonly unknown[]): TickEntry | null {
+  // Time that went back, or was NaN, would keep every deadline from ending.
+  if (typeof tick !== 'number' || typeof elapsedMs !== 'number' || !(elapsedMs >= 0)) return null;
+  return { kind: 'tick', tick, elapsedMs };
+}
+
 function entryOf(fields: unknown): Entry | null {
   if (!Array.isArray(fields)) return null;
-  const [kind, server, session, third, fourth, data]: unknown[] = fields;
+  const [kind, server, session, third, fourth, data, token]: unknown[] = fields;
+  if (kind === TICK) return tickOf(fields);
   if (!isText(server) || !isText(session)) return null;
   if (kind === OPEN) {
     if (!isText(third) || !Array.isArray(fourth) || !fourth.every(isText)) return null;
@@ -95,7 +114,8 @@ function entryOf(fields: unknown): Entry | null {
   if (typeof third !== 'number') return null;
   if (kind === NOTHING) return { kind: 'nothing', server, session, number: third };
   if (kind !== COMMAND || !isText(fourth) || !(data instanceof Uint8Array)) return null;
-  return { kind: 'command', server, session, number: third, machine: fourth, data };
+  if (token !== null && typeof token !== 'number') return null;
+  return { kind: 'command', server, session, number: third, machine: fourth, data, token };
 }
 
 /**

@@ -16,7 +16,9 @@ function newFSM(machine: StateMachine) {
     machines: { '': machine },
     logger,
     tellClient: (input) => void told.push(input),
+    isHeld: () => false,
     applied: () => undefined,
+    expired: () => {},
     configured: () => {},
     restored: () => {},
   });
@@ -27,7 +29,7 @@ const logOf = (data: Uint8Array, index = 1): Log => {
   const { LogCommand: type } = LogType;
   return { index, term: 1, type, data, extensions: null, appendedAt: ZERO_TIME };
 };
-const own = { server: 'a', session: 'one' };
+const own = { server: 'a', session: 'one', token: null };
 
 async function snapshotOf(fsm: ReplicatedFSM): Promise<Uint8Array> {
   const bytes: number[] = [];

@@ -12,6 +12,13 @@ import {
   type TypedStateMachine,
 } from '../../raft/typed/typed-fsm.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import {
+  type ClockItem,
+  ClusterClock,
+  isTimed,
+  type Tick,
+  type TimedMachine,
+} from '../time/cluster-clock.ts';
 import type { CommandOutcome, SessionInput } from './client-session.ts';
 import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
 import { type Session, SessionTable } from './session-table.ts';
@@ -25,8 +32,12 @@ export interface ReplicatedFSMOptions {
   /** By name; `''` for the main one. */
   readonly machines: Readonly<Record<string, StateMachine>>;
   readonly logger: Logger;
+  /** True while the lock with this token is held. */
+  readonly isHeld: (token: number) => boolean;
   /** A state machine has applied a command. The next one waits for the promise, if there is one. */
   readonly applied: (machine: string, command: Log) => Promise<void> | undefined;
+  /** A tick has removed data that users can read. */
+  readonly expired: () => void;
   /** Learns what happens to the session of this server. */
   readonly tellClient: (input: SessionInput) => void;
   /** Receives every committed configuration. */
@@ -38,6 +49,7 @@ export interface ReplicatedFSMOptions {
 /** The first item of a snapshot. */
 interface SnapshotHeader {
   readonly sessions: readonly [ServerID, Session][];
+  readonly time: ClockItem;
   /** The state machines whose items follow, in this order. */
   readonly machines: readonly string[];
 }
@@ -52,6 +64,9 @@ const format = framesOf(msgpackCodec);
  * the state machine that a replica gives to Raft.
  */
 export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
+  /** The time by which values and leases end. */
+  readonly time = new ClusterClock();
+  readonly #timed: readonly TimedMachine[];
   readonly #options: ReplicatedFSMOptions;
   readonly #machines: ReadonlyMap<string, TypedFSM<unknown, unknown>>;
   readonly #sessions = new SessionTable();
@@ -64,6 +79,13 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
         new TypedFSM(machine, msgpackCodec),
       ]),
     );
+    this.#timed = Object.values<object>(options.machines).filter(isTimed);
+    for (const machine of this.#timed) machine.useTime(this.time);
+  }
+
+  /** True while something waits for time to pass. */
+  get hasDeadlines(): boolean {
+    return this.#timed.some((machine) => machine.hasDeadlines);
   }
 
   /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` for what cannot be encoded. */
@@ -86,6 +108,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
       return;
     }
     const entry = decodeEntry(log.data);
+    if (entry.kind === 'tick') return this.#tick(entry, log);
     const isOwn = entry.server === this.#options.server;
     if (entry.kind === 'open') {
       this.#sessions.open(entry);
@@ -105,7 +128,8 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
 
   async snapshot(): Promise<FSMSnapshot> {
     const names = [...this.#machines.keys()];
-    const header: SnapshotHeader = { sessions: this.#sessions.entries(), machines: names };
+    const [sessions, time] = [this.#sessions.entries(), this.time.snapshot()];
+    const header: SnapshotHeader = { sessions, time, machines: names };
     const parts: SnapshotItems<unknown>[] = [];
     const release = (): void => {
       for (const part of parts.splice(0)) part.release?.();
@@ -121,7 +145,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     const items = new ItemReader(format.read(reader));
-    const { sessions, machines } = await items.header();
+    const { sessions, time, machines } = await items.header();
     const unknown = machines.find((name) => !this.#machines.has(name));
     if (unknown !== undefined) throw missingMachine(unknown);
     const others = [...this.#machines.keys()].filter((name) => !machines.includes(name));
@@ -131,6 +155,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
       await restoreItems(machine, items.of(place, parse));
       await items.skip(place);
     }
+    this.time.restore(time);
     this.#sessions.replace(sessions);
     this.#tellSession(null);
     // An entry that was to open a session may be among those that the snapshot replaces.
@@ -138,15 +163,27 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     this.#options.restored(sessions.map(([server]) => server));
   }
 
+  #tick(tick: Tick, log: Log): void {
+    const fromMs = this.time.timeMs;
+    if (!this.time.apply(tick)) return;
+    for (const machine of this.#timed) if (machine.expire(fromMs, log)) this.#options.expired();
+  }
+
+  /** Why a command that has its turn is not applied; `null` if it is. */
+  #validate({ machine, token }: SessionCommand): RaftError | null {
+    const behind = this.#sessions.serverWithout(machine);
+    if (behind !== null) {
+      const text = `${behind} does not have the state machine ${JSON.stringify(machine)} yet`;
+      return new RaftError('ERR_UNKNOWN_MACHINE', `${text}: update or remove it`);
+    }
+    if (token === null || this.#options.isHeld(token)) return null;
+    return new RaftError('ERR_LOCK_LOST', `the lock with the token ${token} is no longer held`);
+  }
+
   #applyCommand(entry: SessionCommand, log: Log): MaybePromise<void> {
     const { machine: name, data } = entry;
-    const behind = this.#sessions.serverWithout(name);
-    if (behind !== null) {
-      const text = `${behind} does not have the state machine ${JSON.stringify(name)} yet`;
-      const error = new RaftError('ERR_UNKNOWN_MACHINE', `${text}: update or remove it`);
-      this.#accepted(entry, { kind: 'not-applied', error });
-      return;
-    }
+    const error = this.#validate(entry);
+    if (error !== null) return this.#accepted(entry, { kind: 'not-applied', error });
     const command = { ...log, data };
     const applied = (response: unknown): MaybePromise<void> => {
       const tell = (): void => this.#accepted(entry, { kind: 'applied', response });
@@ -207,10 +244,10 @@ class ItemReader {
 
   async header(): Promise<SnapshotHeader> {
     const { value } = await this.#items.next();
-    const { sessions, machines }: Partial<SnapshotHeader> = Object(value);
-    if (!Array.isArray(sessions) || !Array.isArray(machines)) throw malformedSnapshot();
+    const { sessions, time, machines }: Partial<SnapshotHeader> = Object(value);
+    if (!Array.isArray(sessions) || !Array.isArray(machines) || !time) throw malformedSnapshot();
     await this.#advance();
-    return { sessions, machines };
+    return { sessions, time, machines };
   }
 
   /** The items of the state machine at `place`. */

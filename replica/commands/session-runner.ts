@@ -14,7 +14,7 @@ import type {
   SessionEffect,
   SessionInput,
 } from './client-session.ts';
-import { type Entry, encodeEntry } from './entry.ts';
+import { encodeEntry, type SessionEntry } from './entry.ts';
 
 /** A command that the leader refuses for good. */
 export interface Rejection {
@@ -56,7 +56,7 @@ export class SessionRunner {
   readonly #callers = new Map<Command, Caller>();
   #timer: TimerHandle | null = null;
   /** Entries of this tick, which are sent together. */
-  #batch: Entry[] = [];
+  #batch: SessionEntry[] = [];
   #batchAttempt = 0;
   /** Why the last attempt failed. */
   #lastFailure: Error | null = null;
@@ -130,7 +130,7 @@ export class SessionRunner {
     }
   }
 
-  #send(attempt: number, entries: readonly Entry[]): void {
+  #send(attempt: number, entries: readonly SessionEntry[]): void {
     if (this.#batch.length === 0) runMicrotask(() => this.#flush());
     // What an earlier attempt has not sent is in this one.
     if (attempt !== this.#batchAttempt) this.#batch = [];

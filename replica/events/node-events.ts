@@ -13,9 +13,8 @@ import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { StateMachine } from '../commands/replicated-fsm.ts';
-import { LOCKS } from '../locks/lock-table.ts';
+import { LOCKS } from '../locks/lock-command.ts';
 import { repeat } from '../repeat.ts';
-import { isTimed } from '../time/ticker.ts';
 import {
   ReplicaEventHub,
   type ReplicaEvents,
@@ -107,7 +106,7 @@ export class NodeEvents {
    * this call, so they are compared later, when the applied index has moved on.
    */
   restored(): void {
-    this.#changed();
+    this.changed();
     const raft = this.#raft;
     if (raft === null || this.#members === null) return;
     const next = raft.untilApplied(raft.appliedIndex() + 1).error();
@@ -123,14 +122,13 @@ export class NodeEvents {
    * Listeners get no later command, or they could store it without the one before.
    */
   applied(name: string, { index, data }: Log): Promise<void> | undefined {
-    this.#changed();
+    if (name === LOCKS) return undefined;
+    this.changed();
     const machine = this.#machines[name];
     if (!this.#hub.has('apply') || data === null || machine === undefined) return undefined;
     if (this.#closing.aborted) return undefined;
     const value = msgpackCodec.decode(data);
     const command = machine.parseCommand?.(value) ?? value;
-    // Commands of the replicas themselves.
-    if (name === LOCKS || (isTimed(machine) && 'tick' in Object(command))) return undefined;
     const stored = this.#store({ index, machine: name, command });
     // No Promise.race with a promise for the closing: that promise would keep every race, and so
     // every command, in memory until the replica closes.
@@ -200,7 +198,7 @@ export class NodeEvents {
   }
 
   /** Many commands are applied in one turn of the loop, and are one change for the listeners. */
-  #changed(): void {
+  changed(): void {
     if (this.#isUpdatePlanned || !this.#hub.has('updated')) return;
     this.#isUpdatePlanned = true;
     this.#clock.afterIO(() => {

@@ -1,163 +1,267 @@
+import type { ServerID } from '../../raft/configuration.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
-import { type ClockItem, ClusterClock, type Tick } from '../time/cluster-clock.ts';
-import type { TimedMachine } from '../time/ticker.ts';
+import { type ClockItem, ClusterClock, TIMED, type TimedMachine } from '../time/cluster-clock.ts';
+import { nextNumber } from '../time/rising-number.ts';
+import { DoneJobs } from './done-jobs.ts';
+import {
+  type LockCommand,
+  type LockMode,
+  parseLockCommand,
+  type RecordCommand,
+  type RequestCommand,
+} from './lock-command.ts';
 
-/** The name of the state machine that has the locks. */
-export const LOCKS = 'quorate/locks';
-
-/** A change of a {@link LockTable}. Times are in milliseconds. */
-export type LockCommand =
-  /**
-   * Gives the token of the lock, `null` if somebody has it, or `'done'` if its job was finished.
-   * `cluster` is the ID of the cluster.
-   */
-  | { readonly acquire: string; readonly ttlMs: number; readonly cluster: string }
-  /** True if the lock still has this token, and goes on. */
-  | { readonly renew: string; readonly token: number; readonly ttlMs: number }
-  | { readonly release: string; readonly token: number }
-  /** Remembers for so long that the job is done. `time` is for {@link LockTable.jobTime}. */
-  | {
-      readonly finish: string;
-      readonly token: number;
-      readonly keepMs: number;
-      readonly time: Tick;
-    }
-  | Tick;
-
-interface HeldLock {
-  readonly token: number;
-  readonly endsMs: number;
+/** A request for a lock, waiting or granted. */
+export interface TableRequest {
+  readonly id: string;
+  readonly name: string;
+  readonly mode: LockMode;
+  readonly lease: string;
+  /** `null` while it waits. */
+  token: number | null;
 }
 
-/** An item of a snapshot: what belongs to the whole table, a lock, or a job that is done. */
+/** Keeps the requests of one process alive. */
+interface Lease {
+  readonly server: ServerID;
+  readonly ttlMs: number;
+  endsMs: number;
+  readonly requests: Set<TableRequest>;
+}
+
+/** The requests for one name, in the order of the log. */
+interface Queue {
+  readonly held: Set<TableRequest>;
+  readonly waiting: Set<TableRequest>;
+}
+
+/** An item of a snapshot. */
 type LockItem =
-  | (ClockItem & {
-      readonly cluster: string;
-      readonly tokenBase: number;
-      readonly jobTime: ClockItem;
-    })
-  | (HeldLock & { readonly name: string })
-  | { readonly done: string; readonly endsMs: number };
+  | { readonly kind: 'table'; readonly lastToken: number; readonly jobTime: ClockItem }
+  | ({ readonly kind: 'lease'; readonly id: string } & Omit<Lease, 'requests'>)
+  | ({ readonly kind: 'request' } & TableRequest)
+  | { readonly kind: 'job'; readonly name: string; readonly endsMs: number };
 
-/** More than the index of any entry. */
-const MAX_ENTRIES = 2 ** 32;
+/**
+ * The replicated state of the locks: a queue for each name, and the leases that keep the requests
+ * alive. The entry that frees a lock also grants it to the next request.
+ */
+export class LockTable implements TypedStateMachine<LockCommand, boolean, LockItem>, TimedMachine {
+  readonly [TIMED] = true;
+  readonly jobs = new DoneJobs();
+  /** Called after an entry, with each request that it has granted or removed. */
+  onChange: (id: string) => void = () => {};
+  #time = new ClusterClock();
+  readonly #leases = new Map<string, Lease>();
+  /** In the order of the log. */
+  readonly #requests = new Map<string, TableRequest>();
+  readonly #queues = new Map<string, Queue>();
+  readonly #holders = new Map<number, TableRequest>();
+  #lastToken = 0;
+  #changed: string[] = [];
 
-/** Locks that end by themselves, and jobs that are done. */
-export class LockTable implements TypedStateMachine<LockCommand, unknown, LockItem>, TimedMachine {
-  readonly time = new ClusterClock();
-  /**
-   * The time by which finished jobs are forgotten. It is counted from one finished job to the next,
-   * so that nothing has to be written in between.
-   */
-  readonly jobTime = new ClusterClock(Number.POSITIVE_INFINITY);
-  readonly #locks = new Map<string, HeldLock>();
-  /** Locks whose job is done, and when that may be forgotten. */
-  readonly #done = new Map<string, number>();
-  /** The cluster that gave the last token. */
-  #cluster = '';
-  /** All its tokens are above this. */
-  #tokenBase = 0;
-  /** Callers that wait for a lock to be free, by its name. */
-  readonly #waiting = new Map<string, Set<() => void>>();
-
-  /** True while somebody has a lock. */
   get hasDeadlines(): boolean {
-    return this.#locks.size > 0;
+    return this.#leases.size > 0;
   }
 
-  /** Calls `run` once when the lock is free, at once if it is. Returns how to stop waiting. */
-  whenFree(name: string, run: () => void): () => void {
-    if (!this.#locks.has(name)) {
-      run();
-      return () => {};
+  useTime(time: ClusterClock): void {
+    this.#time = time;
+  }
+
+  /** The token of a request; `null` while it waits, `undefined` if the table does not have it. */
+  tokenOf(id: string): number | null | undefined {
+    return this.#requests.get(id)?.token;
+  }
+
+  /** True while the lock with this token is held. */
+  isHeld(token: number): boolean {
+    return this.#holders.has(token);
+  }
+
+  /** True if the job of this lock is recorded, and no longer runs. */
+  isDone(name: string): boolean {
+    return this.jobs.has(name) && !this.#queues.has(name);
+  }
+
+  hasLease(lease: string): boolean {
+    return this.#leases.has(lease);
+  }
+
+  /** The names of the requests of a lease. */
+  requestsOf(lease: string): string[] {
+    return Array.from(this.#leases.get(lease)?.requests ?? [], ({ id }) => id);
+  }
+
+  /** All requests in the order of the log, each with the server that made it. */
+  list(): (TableRequest & { readonly server: ServerID })[] {
+    return Array.from(this.#requests.values(), (request) => {
+      return { ...request, server: this.#leases.get(request.lease)?.server ?? '' };
+    });
+  }
+
+  parseCommand(value: unknown): LockCommand {
+    return parseLockCommand(value);
+  }
+
+  apply(command: LockCommand, log: Log): boolean {
+    const response = this.#change(command, log);
+    this.#tellChanges();
+    return response;
+  }
+
+  /**
+   * Ends the leases that were not renewed, and the empty ones. An empty lease lasts until this
+   * tick, because more requests may have been sent for it before it became empty.
+   */
+  expire(_fromMs: number, log: Log): false {
+    const ended: TableRequest[] = [];
+    for (const [id, { endsMs, requests }] of this.#leases) {
+      if (requests.size > 0 && endsMs > this.#time.timeMs) continue;
+      this.#leases.delete(id);
+      for (const request of requests) ended.push(request);
     }
-    const waiting = this.#waiting.get(name) ?? new Set();
-    this.#waiting.set(name, waiting.add(run));
-    return () => void waiting.delete(run);
-  }
-
-  apply(command: LockCommand, { index }: Pick<Log, 'index'>): unknown {
-    if ('acquire' in command) return this.#acquire(command, index);
-    if ('tick' in command) return this.#tick(command);
-    if ('finish' in command) return this.#finish(command);
-    const name = 'renew' in command ? command.renew : command.release;
-    const isHeld = this.#locks.get(name)?.token === command.token;
-    if (isHeld && 'renew' in command) this.#hold(name, command.token, command.ttlMs);
-    else if (isHeld) this.#free(name);
-    return isHeld;
+    this.#drop(ended, log);
+    this.#tellChanges();
+    return false;
   }
 
   snapshot(): LockItem[] {
-    const whole = {
-      ...this.time.snapshot(),
-      cluster: this.#cluster,
-      tokenBase: this.#tokenBase,
-      jobTime: this.jobTime.snapshot(),
-    };
-    const locks = Array.from(this.#locks, ([name, lock]) => ({ name, ...lock }));
-    return [whole, ...locks, ...Array.from(this.#done, ([done, endsMs]) => ({ done, endsMs }))];
+    const jobTime = this.jobs.time.snapshot();
+    const items: LockItem[] = [{ kind: 'table', lastToken: this.#lastToken, jobTime }];
+    for (const [id, { server, ttlMs, endsMs }] of this.#leases) {
+      items.push({ kind: 'lease', id, server, ttlMs, endsMs });
+    }
+    for (const request of this.#requests.values()) items.push({ kind: 'request', ...request });
+    for (const [name, endsMs] of this.jobs.entries()) items.push({ kind: 'job', name, endsMs });
+    return items;
   }
 
+  /** Replaces the table in one step: this process reads it while a snapshot arrives. */
   async restore(items: AsyncIterable<LockItem>): Promise<void> {
-    const names = [...this.#locks.keys()];
-    this.#locks.clear();
-    this.#done.clear();
-    for await (const item of items) {
-      if ('done' in item) this.#done.set(item.done, item.endsMs);
-      else if ('name' in item) {
-        this.#locks.set(item.name, { token: item.token, endsMs: item.endsMs });
-      } else {
-        this.time.restore(item);
-        this.jobTime.restore(item.jobTime);
-        this.#cluster = item.cluster;
-        this.#tokenBase = item.tokenBase;
+    const all: LockItem[] = [];
+    for await (const item of items) all.push(item);
+    const parts = [this.#leases, this.#requests, this.#queues, this.#holders, this.jobs];
+    for (const part of parts) part.clear();
+    for (const item of all) this.#restoreItem(item);
+  }
+
+  #restoreItem(item: LockItem): void {
+    if (item.kind === 'job') this.jobs.set(item.name, item.endsMs);
+    else if (item.kind === 'request') {
+      const { id, name, mode, lease, token } = item;
+      this.#add({ id, name, mode, lease, token });
+    } else if (item.kind === 'lease') {
+      const { id, server, ttlMs, endsMs } = item;
+      this.#leases.set(id, { server, ttlMs, endsMs, requests: new Set() });
+    } else {
+      this.#lastToken = item.lastToken;
+      this.jobs.time.restore(item.jobTime);
+    }
+  }
+
+  #change(command: LockCommand, log: Log): boolean {
+    switch (command.kind) {
+      case 'request':
+        return this.#request(command, log);
+      case 'record':
+        return this.#record(command, log);
+      case 'drop': {
+        const request = this.#requests.get(command.id);
+        if (request !== undefined) this.#drop([request], log);
+        return true;
+      }
+      case 'renew': {
+        const lease = this.#leases.get(command.lease);
+        if (lease !== undefined) lease.endsMs = this.#time.endOf(lease.ttlMs);
+        return true;
       }
     }
-    for (const name of names) if (!this.#locks.has(name)) this.#wake(name);
   }
 
-  #acquire(
-    { acquire: name, ttlMs, cluster }: Extract<LockCommand, { acquire: string }>,
-    index: number,
-  ): number | 'done' | null {
-    if (this.#done.has(name)) return 'done';
-    if (this.#locks.has(name)) return null;
-    // This state may be that of a backup, and the log of its new cluster shorter.
-    if (this.#cluster !== '' && this.#cluster !== cluster) this.#tokenBase += MAX_ENTRIES;
-    this.#cluster = cluster;
-    const token = this.#tokenBase + index;
-    this.#hold(name, token, ttlMs);
-    return token;
-  }
-
-  #finish(command: Extract<LockCommand, { finish: string }>): boolean {
-    const { finish: name, token, keepMs, time } = command;
-    if (this.#locks.get(name)?.token !== token) return false;
-    this.jobTime.apply(time);
-    const nowMs = this.jobTime.timeMs;
-    for (const [old, endsMs] of this.#done) if (endsMs <= nowMs) this.#done.delete(old);
-    this.#done.set(name, nowMs + keepMs);
+  /**
+   * A request does not renew its lease. A process that sends requests but no longer applies the log
+   * never sees its grant, and would block the queue for ever.
+   */
+  #request({ id, name, mode, ifAvailable, lease, opens }: RequestCommand, log: Log): boolean {
+    if (opens !== null && !this.#leases.has(lease)) {
+      const endsMs = this.#time.endOf(opens.ttlMs);
+      this.#leases.set(lease, { ...opens, endsMs, requests: new Set() });
+    }
+    if (!this.#leases.has(lease) || this.#requests.has(id)) return true;
+    const queue = this.#queues.get(name);
+    const isFree = queue === undefined || (queue.waiting.size === 0 && admits(queue, mode));
+    if (ifAvailable && !isFree) return false;
+    this.#add({ id, name, mode, lease, token: null });
+    this.#serve(name, log);
     return true;
   }
 
-  #hold(name: string, token: number, ttlMs: number): void {
-    this.#locks.set(name, { token, endsMs: this.time.endOf(ttlMs) });
+  #record(command: RecordCommand, log: Log): boolean {
+    const request = this.#holders.get(command.token);
+    if (request === undefined) return false;
+    this.jobs.record(request.name, command);
+    if (command.releases) this.#drop([request], log);
+    return true;
   }
 
-  #tick(tick: Tick): void {
-    this.time.apply(tick);
-    for (const [name, { endsMs }] of this.#locks) if (endsMs <= this.time.timeMs) this.#free(name);
+  /** Removes all before it grants, so that none of them gets a lock on its way out. */
+  #drop(requests: readonly TableRequest[], log: Log): void {
+    for (const request of requests) this.#remove(request);
+    for (const { name } of requests) this.#serve(name, log);
   }
 
-  #free(name: string): void {
-    this.#locks.delete(name);
-    this.#wake(name);
+  /** Grants a lock to the first of its queue as far as possible; or ends them, if its job is done. */
+  #serve(name: string, log: Log): void {
+    const queue = this.#queues.get(name);
+    if (queue === undefined) return;
+    for (const request of queue.waiting) {
+      if (!admits(queue, request.mode)) return;
+      if (this.jobs.has(name)) this.#remove(request);
+      else this.#grant(queue, request, log);
+    }
   }
 
-  #wake(name: string): void {
-    const waiting = this.#waiting.get(name) ?? [];
-    this.#waiting.delete(name);
-    for (const run of waiting) run();
+  #grant(queue: Queue, request: TableRequest, log: Log): void {
+    this.#lastToken = nextNumber(this.#lastToken, log);
+    request.token = this.#lastToken;
+    queue.waiting.delete(request);
+    queue.held.add(request);
+    this.#holders.set(request.token, request);
+    this.#changed.push(request.id);
   }
+
+  #add(request: TableRequest): void {
+    const { id, name, lease, token } = request;
+    const queue = this.#queues.get(name) ?? { held: new Set(), waiting: new Set() };
+    this.#queues.set(name, queue);
+    this.#requests.set(id, request);
+    this.#leases.get(lease)?.requests.add(request);
+    (token === null ? queue.waiting : queue.held).add(request);
+    if (token !== null) this.#holders.set(token, request);
+  }
+
+  #remove(request: TableRequest): void {
+    const { id, name, lease, token } = request;
+    const queue = this.#queues.get(name);
+    queue?.held.delete(request);
+    queue?.waiting.delete(request);
+    if (queue?.held.size === 0 && queue.waiting.size === 0) this.#queues.delete(name);
+    this.#requests.delete(id);
+    this.#leases.get(lease)?.requests.delete(request);
+    if (token !== null) this.#holders.delete(token);
+    this.#changed.push(id);
+  }
+
+  #tellChanges(): void {
+    const changed = this.#changed;
+    this.#changed = [];
+    for (const id of changed) this.onChange(id);
+  }
+}
+
+/** True if the holders of a lock leave room for one more in this mode. */
+function admits({ held }: Queue, mode: LockMode): boolean {
+  const [first] = held;
+  return first === undefined || (first.mode === 'shared' && mode === 'shared');
 }

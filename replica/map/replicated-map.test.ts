@@ -1,27 +1,33 @@
 import { describe, expect, it } from 'vitest';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { LogType } from '../../raft/ports/log.ts';
-import { MAX_TICK_MS } from '../time/cluster-clock.ts';
+import { ClusterClock, MAX_TICK_MS } from '../time/cluster-clock.ts';
 import type { MapChange, WatchOptions } from './map-history.ts';
 import { type MapCommand, type ReplicatedMap, replicatedMap } from './replicated-map.ts';
 
 /** A map on one replica, and the log that it applies. */
 class Fixture {
   readonly map: ReplicatedMap<string, unknown> = replicatedMap();
+  readonly time = new ClusterClock();
   #index: number;
   readonly #startSeconds: number;
 
   constructor(index = 0, startSeconds = 0) {
+    this.map.useTime(this.time);
     this.#index = index;
     this.#startSeconds = startSeconds;
   }
 
-  apply(command: MapCommand<string, unknown> | { tick: number; elapsedMs: number }): unknown {
+  apply(command: MapCommand<string, unknown>): unknown {
+    return this.map.apply(this.map.parseCommand(command), this.#log());
+  }
+
+  #log() {
     this.#index += 1;
     const data = new Uint8Array(10);
     const appendedAt = new Timestamp(this.#startSeconds + this.#index, 0);
     const entry = { index: this.#index, term: 1, type: LogType.LogCommand, extensions: null };
-    return this.map.apply(this.map.parseCommand(command), { ...entry, data, appendedAt });
+    return { ...entry, data, appendedAt };
   }
 
   set(...keys: string[]): void {
@@ -32,7 +38,9 @@ class Fixture {
   pass(ms: number): void {
     for (let left = ms; left > 0; left -= MAX_TICK_MS) {
       const elapsedMs = Math.min(left, MAX_TICK_MS);
-      this.apply({ tick: this.map.time.nextTick, elapsedMs });
+      const fromMs = this.time.timeMs;
+      this.time.apply({ tick: this.time.nextTick, elapsedMs });
+      this.map.expire(fromMs, this.#log());
     }
   }
 }
@@ -86,6 +94,7 @@ describe('time to live', () => {
     fixture.set('c');
     fixture.pass(900);
     const copy = await copyOf(fixture.map);
+    copy.time.restore(fixture.time.snapshot());
     for (const { map } of [fixture, copy]) expect([...map.keys()]).toEqual(['a', 'b', 'c']);
     for (const one of [fixture, copy]) {
       one.pass(1100);

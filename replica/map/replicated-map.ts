@@ -5,7 +5,7 @@ import type { SnapshotItems, TypedStateMachine } from '../../raft/typed/typed-fs
 import { newCowMap } from '../../snapshot/cow-map.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ReplicaLimits } from '../replica-limits.ts';
-import { type ClockItem, ClusterClock, type Tick } from '../time/cluster-clock.ts';
+import { ClusterClock, TIMED } from '../time/cluster-clock.ts';
 import { Deadlines } from './deadlines.ts';
 import { type MapChange, MapHistory, type WatchOptions } from './map-history.ts';
 
@@ -34,7 +34,7 @@ export type MapCommand<K, V> =
 
 /** An item of a snapshot: what belongs to the whole map, an entry, or when one ends. */
 type MapItem<K, V> =
-  | { readonly clock: ClockItem; readonly position: string }
+  | { readonly position: string }
   | [K, V]
   | { readonly key: K; readonly endsMs: number };
 
@@ -44,10 +44,11 @@ type MapItem<K, V> =
  * values in place. Made by {@link replicatedMap}.
  */
 export class ReplicatedMap<K extends string | number, V>
-  implements TypedStateMachine<MapCommand<K, V> | Tick, unknown, MapItem<K, V>>
+  implements TypedStateMachine<MapCommand<K, V>, unknown, MapItem<K, V>>
 {
-  /** @internal With `hasDeadlines`, this makes the map a `TimedMachine`. */
-  readonly time = new ClusterClock();
+  /** @internal */
+  readonly [TIMED] = true;
+  #time = new ClusterClock();
   #entries = newCowMap<K, V>();
   #deadlines = new Deadlines<K>();
   readonly #history = new MapHistory<K, V>('', () => this.#entries);
@@ -101,17 +102,8 @@ export class ReplicatedMap<K extends string | number, V>
   }
 
   /** Called by the replica: makes a change, and returns the value that the key had. */
-  apply(command: MapCommand<K, V> | Tick, log: Log): V | undefined | RaftError {
+  apply(command: MapCommand<K, V>, log: Log): V | undefined | RaftError {
     const bytes = log.data?.length ?? 0;
-    if ('tick' in command) {
-      const beforeMs = this.time.timeMs;
-      this.time.apply(command);
-      for (const [place, key] of this.#deadlines.take(beforeMs, this.time.timeMs).entries()) {
-        this.#entries.delete(key);
-        this.#history.add({ kind: 'delete', key, position: positionOf(log, place) }, 0);
-      }
-      return undefined;
-    }
     const key = 'set' in command ? command.set[0] : command.delete;
     const before = this.#entries.get(key);
     if ('expected' in command && !isSame(before, command.expected)) {
@@ -124,7 +116,7 @@ export class ReplicatedMap<K extends string | number, V>
       const { set, ttl } = command;
       const [, value] = set;
       this.#entries.set(key, value);
-      if (ttl !== undefined) this.#deadlines.set(key, this.time.endOf(ttl));
+      if (ttl !== undefined) this.#deadlines.set(key, this.#time.endOf(ttl));
       this.#history.add({ kind: 'set', key, value, position }, bytes);
     } else if (this.#entries.delete(key)) {
       this.#history.add({ kind: 'delete', key, position }, bytes);
@@ -133,10 +125,9 @@ export class ReplicatedMap<K extends string | number, V>
   }
 
   /** Called by the replica: refuses what is no change, before it is written. */
-  parseCommand(value: unknown): MapCommand<K, V> | Tick {
+  parseCommand(value: unknown): MapCommand<K, V> {
     const fields: { readonly [name: string]: unknown } = Object(value);
-    const { set, delete: deleted, ttl, tick, elapsedMs } = fields;
-    if (typeof tick === 'number' && typeof elapsedMs === 'number') return { tick, elapsedMs };
+    const { set, delete: deleted, ttl } = fields;
     const key: unknown = Array.isArray(set) && set.length === 2 ? set[0] : deleted;
     const isKey = typeof key === 'string' || typeof key === 'number';
     const isTime = ttl === undefined || (typeof ttl === 'number' && ttl > 0 && set !== undefined);
@@ -149,7 +140,7 @@ export class ReplicatedMap<K extends string | number, V>
 
   /** Called by the replica: the state as it is now. */
   snapshot(): SnapshotItems<MapItem<K, V>> {
-    const whole = { clock: this.time.snapshot(), position: this.#history.position };
+    const whole = { position: this.#history.position };
     const entries = this.#entries.snapshot();
     const deadlines = this.#deadlines.snapshot();
     return {
@@ -170,7 +161,6 @@ export class ReplicatedMap<K extends string | number, V>
     const entries = newCowMap<K, V>();
     const deadlines = new Deadlines<K>();
     let whole: Extract<MapItem<K, V>, { position: string }> = {
-      clock: { timeMs: 0, ticks: 0 },
       position: '',
     };
     for await (const item of items) {
@@ -180,8 +170,22 @@ export class ReplicatedMap<K extends string | number, V>
     }
     this.#entries = entries;
     this.#deadlines = deadlines;
-    this.time.restore(whole.clock);
     this.#history.reset(whole.position);
+  }
+
+  /** @internal */
+  useTime(time: ClusterClock): void {
+    this.#time = time;
+  }
+
+  /** @internal */
+  expire(fromMs: number, log: Log): boolean {
+    const keys = this.#deadlines.take(fromMs, this.#time.timeMs);
+    for (const [place, key] of keys.entries()) {
+      this.#entries.delete(key);
+      this.#history.add({ kind: 'delete', key, position: positionOf(log, place) }, 0);
+    }
+    return keys.length > 0;
   }
 
   /** @internal */

@@ -1,3 +1,5 @@
+import type { Log } from '../../raft/ports/log.ts';
+
 /** How much time one tick usually may add, in milliseconds. */
 export const MAX_TICK_MS = 500;
 
@@ -8,17 +10,38 @@ export interface Tick {
   readonly elapsedMs: number;
 }
 
-/** An item of a snapshot. */
+/** A {@link ClusterClock} in a snapshot. */
 export interface ClockItem {
   readonly timeMs: number;
   readonly ticks: number;
 }
 
+/** A built-in state machine in which things end by themselves. */
+export interface TimedMachine {
+  /** Called once, before the first command. */
+  useTime(time: ClusterClock): void;
+  /** True while there is something that will end. Otherwise the leader writes no ticks. */
+  readonly hasDeadlines: boolean;
+  /**
+   * The tick in `log` has moved the time on from `fromMs`: removes what has ended.
+   *
+   * @returns true if listeners of "updated" have to read the data again
+   */
+  expire(fromMs: number, log: Log): boolean;
+}
+
+/** Marks the built-in machines that are a {@link TimedMachine}. No user's machine has this key. */
+export const TIMED = Symbol('timed');
+
+/** True for a state machine that needs the time. */
+export function isTimed(machine: object): machine is TimedMachine {
+  return TIMED in machine;
+}
+
 /**
- * Time in a state machine, for what ends by itself. It is what the leaders have counted, one after
- * the other: it depends on no time of day, and stands still without a leader. Each tick begins when
- * the one before was applied, so the sum is never more than has really passed, and nothing ends
- * early.
+ * The time of the replicated state: the sum of the ticks that leaders have written. It depends on
+ * no time of day, and stands still without a leader. A leader starts to measure a tick when it has
+ * applied the one before, so the sum is never more than has really passed, and nothing ends early.
  */
 export class ClusterClock {
   readonly #maxTickMs: number;
@@ -43,14 +66,17 @@ export class ClusterClock {
   }
 
   /**
-   * When something ends that begins now and lasts `ttlMs`. The next tick may count time from before
-   * now: so it gets that much more.
+   * When something ends that begins now and lasts `ttlMs`. The leader began to measure the next
+   * tick before now, so that tick does not count.
    */
   endOf(ttlMs: number): number {
     return this.#timeMs + ttlMs + this.#maxTickMs;
   }
 
-  /** Counts a tick. False for one that was counted before: two leaders may count the same time. */
+  /**
+   * Counts a tick. False if its number is taken: an old and a new leader have then both measured
+   * the same time.
+   */
   apply({ tick, elapsedMs }: Tick): boolean {
     if (tick !== this.nextTick) return false;
     this.#ticks = tick;

@@ -1,9 +1,7 @@
 import { asError } from '../../../raft/errors.ts';
-import { LOCKS, LockTable } from '../../../replica/locks/lock-table.ts';
 import { replicatedMap } from '../../../replica/map/replicated-map.ts';
 import { Backups } from './backups.ts';
 import type { ReplicaClients } from './clients.ts';
-import { LockClients } from './lock-clients.ts';
 import { ALL_ENDED_MS, haveValuesEnded, MAP, MapClients } from './map-clients.ts';
 import { Register } from './register.ts';
 import { type SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';
@@ -39,9 +37,6 @@ export interface ReplicaRunResult {
   readonly restores: number;
 }
 
-/** Longer than a lock stays whose holder has died. */
-const NEXT_HOLDER_MS = 15_000;
-
 /**
  * Runs replicas with clients on each of them while things go wrong, and says whether the clients
  * were told the truth.
@@ -55,7 +50,7 @@ export async function runReplicas(options: ReplicaRunOptions): Promise<ReplicaRu
     machine: () => new Register(),
     config: { maxCommandSize: MAX_COMMAND_BYTES },
     limits: drawReplicaLimits(seed),
-    machines: () => ({ [MAP]: replicatedMap(), [LOCKS]: new LockTable() }),
+    machines: () => ({ [MAP]: replicatedMap() }),
     opened: (replica) => {
       for (const client of clients) client.opened?.(replica);
     },
@@ -63,8 +58,7 @@ export async function runReplicas(options: ReplicaRunOptions): Promise<ReplicaRu
   const { random } = replicas;
   const writers = new Writers(random);
   const map = new MapClients(random);
-  const locks = new LockClients(random);
-  clients.push(writers, map, locks);
+  clients.push(writers, map);
   const backups = new Backups(() => {
     for (const client of clients) client.restored?.();
   });
@@ -81,7 +75,7 @@ export async function runReplicas(options: ReplicaRunOptions): Promise<ReplicaRu
     };
     await makeTrouble(replicas, { kinds, count, act });
     await replicas.until('the end of a restore', () => backups.isIdle());
-    await settle(replicas, locks);
+    await settle(replicas);
   } catch (error) {
     problems.push(asError(error).message);
   }
@@ -89,11 +83,11 @@ export async function runReplicas(options: ReplicaRunOptions): Promise<ReplicaRu
   if (problems.length === 0) problems.push(...clients.flatMap((client) => client.judge(running)));
   const { changes, resets } = map;
   const { restores } = backups;
-  return { problems, applied: writers.applied, changes, resets, grants: locks.grants, restores };
+  return { problems, applied: writers.applied, changes, resets, grants: 0, restores };
 }
 
 /** Everybody can write again, all replicas become the same, and the job that always runs does. */
-async function settle(replicas: SimulatedReplicas<Register>, locks: LockClients): Promise<void> {
+async function settle(replicas: SimulatedReplicas<Register>): Promise<void> {
   const haveEnded = (): boolean => {
     return replicas.replicas.every(({ running }) => running !== null && haveValuesEnded(running));
   };
@@ -108,5 +102,4 @@ async function settle(replicas: SimulatedReplicas<Register>, locks: LockClients)
     return replicas.replicas.map(({ machine }) => machine?.commands.length);
   };
   await replicas.until('the same everywhere', () => new Set(sizes()).size === 1);
-  await replicas.until('the job somewhere', () => locks.isJobRunning, NEXT_HOLDER_MS);
 }

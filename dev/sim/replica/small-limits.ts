@@ -9,6 +9,7 @@ const ranges: Ranges<keyof ReplicaLimits> = {
   inFlightBytes: [1, 200],
   waitingCommands: [1, 8],
   waitingBytes: [1, 200],
+  lockRequests: [2, 12],
   // Each of the other replicas needs one.
   connections: [6, 12],
   incompleteBytes: [1, 1000],

@@ -1,0 +1,123 @@
+import { describe, readOptions, throwInvalid } from '../../internal/checks.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
+import type { MaybePromise } from '../../raft/ports/log.ts';
+import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
+import type { Lock, ReleasableLock } from './lock.ts';
+import { callOf, RESERVED, readOnceOptions } from './lock-options.ts';
+import { type HoldCall, type LockRunner, type LockRunnerOptions, lost } from './lock-runner.ts';
+
+/**
+ * Work that `whileLeader` or `once` runs under a lock.
+ *
+ * @param signal asks the job to stop, see {@link Lock.signal}
+ * @param token for other systems, and for `replica.apply(command, { lock: token })`
+ */
+export type Job<T> = (signal: AbortSignal, token: number) => MaybePromise<T>;
+
+/** `lock`, `whileLeader` and `once` of a `Replica`, each on top of {@link LockRunner.hold}. */
+export class Jobs {
+  readonly #locks: LockRunner;
+  readonly #clock: Clock;
+  readonly #apply: LockRunnerOptions['apply'];
+  /** When this replica applied the last record of a job. */
+  #recordedMs: number;
+
+  constructor(locks: LockRunner) {
+    const { clock, apply } = locks.options;
+    this.#locks = locks;
+    this.#clock = clock;
+    this.#apply = apply;
+    this.#recordedMs = clock.monotonicMs();
+    locks.table.jobs.time.onTick = () => {
+      this.#recordedMs = clock.monotonicMs();
+    };
+  }
+
+  async lock(name: unknown, options: unknown): Promise<ReleasableLock> {
+    const call = callOf('', name, readOptions('options', options, ['mode', 'signal', 'ttl']));
+    const [granted, released] = [newDeferred<ReleasableLock>(), newDeferred<void>()];
+    const release = (): Promise<void> => {
+      released.resolve();
+      return held;
+    };
+    const hold = (lock: Lock | null): Promise<void> => {
+      if (lock !== null) granted.resolve({ ...lock, release, [Symbol.asyncDispose]: release });
+      return released.promise;
+    };
+    const held = this.#locks.hold(call, hold).catch(granted.reject);
+    return await granted.promise;
+  }
+
+  async whileLeader<T>(name: unknown, job: Job<T>, options: unknown): Promise<T | undefined> {
+    const call = callOf(`${RESERVED}leader/`, name, readOptions('options', options, ['ttl']));
+    checkJob(job);
+    const run = async ({ signal, token }: Lock): Promise<{ readonly result: T } | null> => {
+      try {
+        const result = await job(signal, token);
+        return signal.aborted ? null : { result };
+      } catch (error) {
+        // A job that passes its signal on is ended by an error.
+        if (signal.aborted) return null;
+        throw error;
+      }
+    };
+    try {
+      for (;;) {
+        const ending = await this.#locks.hold({ ...call }, (lock) => lock && run(lock));
+        if (ending !== null) return ending.result;
+      }
+    } catch (error) {
+      if (error !== null && error === this.#locks.refusal) return undefined;
+      throw error;
+    }
+  }
+
+  async once<T>(name: unknown, job: Job<T>, options: unknown): Promise<T | undefined> {
+    const { ttl, keepMs, recordsFirst } = readOnceOptions(options);
+    const call: HoldCall = { ...callOf(`${RESERVED}once/`, name, { ttl }), atClose: 'finish' };
+    checkJob(job);
+    return await this.#locks.hold(call, async (lock) => {
+      if (lock === null) return undefined;
+      const { signal, token } = lock;
+      if (recordsFirst) await this.#record(call, { token, keepMs, releases: false });
+      throwIfCutShort(call, signal);
+      const result = await job(signal, token);
+      throwIfCutShort(call, signal);
+      if (!recordsFirst) await this.#record(call, { token, keepMs, releases: true });
+      return result;
+    });
+  }
+
+  /** Records a job as done. Throws `ERR_LOCK_LOST` or `ERR_OUTCOME_UNKNOWN`. */
+  async #record(
+    call: HoldCall,
+    record: { readonly token: number; readonly keepMs: number; readonly releases: boolean },
+  ): Promise<void> {
+    const tick = this.#locks.table.jobs.time.nextTick;
+    const elapsedMs = this.#clock.monotonicMs() - this.#recordedMs;
+    const timeoutMs = Math.max(call.ttlMs, DEFAULT_TIMEOUT_MS);
+    const command = { kind: 'record', ...record, tick, elapsedMs } as const;
+    const isHeld = await this.#apply(command, timeoutMs).catch((thrown: unknown) => {
+      const cause = asError(thrown);
+      const text = `no majority confirmed that ${describe(call.name)} is done: ${cause.message}`;
+      throw new RaftError('ERR_OUTCOME_UNKNOWN', text, { cause });
+    });
+    if (isHeld !== true) throw lost(call);
+  }
+}
+
+function checkJob(job: unknown): void {
+  if (typeof job !== 'function') throwInvalid('job', 'a function', job);
+}
+
+/** A job whose signal is aborted may have returned with half of its work done. */
+function throwIfCutShort({ name, ttlMs }: HoldCall, signal: AbortSignal): void {
+  if (!signal.aborted) return;
+  const cause = asError(signal.reason);
+  if (hasCode(cause, 'ERR_LOCK_LOST')) throw cause;
+  const text = `${describe(name)} was cut short, and its lock ends after its ttl of ${ttlMs} ms`;
+  throw new RaftError('ERR_LOCK_LOST', `${text}: ${cause.message}`, { cause });
+}

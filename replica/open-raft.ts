@@ -1,0 +1,58 @@
+import { RaftError } from '../internal/raft-error.ts';
+import { bootstrapCluster } from '../raft/bootstrap.ts';
+import {
+  Configuration,
+  type ServerAddress,
+  type ServerID,
+  serverOf,
+} from '../raft/configuration.ts';
+import type { FSM } from '../raft/ports/fsm.ts';
+import { supportsClose, type Transport } from '../raft/ports/transport.ts';
+import type { Raft } from '../raft/raft.ts';
+import type { RunnerParts } from './runner-parts.ts';
+
+/**
+ * Opens the transport and starts the Raft node of a replica. Closes the transport if that fails.
+ *
+ * @param founders the members of a new cluster; `null` if the cluster exists
+ * @param watch gets the transport before the node uses it
+ */
+export async function openRaft(
+  parts: RunnerParts,
+  fsm: FSM,
+  founders: ReadonlyMap<ServerID, ServerAddress> | null,
+  watch: (transport: Transport) => void,
+): Promise<Raft> {
+  const { config, logs, stable, snapshots, openTransport, newRaft } = parts;
+  let raft: Raft | null = null;
+  const transport = openTransport({ serverAddr: (id) => addressOf(id, parts, raft) });
+  try {
+    watch(transport);
+    if (founders !== null) {
+      const members = new Configuration(Array.from(founders, ([id, address]) => ({ id, address })));
+      await bootstrapCluster(config, logs, stable, snapshots, transport, members);
+    }
+    raft = await newRaft(config, fsm, logs, stable, snapshots, transport);
+    return raft;
+  } catch (error) {
+    if (supportsClose(transport)) await transport.close();
+    throw error;
+  }
+}
+
+/**
+ * Where a member is. Gossip knows it even if all members have moved at once. An old address does no
+ * harm, as Raft checks who answers; keys or TLS keep strangers out.
+ */
+function addressOf(
+  id: ServerID,
+  { peers, discovery }: RunnerParts,
+  raft: Raft | null,
+): ServerAddress {
+  const found = peers.get(id) ?? discovery?.others().get(id);
+  if (found !== undefined) return found;
+  const configuration = raft?.getConfiguration().configuration();
+  const server = configuration && serverOf(configuration, id);
+  if (server !== undefined) return server.address;
+  throw new RaftError('ERR_NOT_MEMBER', `${id} is no member of this cluster`);
+}
