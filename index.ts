@@ -192,9 +192,9 @@ export { recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
 export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
+export type { SnapshotItems } from './raft/typed/snapshot-items.ts';
 export {
   type CommandEncoder,
-  type SnapshotItems,
   type TypedApplyFuture,
   TypedFSM,
   type TypedLog,
@@ -269,6 +269,7 @@ export async function newRaft(
  *       return before;
  *     },
  *     snapshot: () => state.snapshot(),
+ *     immutableItems: true, // later commands change neither that view nor a number
  *     async restore(items: AsyncIterable<[string, number]>) {
  *       state.clear();
  *       for await (const [key, value] of items) state.set(key, value);

@@ -1,6 +1,7 @@
 import { concatBytes } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { asError } from '../errors.ts';
+import { asError, wrapError } from '../errors.ts';
+import type { FSMSnapshot } from '../ports/fsm.ts';
 import type { SnapshotSink } from '../ports/snapshot.ts';
 
 /** Encodes values to bytes and decodes them to equal values, on every node. */
@@ -25,6 +26,11 @@ export interface Codec {
 export interface ItemFormat {
   /** Writes all items; the sink stays open. */
   write(sink: SnapshotSink, items: Iterable<unknown> | AsyncIterable<unknown>): Promise<void>;
+  /**
+   * Optional: copies items that later commands may change, and returns a snapshot that writes the
+   * copies. Commands wait for it. Default: `write` writes the items into memory.
+   */
+  capture?(items: Iterable<unknown> | AsyncIterable<unknown>): Promise<FSMSnapshot>;
   /** Reads the items again; iterating throws for any other data. */
   read(reader: AsyncIterable<Uint8Array>): AsyncIterable<unknown>;
 }
@@ -44,8 +50,13 @@ function malformed(text: string, cause?: unknown): RaftError {
 function encodeItem(codec: Codec, item: unknown): Uint8Array {
   const bytes = codec.encodeItem ? codec.encodeItem(item) : codec.encode(item);
   if (bytes.length > 0 && bytes.length <= MAX_ITEM_BYTES) return bytes;
-  const text = `an item of a snapshot must have 1 to ${MAX_ITEM_BYTES} bytes, got ${bytes.length}`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', text);
+  throw new RangeError(`it must have 1 to ${MAX_ITEM_BYTES} bytes, got ${bytes.length}`);
+}
+
+/** The error for the item at `place`, from 0. The codec's error has the path inside the item. */
+export function unencodable(place: number, thrown: unknown): RaftError {
+  const failure = `item ${place} of the snapshot cannot be encoded`;
+  return wrapError('ERR_INVALID_ARGUMENT', failure, thrown);
 }
 
 /** Encodes items with the length before each, and 0 after the last one. */
@@ -53,6 +64,7 @@ export class ItemFrames {
   readonly #codec: Codec;
   #buffer = new Uint8Array(2 * CHUNK_BYTES);
   #sizeBytes = 1;
+  #count = 0;
 
   constructor(codec: Codec) {
     this.#codec = codec;
@@ -61,7 +73,13 @@ export class ItemFrames {
 
   /** Adds an item; true when there is enough to write. Throws for an invalid item. */
   add(item: unknown): boolean {
-    const bytes = encodeItem(this.#codec, item);
+    let bytes: Uint8Array;
+    try {
+      bytes = encodeItem(this.#codec, item);
+    } catch (thrown) {
+      throw unencodable(this.#count, thrown);
+    }
+    this.#count += 1;
     this.#header(bytes.length);
     this.#buffer.set(bytes, this.#sizeBytes);
     this.#sizeBytes += bytes.length;
@@ -94,6 +112,10 @@ export class ItemFrames {
   }
 }
 
+function isIterable(items: unknown): items is Iterable<unknown> {
+  return Symbol.iterator in Object(items);
+}
+
 /** Writes what {@link ItemFrames} makes of items. */
 export async function writeItems(
   sink: Pick<SnapshotSink, 'write'>,
@@ -101,7 +123,11 @@ export async function writeItems(
   codec: Codec,
 ): Promise<void> {
   const frames = new ItemFrames(codec);
-  for await (const item of items) if (frames.add(item)) await sink.write(frames.take());
+  if (!isIterable(items)) {
+    for await (const item of items) if (frames.add(item)) await sink.write(frames.take());
+  } else {
+    for (const item of items) if (frames.add(item)) await sink.write(frames.take());
+  }
   frames.end();
   await sink.write(frames.take());
 }
@@ -114,64 +140,121 @@ export function framesOf(codec: Codec): ItemFormat {
   };
 }
 
-/** Returns a stream's bytes in the requested sizes. */
-class ByteReader {
-  readonly #source: AsyncIterator<Uint8Array>;
-  #chunks: Uint8Array[] = [];
-  #sizeBytes = 0;
-
-  constructor(source: AsyncIterator<Uint8Array>) {
-    this.#source = source;
-  }
-
-  /** The next `count` bytes; fewer at the end of the source. */
-  async take(count: number): Promise<Uint8Array> {
-    while (this.#sizeBytes < count) {
-      const next = await this.#source.next();
-      if (next.done === true) break;
-      this.#chunks.push(next.value);
-      this.#sizeBytes += next.value.length;
-    }
-    const [only] = this.#chunks;
-    const all = this.#chunks.length === 1 && only !== undefined ? only : concatBytes(this.#chunks);
-    const rest = all.subarray(count);
-    this.#chunks = [rest];
-    this.#sizeBytes = rest.length;
-    return all.subarray(0, count);
-  }
-}
-
 /** Reads what {@link writeItems} wrote; throws `ERR_MALFORMED_SNAPSHOT` for anything else. */
-export async function* readItems(
+export function readItems(
   reader: AsyncIterable<Uint8Array>,
   codec: Codec,
-): AsyncGenerator<unknown, undefined> {
-  const source = reader[Symbol.asyncIterator]();
-  const input = new ByteReader(source);
-  try {
-    const [format] = await input.take(1);
+): AsyncIterableIterator<unknown> {
+  const frames = new FrameReader(reader, codec);
+  const items = frames.list({ isLast: true });
+  items.return = async () => {
+    await frames.close();
+    return DONE;
+  };
+  return items;
+}
+
+const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined });
+
+/**
+ * Reads lists of items that {@link writeItems} wrote one after the other. It waits only when it
+ * needs the next chunk of the stream, so an item costs one promise.
+ */
+export class FrameReader {
+  readonly #source: AsyncIterator<Uint8Array>;
+  readonly #codec: Codec;
+  #bytes: Uint8Array = new Uint8Array();
+  /** The first byte in `#bytes` that was not read. */
+  #at = 0;
+  #loading: Promise<void> | null = null;
+
+  constructor(reader: AsyncIterable<Uint8Array>, codec: Codec) {
+    this.#source = reader[Symbol.asyncIterator]();
+    this.#codec = codec;
+  }
+
+  /**
+   * The items of the next list; the one before must have been read to its end. Iterating throws
+   * `ERR_MALFORMED_SNAPSHOT`, also if bytes follow the last list.
+   */
+  list({ isLast }: { readonly isLast: boolean }): AsyncIterableIterator<unknown> {
+    const items = this.#items(isLast);
+    const next = async (): Promise<IteratorResult<unknown>> => {
+      for (;;) {
+        // A caller may ask for the next item before it has got this one.
+        while (this.#loading !== null) await this.#loading;
+        const step = items.next();
+        if (step.done === true || !(step.value instanceof Missing)) return step;
+        this.#loading = this.#load(step.value.sizeBytes);
+      }
+    };
+    const iterator = { next, [Symbol.asyncIterator]: () => iterator };
+    return iterator;
+  }
+
+  /** Releases the stream. */
+  async close(): Promise<void> {
+    await this.#source.return?.();
+  }
+
+  /** Yields items, and a {@link Missing} when it cannot go on without more bytes. */
+  *#items(isLast: boolean): Generator<unknown, undefined> {
+    if (this.#lacks(1)) yield new Missing(1);
+    const format = this.#bytes[this.#at];
     if (format !== FORMAT) throw malformed(`expected format ${FORMAT}, got ${format ?? 'no byte'}`);
+    this.#at += 1;
     for (let count = 0; ; count += 1) {
-      const bytes = await nextItem(input, count);
-      if (bytes === null) return;
-      yield decodeItem(codec, bytes, count);
+      if (this.#lacks(HEADER_BYTES)) yield new Missing(HEADER_BYTES);
+      const length = this.#takeLength(count);
+      if (length === 0) break;
+      if (this.#lacks(length)) yield new Missing(length);
+      if (this.#lacks(length)) throw malformed(`item ${count} ends early`);
+      this.#at += length;
+      yield decodeItem(this.#codec, this.#bytes.subarray(this.#at - length, this.#at), count);
     }
-  } finally {
-    await source.return?.();
+    if (!isLast) return;
+    if (this.#lacks(1)) yield new Missing(1);
+    if (!this.#lacks(1)) throw malformed('bytes follow its end');
+  }
+
+  #takeLength(count: number): number {
+    if (this.#lacks(HEADER_BYTES)) throw malformed(`it ends after ${count} items, without its end`);
+    let length = 0;
+    for (const end = this.#at + HEADER_BYTES; this.#at < end; this.#at += 1) {
+      length = length * 256 + (this.#bytes[this.#at] ?? 0);
+    }
+    if (length <= MAX_ITEM_BYTES) return length;
+    throw malformed(`item ${count} should have at most ${MAX_ITEM_BYTES} bytes, has ${length}`);
+  }
+
+  #lacks(sizeBytes: number): boolean {
+    return this.#bytes.length - this.#at < sizeBytes;
+  }
+
+  /** Reads until `sizeBytes` are there, or the stream ends. After a failure, every read fails. */
+  async #load(sizeBytes: number): Promise<void> {
+    const rest = this.#bytes.subarray(this.#at);
+    const chunks = [rest];
+    let loadedBytes = rest.length;
+    do {
+      const next = await this.#source.next();
+      if (next.done === true) break;
+      chunks.push(next.value);
+      loadedBytes += next.value.length;
+    } while (loadedBytes < sizeBytes);
+    this.#bytes = concatBytes(chunks);
+    this.#at = 0;
+    this.#loading = null;
   }
 }
 
-async function nextItem(input: ByteReader, count: number): Promise<Uint8Array | null> {
-  const head = await input.take(HEADER_BYTES);
-  if (head.length < HEADER_BYTES) throw malformed(`it ends after ${count} items, without its end`);
-  const length = new DataView(head.buffer, head.byteOffset).getUint32(0);
-  if (length > MAX_ITEM_BYTES) {
-    throw malformed(`item ${count} should have at most ${MAX_ITEM_BYTES} bytes, has ${length}`);
+/** Says how many unread bytes a {@link FrameReader} needs for its next step. */
+class Missing {
+  readonly sizeBytes: number;
+
+  constructor(sizeBytes: number) {
+    this.sizeBytes = sizeBytes;
   }
-  const bytes = await input.take(length === 0 ? 1 : length);
-  if (length === 0 && bytes.length > 0) throw malformed(`bytes follow its end, ${count} items`);
-  if (bytes.length < length) throw malformed(`item ${count} ends early`);
-  return length === 0 ? null : bytes;
 }
 
 function decodeItem(codec: Codec, bytes: Uint8Array, count: number): unknown {

@@ -1,14 +1,17 @@
 import { checkMethods } from '../../internal/checks.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../arguments.ts';
 import type { Configuration } from '../configuration.ts';
-import { asError, throwIfError, wrapError } from '../errors.ts';
+import { asError, wrapError } from '../errors.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
 import type { RaftNode } from '../node.ts';
 import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from '../ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../ports/log.ts';
 import type { Timeout } from '../timeout.ts';
+import { copyLog, copyValue } from './copy-value.ts';
 import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
+import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
 
 /** A decoded command and its log entry. */
 export interface TypedLog<Command> {
@@ -19,30 +22,35 @@ export interface TypedLog<Command> {
 }
 
 /**
- * A snapshot of the state, item by item: an array, a `CowMapSnapshot`, a generator. Later commands
- * must not appear in it.
- */
-export type SnapshotItems<Item> = (Iterable<Item> | AsyncIterable<Item>) & {
-  /** Called once when the snapshot is no longer needed. */
-  release?(): void;
-};
-
-/**
  * A state machine whose commands and state are values instead of bytes; {@link typedFSM} makes an
  * `FSM` of it. The rules of `FSM` apply: `apply` must be deterministic, and if it throws, the node
  * stops. Beyond Go.
  */
 export interface TypedStateMachine<Command, Response, Item> {
   /**
-   * Applies one command; the caller of `apply` on the leader gets the result.
+   * Applies one command. The caller of `apply` on the leader gets a deep copy of the result, so it
+   * may be a part of the state. A copy of an error or another instance has its class and its
+   * properties, but no `#private` fields.
    *
-   * @param log the entry, with its index and the time at which the leader appended it
+   * @param log a copy of the entry, with its index and the time at which the leader appended it
    */
   apply(command: Command, log: Log): MaybePromise<Response>;
-  /** Optional: applies many commands in one call; exactly one response for each, in order. */
+  /**
+   * Optional: applies many commands in one call; exactly one response for each, in order. The
+   * responses are copied when it returns.
+   */
   applyBatch?(commands: readonly TypedLog<Command>[]): MaybePromise<readonly Response[]>;
-  /** The current state, item by item; a small state may be one item. */
+  /**
+   * The current state, item by item; a small state may be one item. All items are encoded into
+   * memory before the next command is applied, so a generator must not wait for a command.
+   */
   snapshot(): MaybePromise<SnapshotItems<Item>>;
+  /**
+   * Optional, for a large state: `true` declares that no later command changes what `snapshot`
+   * returns, neither the list nor anything inside an item. Commands then go on while the items are
+   * encoded. If the declaration is wrong, commands count twice after a restore. Default: false.
+   */
+  readonly immutableItems?: boolean;
   /** Replaces the whole state by the items of a snapshot. */
   restore(items: AsyncIterable<Item>): MaybePromise<void>;
   /** Optional: receives every committed configuration. */
@@ -62,28 +70,6 @@ export interface TypedStateMachine<Command, Response, Item> {
 function excerpt(data: Uint8Array): string {
   const hex = [...data.subarray(0, 16)].map((byte) => byte.toString(16).padStart(2, '0'));
   return `${data.length} bytes (${hex.join(' ')}${data.length > 16 ? ' ...' : ''})`;
-}
-
-/**
- * Restores a state machine. Also rejects if it returns an error, or ignores that an item could not
- * be read: then it has only a part of the state.
- */
-export async function restoreItems<Item>(
-  machine: Pick<TypedStateMachine<unknown, unknown, Item>, 'restore'>,
-  items: AsyncGenerator<Item, undefined>,
-): Promise<void> {
-  const failures: unknown[] = [];
-  const watched: AsyncIterableIterator<Item> = {
-    [Symbol.asyncIterator]: () => watched,
-    next: () =>
-      items.next().catch((thrown: unknown) => {
-        failures.push(thrown);
-        throw thrown;
-      }),
-    return: () => items.return(undefined),
-  };
-  throwIfError(await machine.restore(watched));
-  if (failures.length > 0) throw failures[0];
 }
 
 /** The result of {@link typedFSM}: pass it to `newRaft` and to {@link typed}. */
@@ -135,16 +121,17 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
 
   /** Decodes and applies. Throws `ERR_MALFORMED_COMMAND`, which stops the node. */
   apply(log: Log): MaybePromise<Response> {
-    return this.#machine.apply(this.#decode(log), log);
+    const own = copyLog(log);
+    const response = this.#machine.apply(this.#decode(own), own);
+    return isPromiseLike(response)
+      ? Promise.resolve(response).then(copyValue)
+      : copyValue(response);
   }
 
   /** A snapshot of the state machine. */
   async snapshot(): Promise<FSMSnapshot> {
-    const snapshot = await this.#machine.snapshot();
-    return {
-      persist: (sink) => this.#format.write(sink, snapshot),
-      release: () => snapshot.release?.(),
-    };
+    const items = await this.#machine.snapshot();
+    return captureItems(items, this.#format, this.#machine.immutableItems === true);
   }
 
   /**
@@ -152,19 +139,19 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    * another kind of state machine wrote it, or it is incomplete.
    */
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    await restoreItems(this.#machine, this.#items(reader));
-  }
-
-  async *#items(reader: AsyncIterable<Uint8Array>): AsyncGenerator<Item, undefined> {
     const machine = this.#machine;
-    for await (const value of this.#format.read(reader)) {
-      yield machine.parseItem === undefined ? (value as Item) : machine.parseItem(value);
-    }
+    await restoreItems(
+      this.#format.read(reader),
+      // Without `parseItem`, the items are trusted to be what `snapshot` returned.
+      (value) => (machine.parseItem ? machine.parseItem(value) : (value as Item)),
+      (items) => machine.restore(items),
+    );
   }
 
   async #applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {
     const commands = logs
       .filter(({ type }) => type === LogType.LogCommand)
+      .map(copyLog)
       .map((log) => ({ command: this.#decode(log), log }));
     const responses = (await this.#machine.applyBatch?.(commands)) ?? [];
     if (responses.length !== commands.length) {
@@ -173,7 +160,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
     }
     const next = responses.values();
     return logs.map(({ type }) => {
-      return type === LogType.LogCommand ? next.next().value : undefined;
+      return type === LogType.LogCommand ? copyValue(next.next().value) : undefined;
     });
   }
 

@@ -5,12 +5,8 @@ import type { Configuration, ServerID } from '../../raft/configuration.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import { framesOf } from '../../raft/typed/item-frames.ts';
-import {
-  restoreItems,
-  type SnapshotItems,
-  TypedFSM,
-  type TypedStateMachine,
-} from '../../raft/typed/typed-fsm.ts';
+import { restoreItems, type SnapshotItems } from '../../raft/typed/snapshot-items.ts';
+import { TypedFSM, type TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import {
   type ClockItem,
@@ -152,7 +148,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     for (const [place, name] of [...machines, ...others].entries()) {
       const machine = this.#given(name);
       const parse = (item: unknown) => (machine.parseItem ? machine.parseItem(item) : item);
-      await restoreItems(machine, items.of(place, parse));
+      await restoreItems(items.of(place), parse, (parsed) => machine.restore(parsed));
       await items.skip(place);
     }
     this.time.restore(time);
@@ -251,9 +247,9 @@ class ItemReader {
   }
 
   /** The items of the state machine at `place`. */
-  async *of(place: number, parse: (item: unknown) => unknown): AsyncGenerator<unknown, undefined> {
+  async *of(place: number): AsyncGenerator<unknown, undefined> {
     while (this.#next?.[0] === place) {
-      yield parse(this.#next[1]);
+      yield this.#next[1];
       await this.#advance();
     }
   }

@@ -1,7 +1,8 @@
 import { bytesEqual } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Log } from '../../raft/ports/log.ts';
-import type { SnapshotItems, TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
+import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
+import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ReplicaLimits } from '../replica-limits.ts';

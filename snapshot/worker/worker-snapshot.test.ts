@@ -144,7 +144,7 @@ describe.each([
     ['throws where nobody catches', 'setImmediate(() => { throw 1 }); return new Uint8Array(1);'],
     ['runs out of memory', 'const a = []; for (;;) a.push(new Array(1000).fill({}));'],
     ['cannot encode', 'throw new Error("no")'],
-  ])('fails with one code when the worker %s, and the next one succeeds', async (__, encode) => {
+  ])('fails with a code when the worker %s, and the next one succeeds', async (what, encode) => {
     const store = await open();
     const sink = await begin(store);
     const source = function* () {
@@ -156,7 +156,8 @@ describe.each([
       workers,
       share: 1,
     });
-    expect(await codeOf(Promise.resolve(bad.persist(sink)))).toBe('ERR_SNAPSHOT_WORKER');
+    const code = what === 'cannot encode' ? 'ERR_INVALID_ARGUMENT' : 'ERR_SNAPSHOT_WORKER';
+    expect(await codeOf(Promise.resolve(bad.persist(sink)))).toBe(code);
     await sink.cancel();
 
     const next = await begin(store);

@@ -25,6 +25,7 @@ function mapWith(
     return typedFSM({
       apply: (command: Command, log) => apply(entries, command, log),
       snapshot: () => shown(entries),
+      immutableItems: true,
       async restore(items: AsyncIterable<[string, unknown]>) {
         entries.clear();
         for await (const [key, value] of items) entries.set(key, value);

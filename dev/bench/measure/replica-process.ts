@@ -28,6 +28,7 @@ const replica = await startReplica({
       count += 1;
     },
     snapshot: () => [count],
+    immutableItems: true,
     async restore(items: AsyncIterable<number>) {
       for await (const item of items) count = item;
     },

@@ -32,6 +32,8 @@ export interface CapturedState {
   readonly index: number;
   readonly term: number;
   readonly snapshot: FSMSnapshot;
+  /** How long no command could be applied. */
+  readonly heldUpMs: number;
 }
 
 /** A task other than applying, during which the FSM does nothing else. */
@@ -177,7 +179,7 @@ export class FsmLoop {
       try {
         const snapshot = checkSnapshot(await this.#fsm.snapshot());
         this.#telemetry.took('raft.fsm.snapshot', startMs);
-        return { index, term, snapshot };
+        return { index, term, snapshot, heldUpMs: this.#telemetry.nowMs() - startMs };
       } catch (error) {
         throw wrapError('ERR_SNAPSHOT', 'failed to start snapshot', error);
       }

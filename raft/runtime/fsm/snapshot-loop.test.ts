@@ -50,7 +50,7 @@ function setUp() {
   context.node.snapshotIndex = 3;
   const captured = new PicturedFsm(context, () => {
     if (state.index === 0) throw ErrNothingNewToSnapshot;
-    return { index: state.index, term: 2, snapshot: fsm.snapshot() };
+    return { index: state.index, term: 2, snapshot: fsm.snapshot(), heldUpMs: 0 };
   });
   context.node.snapshotIndex = 0;
   const onTaken = (index: number, term: number) => void taken.push(`${index}@${term}`);

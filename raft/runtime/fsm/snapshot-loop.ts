@@ -12,6 +12,12 @@ import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';
 import { persistInto } from './persist.ts';
 
+/** If taking a snapshot holds up commands this long, the log says so. */
+const SLOW_SNAPSHOT_MS = 250;
+const SLOW_SNAPSHOT =
+  'taking a snapshot held up commands: declare immutableItems on a state machine whose items ' +
+  'never change, or let a plain FSM encode in persist(); see "A large state" in docs/replicas.md';
+
 /** The configuration and the cluster ID that a snapshot contains. */
 type SnapshotConfiguration = Pick<
   NewSnapshot,
@@ -134,6 +140,9 @@ export class SnapshotLoop {
     try {
       const taken = await this.#fsm.takeSnapshot(upTo);
       try {
+        if (taken.heldUpMs >= SLOW_SNAPSHOT_MS) {
+          this.#context.node.log.warn({ ms: Math.round(taken.heldUpMs) }, SLOW_SNAPSHOT);
+        }
         return await this.#persist(taken);
       } finally {
         taken.snapshot.release();

@@ -1,0 +1,98 @@
+import { copyBytes } from '../../internal/bytes.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import type { Log } from '../ports/log.ts';
+
+/** A log entry that shares nothing with the one that the node caches and sends to followers. */
+export function copyLog(log: Log): Log {
+  const { data, extensions } = log;
+  return {
+    ...log,
+    data: data && copyBytes(data),
+    extensions: extensions && copyBytes(extensions),
+    appendedAt: copyTime(log.appendedAt),
+  };
+}
+
+function copyTime(time: Date): Timestamp {
+  const { unixSeconds, nanoseconds, zoneOffsetSeconds } = Timestamp.from(time);
+  return new Timestamp(unixSeconds, nanoseconds, zoneOffsetSeconds);
+}
+
+/**
+ * A deep copy of what a state machine hands out. Errors and other instances keep their class and
+ * their own properties; `#private` fields cannot be read, so a copy lacks them. Functions, and
+ * objects such as promises and streams, stay as they are.
+ *
+ * Never throws, as the command was applied already: if a getter throws, the result is the value
+ * itself.
+ */
+export function copyValue<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value;
+  try {
+    // The copy has the same class and properties.
+    return deepCopy(value) as T;
+  } catch {
+    return value;
+  }
+}
+
+/** Uses no recursion, so the size of the stack does not limit the nesting. */
+function deepCopy(root: object): unknown {
+  const copies = new Map<object, object>();
+  const copyOf = (value: unknown): unknown => {
+    if (typeof value !== 'object' || value === null) return value;
+    const known = copies.get(value);
+    if (known !== undefined) return known;
+    const empty = emptyLike(value);
+    if (empty === null) return copyWhole(value);
+    copies.set(value, empty);
+    return empty;
+  };
+  const result = copyOf(root);
+  // The loop also visits what `fill` adds to the map.
+  for (const [source, copy] of copies) fill(copy, source, copyOf);
+  return result;
+}
+
+/** An empty object of the same class; `null` if the value is no container of other values. */
+function emptyLike(value: object): object | null {
+  const prototype: object | null = Object.getPrototypeOf(value);
+  if (prototype === Object.prototype) return {};
+  if (Array.isArray(value)) return Object.setPrototypeOf(new Array(value.length), prototype);
+  if (value instanceof Map) return Object.setPrototypeOf(new Map(), prototype);
+  if (value instanceof Set) return Object.setPrototypeOf(new Set(), prototype);
+  if (value instanceof DOMException) return new DOMException(value.message, value.name);
+  if (value instanceof Error) return Object.setPrototypeOf(new Error(), prototype);
+  const isOrdinary = Object.prototype.toString.call(value) === '[object Object]';
+  return isOrdinary ? Object.create(prototype) : null;
+}
+
+function copyWhole(value: object): object {
+  // `structuredClone` would copy the whole buffer behind the bytes, and lose these classes.
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
+  if (value instanceof Timestamp) return copyTime(value);
+  const isCloned =
+    ArrayBuffer.isView(value) ||
+    value instanceof ArrayBuffer ||
+    value instanceof Date ||
+    value instanceof RegExp;
+  if (isCloned) return structuredClone(value);
+  return value instanceof URL ? new URL(value.href) : value;
+}
+
+function fill(copy: object, source: object, copyOf: (value: unknown) => unknown): void {
+  if (source instanceof Map) {
+    for (const [key, value] of source) Map.prototype.set.call(copy, copyOf(key), copyOf(value));
+  } else if (source instanceof Set) {
+    for (const value of source) Set.prototype.add.call(copy, copyOf(value));
+  }
+  for (const key of Reflect.ownKeys(source)) {
+    if (key === 'length' && Array.isArray(source)) continue;
+    const value = copyOf(Reflect.get(source, key));
+    const enumerable = Object.prototype.propertyIsEnumerable.call(source, key);
+    // An assignment is faster, but would call an inherited setter such as `__proto__`.
+    if (enumerable && !(key in copy)) Reflect.set(copy, key, value);
+    else
+      Object.defineProperty(copy, key, { value, enumerable, writable: true, configurable: true });
+  }
+}

@@ -1,0 +1,99 @@
+import { describe, expect, it, vi } from 'vitest';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
+import { TestCluster } from '../../dev/fixtures/runtime.ts';
+import { typedFSM } from '../../index.ts';
+import { workerFormat } from '../../snapshot/worker/worker-format.ts';
+import { persisted } from '../../testing/fake/fake-snapshot.ts';
+import type { ItemFormat } from './item-frames.ts';
+import type { SnapshotItems } from './snapshot-items.ts';
+import { type TypedStateMachine, typed } from './typed-fsm.ts';
+
+type Machine = TypedStateMachine<number, void, unknown>;
+
+function fsmWith(more: Partial<Machine>, format?: ItemFormat) {
+  return typedFSM({ apply() {}, snapshot: () => [], restore() {}, ...more }, undefined, format);
+}
+
+async function itemsIn(bytes: Uint8Array): Promise<unknown[]> {
+  const read: unknown[] = [];
+  const restore: Machine['restore'] = async (items) => {
+    for await (const item of items) read.push(item);
+  };
+  await fsmWith({ restore }).restore(later([bytes]));
+  return read;
+}
+
+async function* later<T>(items: Iterable<T>): AsyncGenerator<T> {
+  for (const item of items) yield await new Promise<T>((resolve) => setImmediate(resolve, item));
+}
+
+describe('a snapshot does not show what changes after snapshot()', () => {
+  it.each<[string, (state: object[]) => SnapshotItems<unknown>, ItemFormat?]>([
+    ['in an array', (state) => [...state]],
+    ['behind an iterator', (state) => state.values()],
+    ['behind an async generator', later],
+    ['if a worker writes it', later, workerFormat()],
+  ])('%s', async (_name, itemsOf, format) => {
+    const item = { count: 1, bytes: Uint8Array.of(1) };
+    const state: object[] = [item];
+    const snapshot = await fsmWith({ snapshot: () => itemsOf(state) }, format).snapshot();
+    item.count = 2;
+    item.bytes[0] = 2;
+    state.push({});
+    const items = await itemsIn(await persisted(snapshot));
+    expect(items).toEqual([{ count: 1, bytes: Uint8Array.of(1) }]);
+  });
+});
+
+it('immutable items are read when the snapshot is written, and released after that', async () => {
+  const steps: string[] = [];
+  function* read() {
+    yield steps.push('read');
+  }
+  const items = Object.assign(read(), { release: () => void steps.push('released') });
+  const snapshot = await fsmWith({ snapshot: () => items, immutableItems: true }).snapshot();
+  steps.push('taken');
+  await persisted(snapshot);
+  expect(steps).toEqual(['taken', 'read', 'released']);
+});
+
+it('an item that cannot be encoded is named with its path, and the items are released', async () => {
+  const items = Object.assign([1, { jobs: [() => {}] }], { release: vi.fn() });
+  await expect(fsmWith({ snapshot: () => items }).snapshot()).rejects.toThrow(
+    /^item 1 of the snapshot cannot be encoded: .*jobs\[0\]: a function/,
+  );
+  expect(items.release).toHaveBeenCalledOnce();
+});
+
+it('a snapshot() that returns no items is refused', async () => {
+  const fsm = fsmWith({ snapshot: () => Object({ count: 1 }) });
+  await expect(fsm.snapshot()).rejects.toMatchObject({ code: 'ERR_FSM_ANSWER' });
+});
+
+it('items come in order, also if restore asks for several at once', async () => {
+  const bytes = await persisted(await fsmWith({ snapshot: () => [1, 2, 3] }).snapshot());
+  const restore: Machine['restore'] = async (items) => {
+    const iterator = items[Symbol.asyncIterator]();
+    const steps = await Promise.all([1, 2, 3, 4].map(() => iterator.next()));
+    expect(steps.map(({ value }) => value)).toEqual([1, 2, 3, undefined]);
+  };
+  await fsmWith({ restore }).restore(later(Array.from(bytes, (byte) => Uint8Array.of(byte))));
+});
+
+it.each([
+  [249, 0],
+  [250, 1],
+])('a snapshot that holds up commands for %i ms causes %i warnings', async (ms, count) => {
+  const [cluster, logger] = [new TestCluster(), new KeptLog()];
+  const { time } = cluster;
+  const fsm = fsmWith({
+    snapshot: () => new Promise((resolve) => time.clock.setTimer(ms, () => resolve([]))),
+  });
+  await cluster.start(1, () => ({ fsm, config: { logger } }));
+  const { raft } = await cluster.leader();
+  await time.result(typed(raft, fsm).apply(1));
+  await time.result(raft.snapshot());
+  const lines = logger.lines.filter(({ message }) => message.includes('immutableItems'));
+  expect(lines).toMatchObject(Array(count).fill({ level: 'warn', fields: { ms } }));
+  await cluster.close();
+});

@@ -1,0 +1,95 @@
+import { copyBytes } from '../../internal/bytes.ts';
+import { describe } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { throwIfError } from '../errors.ts';
+import type { FSMSnapshot } from '../ports/fsm.ts';
+import type { MaybePromise } from '../ports/log.ts';
+import type { SnapshotSink } from '../ports/snapshot.ts';
+import type { ItemFormat } from './item-frames.ts';
+
+/** A snapshot of the state, item by item: an array, a `Map`, a `CowMapSnapshot`, a generator. */
+export type SnapshotItems<Item> = (Iterable<Item> | AsyncIterable<Item>) & {
+  /** Called once when the items are no longer needed. */
+  release?(): void;
+};
+
+/**
+ * Makes a snapshot of the items that a state machine has just returned. Later commands may change
+ * them, so they are encoded into memory now, unless the machine declares that they are immutable.
+ */
+export async function captureItems(
+  items: SnapshotItems<unknown>,
+  format: ItemFormat,
+  areImmutable: boolean,
+): Promise<FSMSnapshot> {
+  if (!(Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items))) {
+    const text = `expected snapshot() to return items, such as an array, got ${describe(items)}`;
+    throw new RaftError('ERR_FSM_ANSWER', text);
+  }
+  if (areImmutable) {
+    return { persist: (sink) => format.write(sink, items), release: () => items.release?.() };
+  }
+  try {
+    return await (format.capture?.(items) ?? writeToMemory(items, format));
+  } finally {
+    items.release?.();
+  }
+}
+
+async function writeToMemory(
+  items: SnapshotItems<unknown>,
+  format: ItemFormat,
+): Promise<FSMSnapshot> {
+  const chunks: Uint8Array[] = [];
+  const memory: SnapshotSink = {
+    id: () => 'memory',
+    async write(bytes) {
+      chunks.push(copyBytes(bytes));
+      return bytes.length;
+    },
+    close: async () => {},
+    cancel: async () => {},
+  };
+  await format.write(memory, items);
+  return {
+    async persist(sink) {
+      for (const chunk of chunks) await sink.write(chunk);
+    },
+    release: () => void chunks.splice(0),
+  };
+}
+
+/**
+ * Passes the parsed items of a snapshot to `restore`. Also rejects if that returns an error, or
+ * ignores that an item could not be read: the state machine then has only a part of the state.
+ */
+export async function restoreItems<Item>(
+  values: AsyncIterable<unknown>,
+  parse: (value: unknown) => Item,
+  restore: (items: AsyncIterable<Item>) => MaybePromise<void>,
+): Promise<void> {
+  const source = values[Symbol.asyncIterator]();
+  const failures: unknown[] = [];
+  const fail = (thrown: unknown): never => {
+    failures.push(thrown);
+    throw thrown;
+  };
+  const parsed = (next: IteratorResult<unknown>): IteratorResult<Item> => {
+    try {
+      return next.done === true ? next : { done: false, value: parse(next.value) };
+    } catch (thrown) {
+      return fail(thrown);
+    }
+  };
+  // No async generator: it would cost several promises for each item.
+  const items: AsyncIterableIterator<Item> = {
+    [Symbol.asyncIterator]: () => items,
+    next: () => source.next().then(parsed, fail),
+  };
+  try {
+    throwIfError(await restore(items));
+  } finally {
+    await source.return?.();
+  }
+  if (failures.length > 0) throw failures[0];
+}
