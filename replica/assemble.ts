@@ -7,6 +7,8 @@ import { RaftError } from '../internal/raft-error.ts';
 import { checkParts } from '../raft/arguments.ts';
 import { type Config, defaultConfig, validateConfig } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
+import type { Transport } from '../raft/ports/transport.ts';
+import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
@@ -18,8 +20,9 @@ import { PROTOCOL_HEADER, RAFT_HEADER } from './peers/frames.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
 import { ReplicaRunner } from './runner.ts';
+import type { RunnerParts } from './runner-parts.ts';
 
-/** What is different in Node and in a browser. */
+/** What is different in Node, in a browser and in the simulator. */
 export interface Platform {
   /** The default for `voter`. */
   readonly isVoter: boolean;
@@ -36,6 +39,10 @@ export interface Platform {
     discover: DiscoverOptions,
     options: PlatformOptions,
   ): Promise<Discovery & { close(): Promise<void> }>;
+  /** The simulator makes a transport whose messages it sees. */
+  readonly newTransport?: (config: NetworkTransportConfig) => Transport;
+  /** The simulator changes the limits among the parts. */
+  readonly openRunner?: (parts: RunnerParts) => Promise<ReplicaRunner>;
 }
 
 /** The options that a {@link Platform} looks at. */
@@ -129,6 +136,8 @@ export async function assembleReplica<
   checkObject('options', 'ReplicaOptions', options);
   const { discover, machine, machines, logger } = options;
   let { store, stream } = options;
+  const { newTransport = newNetworkTransportWithConfig, openRunner = ReplicaRunner.open } =
+    platform;
   let layer: StreamLayer | null = null;
   let discovery: Awaited<ReturnType<Platform['openDiscovery']>> | null = null;
   const closeStores = async (): Promise<void> => {
@@ -154,7 +163,7 @@ export async function assembleReplica<
       logger === undefined ? newLineLogger('replica') : named(logger, 'replica'),
     );
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
-    const node = await ReplicaRunner.open({
+    const node = await openRunner({
       ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots },
       ...{ logs: store, stable: store, closeStores },
       limits: REPLICA_LIMITS,
@@ -164,7 +173,7 @@ export async function assembleReplica<
       machines: { ...machines, '': machine },
       logger: log,
       openTransport: (provider) =>
-        newNetworkTransportWithConfig({
+        newTransport({
           stream: mux.layer(RAFT_HEADER),
           maxPool: MAX_POOL,
           timeout: TRANSPORT_TIMEOUT_MS,

@@ -4,7 +4,9 @@
  */
 import { gossipSearch } from '../sim/gossip/search.ts';
 import { runSimulation } from '../sim/raft/simulator.ts';
-import { discoverySearch, replicaSearch } from '../sim/replica/search.ts';
+import { replaceMachines } from '../sim/replica/replacements.ts';
+import { runReplicas } from '../sim/replica/run.ts';
+import type { RunResult } from '../sim/replica/run-result.ts';
 
 /** The run of `RaftSearch`, without the many runs by which that shrinks a failure. */
 export async function raft(seed: number): Promise<string | null> {
@@ -15,6 +17,12 @@ export async function raft(seed: number): Promise<string | null> {
   return timing?.join(': ') ?? null;
 }
 
-export const replicas = (seed: number): Promise<string | null> => replicaSearch().run(seed);
-export const discovery = (seed: number): Promise<string | null> => discoverySearch().run(seed);
+function brokenIn({ violation }: RunResult): string | null {
+  return violation && `${violation.invariant}: ${violation.message}`;
+}
+
+export const replicas = (seed: number): Promise<string | null> =>
+  runReplicas({ seed }).then(brokenIn);
+export const discovery = (seed: number): Promise<string | null> =>
+  replaceMachines({ seed }).then(brokenIn);
 export const gossip = (seed: number): Promise<string | null> => gossipSearch().run(seed);

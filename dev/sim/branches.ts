@@ -12,6 +12,9 @@ export const MARKED_IN_RAFT: readonly string[] = [
 /** The comment in or after a branch that handles a fault or a reached limit, and says which. */
 const MARK = /\/\/ (?:Fault|Limit): (.+)$/gm;
 
+/** So much is shown of a block that was never run, and of what is before it. */
+const SHOWN_CHARACTERS = 70;
+
 /** A branch that handles a fault, or a limit that is reached. */
 export interface Branch {
   /** What has gone wrong or is full, in the words of its mark. */
@@ -63,9 +66,45 @@ export function isReached(
   return reached;
 }
 
-/** Watches which of the marked branches run in this process. */
+/** A part of a source, from one position to before another. */
+export type Span = Pick<Profiler.CoverageRange, 'startOffset' | 'endOffset'>;
+
+/** The blocks that were never run, in the order of the source, without those inside them. */
+export function unreachedBlocks(
+  functions: readonly Pick<Profiler.FunctionCoverage, 'ranges'>[],
+): Span[] {
+  const never = functions.flatMap(({ ranges }) => ranges).filter(({ count }) => count === 0);
+  never.sort((a, b) => a.startOffset - b.startOffset || b.endOffset - a.endOffset);
+  const blocks: Span[] = [];
+  for (const { startOffset, endOffset } of never) {
+    if (startOffset >= (blocks.at(-1)?.endOffset ?? 0)) blocks.push({ startOffset, endOffset });
+  }
+  return blocks;
+}
+
+/** Code without comments, in one line. */
+function codeOf(source: string): string {
+  return source
+    .replace(/\/\*.*?\*\/|\/\/[^\n]*/gs, '')
+    .replace(/\s+/g, ' ')
+    .trim();
+}
+
+/** A block for people: the line in which it begins, with `»` at that place, and how it goes on. */
+function describeBlock(source: string, { startOffset, endOffset }: Span): string {
+  const before = source.slice(source.lastIndexOf('\n', startOffset) + 1, startOffset);
+  const block = codeOf(source.slice(startOffset, endOffset));
+  return `${codeOf(before).slice(-SHOWN_CHARACTERS)} » ${block.slice(0, SHOWN_CHARACTERS)}`.trim();
+}
+
+function nameOf({ pathname }: URL): string {
+  return pathname.replace(/^.*\/|\.[jt]s$/g, '');
+}
+
+/** Watches which of the branches run in this process. */
 export class BranchWatch {
   readonly #session = new Session();
+  #scripts: readonly Profiler.ScriptCoverage[] = [];
 
   /** Begins to watch. What was run before is not seen again: begin before the first node does. */
   constructor() {
@@ -74,19 +113,43 @@ export class BranchWatch {
     this.#session.post('Profiler.startPreciseCoverage', { callCount: false, detailed: true });
   }
 
-  /** Ends, and names every marked branch in these directories that was never run. */
-  async unreached(paths: readonly string[]): Promise<string[]> {
-    const scripts = await this.#take();
+  /** Ends; the other methods tell what was run until now. */
+  async end(): Promise<void> {
+    this.#scripts = await this.#take();
     this.#session.disconnect();
+  }
+
+  /** Names every marked branch in these directories that was never run. */
+  async unreached(paths: readonly string[]): Promise<string[]> {
     const missing: string[] = [];
     for (const url of await markedSources(paths)) {
-      const run = scripts.find((script) => script.url === url.href)?.functions ?? [];
-      const name = url.pathname.replace(/^.*\/|\.[jt]s$/g, '');
       for (const { what, offset } of markedBranches(await readFile(url, 'utf8'))) {
-        if (!isReached(run, offset)) missing.push(`${name}: ${what}`);
+        if (!isReached(this.#runOf(url), offset)) missing.push(`${nameOf(url)}: ${what}`);
       }
     }
     return missing;
+  }
+
+  /** The share of the characters of code in a directory that was run, and every other block. */
+  async coverage(path: string): Promise<{ share: number; missing: string[] }> {
+    const missing: string[] = [];
+    let [all, never] = [0, 0];
+    for (const url of await markedSources([path])) {
+      const source = await readFile(url, 'utf8');
+      all += codeOf(source).length;
+      for (const block of unreachedBlocks(this.#runOf(url))) {
+        const code = codeOf(source.slice(block.startOffset, block.endOffset));
+        // The engine also counts the brackets behind a `return` or a `throw`.
+        if (!/\w/.test(code)) continue;
+        never += code.length;
+        missing.push(`${nameOf(url)}: ${describeBlock(source, block)}`);
+      }
+    }
+    return { share: 1 - never / all, missing };
+  }
+
+  #runOf({ href }: URL): readonly Profiler.FunctionCoverage[] {
+    return this.#scripts.find(({ url }) => url === href)?.functions ?? [];
   }
 
   #take(): Promise<readonly Profiler.ScriptCoverage[]> {

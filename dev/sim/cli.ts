@@ -13,8 +13,9 @@ const USAGE = `usage: npm run sim -- [raft|replicas|discovery|gossip] [options]
   --minutes N   search for so long instead
   --coverage    print the faults and marked branches that no run has reached; gossip marks none
   --timing      print what was slow or needless; only raft has such rules
+  --lines N     how many last lines of a trace are printed; gossip has none
 only for raft:
-  --nodes 1..7  --steps N  --duration MS  --work-every MS  --proposals N  --lines N`;
+  --nodes 1..7  --steps N  --duration MS  --work-every MS  --proposals N`;
 
 const number = { type: 'string' } as const;
 const flag = { type: 'boolean', default: false } as const;
@@ -26,8 +27,7 @@ const RUN_FLAGS = {
   'work-every': number,
   proposals: number,
 };
-const RAFT_FLAGS = { ...RUN_FLAGS, lines: number };
-const NUMBERS = { seed: number, count: number, minutes: number, ...RAFT_FLAGS };
+const NUMBERS = { seed: number, count: number, minutes: number, lines: number, ...RUN_FLAGS };
 type Numbers = Readonly<Partial<Record<keyof typeof NUMBERS, number>>>;
 
 const OTHER_SEARCHES = new Map([
@@ -49,10 +49,12 @@ function readNumber(name: string, text: string): number {
 /** The search, and the arguments that repeat one of its runs if a seed is added. */
 function chooseSearch(name: string, numbers: Numbers): { search: Search; again: string } {
   const given = Object.entries(numbers);
+  const isOneRun = numbers.minutes === undefined && (numbers.count ?? 1) === 1;
+  const printTrace = isOneRun ? console.log : null;
   if (name !== 'raft') {
-    const search = OTHER_SEARCHES.get(name)?.();
+    const search = OTHER_SEARCHES.get(name)?.({ lines: numbers.lines, printTrace });
     if (search === undefined) throw new Error(`there is no simulator ${name}`);
-    const [wrong] = given.find(([key]) => key in RAFT_FLAGS) ?? [];
+    const [wrong] = given.find(([key]) => key in RUN_FLAGS) ?? [];
     if (wrong !== undefined) throw new Error(`--${wrong} is only for raft`);
     return { search, again: name };
   }
@@ -68,9 +70,8 @@ function chooseSearch(name: string, numbers: Numbers): { search: Search; again: 
       ...(proposals && { proposalsPerSecond: proposals }),
     },
   };
-  const isOneRun = numbers.minutes === undefined && (numbers.count ?? 1) === 1;
   const flags = given.filter(([key]) => key in RUN_FLAGS).map(([key, n]) => `--${key} ${n}`);
-  const search = new RaftSearch(options, isOneRun ? console.log : null);
+  const search = new RaftSearch(options, printTrace);
   return { search, again: [name, ...flags].join(' ') };
 }
 
@@ -122,8 +123,13 @@ async function main(args: ReturnType<typeof readArguments>): Promise<number> {
   // seeds, so they would fail by chance.
   if (args.timing) printList('timing and effort', search.timingReport?.() ?? []);
   if (branches !== null) {
+    await branches.end();
     const unreached = await branches.unreached(search.folders);
     printList('never reached', [...(search.gaps?.() ?? []), ...unreached]);
+    for (const folder of search.wholly ?? []) {
+      const { share, missing } = await branches.coverage(folder);
+      printList(`${folder}: ${(100 * share).toFixed(1)} % of the code has run; never`, missing);
+    }
   }
   return 0;
 }

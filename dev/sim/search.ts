@@ -2,6 +2,8 @@
 export interface Search {
   /** The folders whose marked branches it should reach. */
   readonly folders: readonly string[];
+  /** The folders of which it should reach every branch, marked or not. */
+  readonly wholly?: readonly string[];
   /** Runs one seed. Gives what broke, for people; `null` if nothing did. */
   run(seed: number): Promise<string | null>;
   /** What all runs so far have done, in one line. */

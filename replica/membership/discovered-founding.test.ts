@@ -34,6 +34,7 @@ class Discovering {
       isAlive: (other) => this.all.get(other).process !== null && this.knows(id, other),
       hasCluster: () => [...this.#othersOf(id).keys()].some((other) => this.#members.has(other)),
       entered: () => void this.#members.add(id),
+      close: async () => {},
     });
     return replica;
   }

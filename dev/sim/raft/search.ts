@@ -1,9 +1,9 @@
 import { MARKED_IN_RAFT } from '../branches.ts';
 import type { Search } from '../search.ts';
+import { shrink } from '../shrink.ts';
 import { gapsOf } from './coverage.ts';
 import { judgeNeedlessWork } from './needless-work.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
-import { shrink } from './shrink.ts';
 import { describeFailure, runSimulation } from './simulator.ts';
 import { describeTimingViolations } from './timing-rules.ts';
 
@@ -75,7 +75,7 @@ function describeClean(result: SimulationResult): string {
 
 /** Says what broke, with as few faults as it needs. */
 async function describeShrunk(options: SimulationOptions): Promise<string> {
-  const shrunk = await shrink(options);
+  const shrunk = await shrink(options, runSimulation);
   if (shrunk === null) return `seed ${options.seed} breaks a rule, but not when it runs again`;
   const { result, runs } = shrunk;
   const needed = `${result.strikes.length} faults are needed, found in ${runs} runs`;

@@ -3,8 +3,8 @@ import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { shrink } from '../shrink.ts';
 import { gapsOf } from './coverage.ts';
-import { shrink } from './shrink.ts';
 import { runSimulation } from './simulator.ts';
 
 /** Three nodes of which nobody wants anything odd. */
@@ -135,10 +135,10 @@ describe('a failure', () => {
         world.scheduler.schedule(1000, () => world.checker.violated('a rule', 'is broken'));
       },
     } as const;
-    const shrunk = await shrink(options);
+    const shrunk = await shrink(options, runSimulation);
     expect(shrunk?.options.strikes).toEqual([]);
     expect(shrunk?.result.violation?.invariant).toBe('a rule');
-    expect(await shrink({ seed: 5, faults: [], durationMs: 100 })).toBeNull();
+    expect(await shrink({ seed: 5, faults: [], durationMs: 100 }, runSimulation)).toBeNull();
   });
 });
 

@@ -1,28 +1,40 @@
-import type { ServerID } from '../../../raft/configuration.ts';
-import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
-import type { ReplicaRunner } from '../../../replica/runner.ts';
-import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import { replicatedMap } from '../../../replica/map/replicated-map.ts';
+import { haveValuesEnded, MAP, MapClients } from './map-clients.ts';
+import { Register } from './register.ts';
+import { RunningReplica } from './running-replica.ts';
+import type { ReplicaWorkload, ReplicaWorld } from './workload.ts';
+import { Writers } from './writers.ts';
 
-/** A replica with a process. */
-export interface RunningReplica {
-  readonly id: ServerID;
-  readonly process: SimProcess;
-  readonly node: ReplicaRunner;
-  /** Its state machines by name. */
-  readonly machines: Readonly<Record<string, StateMachine>>;
-}
+/** How often a client of each process does something, in milliseconds. */
+const ACT_EVERY_MS = 80;
 
-/** Clients on all replicas, which remember what they were told. Called inside the processes. */
-export interface ReplicaClients {
-  /** A replica has opened, in a new process. */
-  opened?(replica: RunningReplica): void;
-  /**
-   * A backup replaces the state, or has done so: what was written before may be gone. Called at the
-   * beginning and at the end.
-   */
-  restored?(): void;
-  /** One of the clients does something. */
-  act(replica: RunningReplica): void;
-  /** Says what was wrong, when everything is quiet and all replicas have applied the same. */
-  judge(replicas: readonly RunningReplica[]): readonly string[];
+/** Clients of a register and of a map in every process. */
+export function newWorkload({ random }: ReplicaWorld): ReplicaWorkload {
+  const [writers, map] = [new Writers(random), new MapClients(random)];
+  const all: RunningReplica[] = [];
+  const running = (): RunningReplica[] => all.filter(({ process }) => process.isAlive);
+  let isOver = false;
+  return {
+    optionsFor: () => ({ machine: new Register(), machines: { [MAP]: replicatedMap() } }),
+    started(replica) {
+      if (!(replica instanceof RunningReplica)) throw new Error('expected a simulated replica');
+      all.push(replica);
+      map.opened(replica);
+      const act = (): void => {
+        if (isOver) return;
+        (random.next() < 0.5 ? writers : map).act(replica);
+        replica.process.setTimer(2 * ACT_EVERY_MS * random.next(), act);
+      };
+      act();
+    },
+    happened() {},
+    windDown() {
+      isOver = true;
+    },
+    waitsFor() {
+      return running().every(haveValuesEnded) ? null : 'no value that outlives its time';
+    },
+    judge: () => [writers, map].flatMap((clients) => clients.judge(running())),
+    counts: () => ({ applied: writers.applied, changes: map.changes }),
+  };
 }

@@ -6,7 +6,7 @@ import { type MapCommand, ReplicatedMap } from '../../../replica/map/replicated-
 import type { KeyValueInput } from '../../../testing/check/index.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import { ClientHistory, type OpenOperation } from '../client-history.ts';
-import type { ReplicaClients, RunningReplica } from './clients.ts';
+import type { RunningReplica } from './running-replica.ts';
 
 /** The name of the map among the state machines. */
 export const MAP = 'map';
@@ -23,7 +23,7 @@ interface Mirror {
 }
 
 /** Clients that use a `ReplicatedMap` on every replica, and a judge of what they see. */
-export class MapClients implements ReplicaClients {
+export class MapClients {
   readonly #random: Random;
   readonly #history = new ClientHistory();
   readonly #problems: string[] = [];

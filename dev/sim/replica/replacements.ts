@@ -1,99 +1,126 @@
-import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import { randomInteger } from '../../../internal/random.ts';
 import { type ServerAddress, type ServerID, votersOf } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
-import { RaftState } from '../../../raft/state.ts';
 import { GossipDiscovery, tagsOf } from '../../../replica/membership/discovery.ts';
+import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { newWorld, randomsOf, type TracedWorld } from '../../../testing/sim/world/world.ts';
 import { openMember } from '../gossip/sim-member.ts';
 import { SimSockets } from '../gossip/sim-sockets.ts';
+import { drawFaults, faultsOfReplicas } from './faults.ts';
+import { drawReplicaProfile } from './profiles.ts';
 import { Register } from './register.ts';
+import { replicaRules } from './rules.ts';
+import { type RunOptions, type RunResult, resultOf } from './run-result.ts';
 import { type SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';
 import { drawReplicaLimits } from './small-limits.ts';
-import { ANY_TROUBLE, makeTrouble } from './trouble.ts';
-import { Writers } from './writers.ts';
-
-/** What came of {@link replaceMachines}. */
-export interface ReplacementResult {
-  /** What was wrong; empty if nothing was. */
-  readonly problems: readonly string[];
-  /** Commands that were applied, as their callers know. */
-  readonly applied: number;
-}
 
 const FOUNDERS = ['a', 'b', 'c'];
 /** Each takes the place of a machine that is lost. */
 const FRESH = ['d', 'e'];
-/** What also happens. No disk is lost before the last one was replaced. */
-const KINDS = ANY_TROUBLE.filter((kind) => kind !== 'wipe');
-const MAX_TROUBLES = 4;
-/** So that minutes of virtual time have fewer heartbeats. */
-const SLOW = {
-  heartbeatTimeout: 500,
-  electionTimeout: 500,
-  leaderLeaseTimeout: 400,
-  commitTimeout: 1000,
-};
-const STEP_MS = 400;
+/** A run takes minutes of virtual time, so it has few heartbeats, commands and faults a second. */
+const HEARTBEAT_TIMEOUT_MS = 1000;
+const STEP_MS = 1000;
+const FAULT_EVERY_MS = 15_000;
 /** Longer than a replica must be silent before it is removed, in milliseconds. */
 const MAX_UNHEARD_MS = 120_000;
 /** The longest time before a lost machine is replaced, in milliseconds. */
 const MAX_ABSENCE_MS = 90_000;
-/** A dead replica is removed within this time after another one votes in its place. */
-const REPLACED_MS = 180_000;
+/** A dead replica is removed within this time after another one has started in its place. */
+const REPLACED_MS = 300_000;
+const LAST_READ_MS = 20_000;
 
 /**
  * Three replicas that find each other by one DNS name. Machines are lost for good, and each time a
- * new one with another id and address is started, while clients write.
+ * new one with another id and address is started, while clients write and faults strike.
  */
 class Replacements {
+  readonly #world: TracedWorld;
   readonly #replicas: SimulatedReplicas<Register>;
   readonly #sockets: SimSockets;
-  readonly #writers: Writers;
+  readonly #injector: FaultInjector;
   /** Replicas that had the data, and so must not be removed while their machines exist. */
   readonly #members = new Set<ServerID>();
+  readonly #acknowledged: string[] = [];
 
-  constructor(seed: number) {
-    this.#replicas = new SimulatedReplicas({
-      seed,
-      ids: [],
-      machine: () => new Register(),
-      config: SLOW,
-      limits: drawReplicaLimits(seed),
-    });
-    this.#sockets = new SimSockets(this.#replicas.network, seededRandom(seed));
-    this.#writers = new Writers(this.#replicas.random);
+  constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
+    const random = randomsOf(seed)('setup');
+    // With changes of the members no disk rots, and none is wiped: lost machines are enough.
+    const fixed = { nodes: 3, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS, memberChanges: true };
+    const profile = drawReplicaProfile(random, fixed);
+    const world = newWorld({ seed, profile, rules: replicaRules, traceLines });
+    const machine = (): Register => new Register();
+    const limits = drawReplicaLimits(seed);
+    this.#world = world;
+    this.#replicas = new SimulatedReplicas({ seed, ids: [], machine, limits, world });
+    this.#sockets = new SimSockets(world.network, world.randomFor('sockets'));
+    const { cluster } = this.#replicas;
+    const own = faultsOfReplicas(cluster, (running) => running.close());
+    const kinds = drawFaults(
+      random,
+      own.filter(({ name }) => name !== 'wipe'),
+    );
+    const faults = world.randomFor('faults');
+    this.#injector = new FaultInjector(cluster, faults, kinds, FAULT_EVERY_MS, strikes ?? null);
   }
 
-  get applied(): number {
-    return this.#writers.applied;
+  async run(): Promise<RunResult> {
+    try {
+      await this.#found();
+      for (const id of FRESH) await this.#replaceOneBy(id);
+      await this.#judge();
+    } catch (error) {
+      this.#world.checker.violated('lost-machines-are-replaced', asError(error).message);
+    }
+    return resultOf(this.#world, this.#injector, { applied: this.#acknowledged.length });
   }
 
-  async run(): Promise<readonly string[]> {
-    const { random } = this.#replicas;
+  async #found(): Promise<void> {
     for (const id of FOUNDERS) {
       this.#start(id, FOUNDERS.length);
-      await this.#write(randomInteger(random, 0, 5000));
+      await this.#write(randomInteger(this.#replicas.random, 0, 5000));
+    }
+    this.#injector.start();
+    await this.#replicas.allReady();
+  }
+
+  async #replaceOneBy(id: ServerID): Promise<void> {
+    const { random, replicas } = this.#replicas;
+    this.#disturbGossip();
+    const lost = oneOf(random, replicas);
+    if (lost === undefined) return;
+    this.#world.write?.(lost.id, 'is lost for good');
+    this.#replicas.lose(lost);
+    this.#members.delete(lost.id);
+    await this.#write(randomInteger(random, 0, MAX_ABSENCE_MS));
+    // Its machine may get the address of the lost one.
+    this.#start(id, 0, random.next() < 0.3 ? lost.address : undefined);
+    this.#disturbGossip();
+    const running = replicas.map((replica) => replica.id).sort();
+    for (let ms = 0; this.#voters().join() !== running.join(); ms += STEP_MS) {
+      if (ms > REPLACED_MS) {
+        throw new Error(`${lost.id} was lost, ${running} run, but ${this.#voters()} vote`);
+      }
+      await this.#write(STEP_MS);
     }
     await this.#replicas.allReady();
-    for (const id of FRESH) {
-      await this.#disturb();
-      const lost = oneOf(random, this.#replicas.replicas);
-      if (lost === undefined) break;
-      this.#replicas.lose(lost);
-      this.#members.delete(lost.id);
-      await this.#write(randomInteger(random, 0, MAX_ABSENCE_MS));
-      // Its machine may get the address of the lost one.
-      this.#start(id, 0, random.next() < 0.3 ? lost.address : undefined);
-      await this.#disturb();
-      await this.#untilReplaced(lost.id);
+  }
+
+  /** Every replica has each acknowledged command, and no command twice. */
+  async #judge(): Promise<void> {
+    this.#injector.stop();
+    // A replica whose disk has just failed it stops, and is started again.
+    await this.#replicas.run(LAST_READ_MS);
+    await this.#replicas.allReady();
+    for (const replica of this.#replicas.replicas) {
+      const known = [...this.#acknowledged];
+      await this.#replicas.call(replica, (node) => node.sync(LAST_READ_MS));
+      const commands = replica.machine?.commands ?? [];
+      const found = new Set(commands);
+      const missing = known.find((command) => !found.has(command));
+      if (missing !== undefined) throw new Error(`${replica.id} lacks ${missing}`);
+      if (found.size < commands.length) throw new Error(`${replica.id} has a command twice`);
     }
-    const { replicas } = this.#replicas;
-    for (const replica of replicas) {
-      await this.#replicas.applyLast(replica, `${replica.id}/last`);
-    }
-    const sizes = (): unknown[] => replicas.map(({ machine }) => machine?.commands.length);
-    await this.#replicas.until('the same everywhere', () => new Set(sizes()).size === 1);
-    return this.#writers.judge(replicas.flatMap(({ running }) => running ?? []));
   }
 
   #start(id: ServerID, expect: number, address?: ServerAddress): void {
@@ -103,16 +130,17 @@ class Replacements {
   }
 
   /** All replicas know one name, which leads to those that run. */
-  #discover({ id, address, process }: SimulatedReplica<Register>, expect: number): GossipDiscovery {
+  #discover({ id, address, host }: SimulatedReplica<Register>, expect: number): GossipDiscovery {
+    const { process } = host;
     if (process === null) throw new Error(`expected ${id} to run`);
-    const random = seededRandom(randomInteger(this.#replicas.random, 0, 2 ** 31));
     const tags = tagsOf(address);
+    const random = host.newRandom();
     const options = { name: id, address, process, random, tags, seeds: ['replicas'] };
     return new GossipDiscovery(openMember(this.#sockets, options).gossip, tags, expect);
   }
 
-  /** Short troubles; gossip may be disturbed for longer, or reach one of the members no more. */
-  async #disturb(): Promise<void> {
+  /** For up to two minutes gossip loses packets, and may reach one of the members no more. */
+  #disturbGossip(): void {
     const { random, scheduler } = this.#replicas;
     const sockets = this.#sockets;
     const members = this.#replicas.replicas.filter(({ id }) => this.#members.has(id));
@@ -124,72 +152,39 @@ class Replacements {
       sockets.loss = 0;
       sockets.blocked.clear();
     });
-    const count = randomInteger(random, 0, MAX_TROUBLES);
-    await makeTrouble(this.#replicas, { kinds: KINDS, count, act: (r) => this.#act(r) });
   }
 
-  async #untilReplaced(lost: ServerID): Promise<void> {
-    const running = (): string => {
-      const ids = this.#replicas.replicas.map(({ id }) => id);
-      return ids.sort().join(' ');
-    };
-    for (let ms = 0; this.#voters() !== running(); ms += STEP_MS) {
-      if (ms > REPLACED_MS) {
-        throw new Error(`${lost} was lost, ${running()} run, but ${this.#voters()} vote`);
-      }
-      await this.#write(STEP_MS);
-    }
-    await this.#replicas.allReady();
-  }
-
-  /** The voters, as the leader knows them. */
-  #voters(): string {
-    const leader = this.#replicas.replicas.find(
-      ({ node }) => node?.raft?.state() === RaftState.Leader,
-    );
-    const configuration = leader?.node?.raft?.getConfiguration().configuration();
-    return configuration === undefined
-      ? ''
-      : votersOf(configuration)
-          .map(({ id }) => id)
-          .sort()
-          .join(' ');
+  /** The voters of the newest committed configuration, sorted. */
+  #voters(): ServerID[] {
+    const { facts } = this.#world.checker;
+    const configuration = facts.committedConfiguration(facts.committedUpTo);
+    return (configuration === undefined ? [] : votersOf(configuration)).map(({ id }) => id).sort();
   }
 
   async #write(forMs: number): Promise<void> {
+    const { random, replicas, scheduler } = this.#replicas;
     for (let ms = 0; ms < forMs; ms += STEP_MS) {
-      const replica = oneOf(this.#replicas.random, this.#replicas.replicas);
-      if (replica !== undefined) this.#act(replica);
+      const { process, replica } = oneOf(random, replicas) ?? {};
+      const command = `command of ${scheduler.nowMs} ms`;
+      const note = (): unknown => this.#acknowledged.push(command);
+      process?.deliver(0, () => void replica?.apply(command).then(note, () => {}));
       await this.#replicas.run(STEP_MS);
       this.#checkMembers();
     }
   }
 
-  /** No replica is removed while its machine exists: everything else is over too soon for that. */
+  /** No replica is removed while its machine exists: every fault is over too soon for that. */
   #checkMembers(): void {
-    const voters = this.#voters().split(' ');
+    const voters = this.#voters();
     for (const { id, isReady } of this.#replicas.replicas) {
       if (isReady && voters.includes(id)) this.#members.add(id);
     }
     const removed = [...this.#members].find((id) => !voters.includes(id));
-    if (removed !== undefined && voters.length > 1)
-      throw new Error(`${removed} was removed, but runs`);
-  }
-
-  #act({ process, running }: SimulatedReplica<Register>): void {
-    process?.deliver(0, () => {
-      if (running !== null) this.#writers.act(running);
-    });
+    if (removed !== undefined) throw new Error(`${removed} was removed, but runs`);
   }
 }
 
-/** Loses and replaces machines while clients write. The same seed gives the same run. */
-export async function replaceMachines(seed: number): Promise<ReplacementResult> {
-  const replacements = new Replacements(seed);
-  try {
-    const problems = await replacements.run();
-    return { problems, applied: replacements.applied };
-  } catch (error) {
-    return { problems: [asError(error).message], applied: replacements.applied };
-  }
+/** Loses and replaces machines while clients write. The same options give the same run. */
+export function replaceMachines(options: RunOptions): Promise<RunResult> {
+  return new Replacements(options).run();
 }

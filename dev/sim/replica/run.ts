@@ -1,105 +1,170 @@
-import { asError } from '../../../raft/errors.ts';
-import { replicatedMap } from '../../../replica/map/replicated-map.ts';
-import { Backups } from './backups.ts';
-import type { ReplicaClients } from './clients.ts';
-import { ALL_ENDED_MS, haveValuesEnded, MAP, MapClients } from './map-clients.ts';
-import { Register } from './register.ts';
-import { type SimulatedReplica, SimulatedReplicas } from './simulated-replicas.ts';
+import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
+import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { newWorld, randomsOf, type TracedWorld } from '../../../testing/sim/world/world.ts';
+import { newWorkload } from './clients.ts';
+import { watchCommitted } from './committed-log.ts';
+import { drawFaults, faultsOfReplicas, replaceDisk, serves, setAbsurdTime } from './faults.ts';
+import { drawReplicaProfile } from './profiles.ts';
+import { replicaRules } from './rules.ts';
+import { describeReplica, type RunOptions, type RunResult, resultOf } from './run-result.ts';
+import { RunningReplica } from './running-replica.ts';
 import { drawReplicaLimits } from './small-limits.ts';
-import { ANY_TROUBLE, makeTrouble, type Trouble } from './trouble.ts';
-import { MAX_COMMAND_BYTES, Writers } from './writers.ts';
+import type { ReplicaWorkload } from './workload.ts';
 
-/** Options of a run; the same options give the same run. */
-export interface ReplicaRunOptions {
-  readonly seed: number;
-  /** How many replicas. Default: 5. */
-  readonly size?: number;
-  /** What may happen. Default: anything. */
-  readonly kinds?: readonly Trouble[];
-  /** How many things happen. Default: 12. */
-  readonly count?: number;
-  /** Somebody restores a backup from time to time. Default: false. */
-  readonly restores?: boolean;
-}
+/** How long clients work while things go wrong, in milliseconds. */
+const FAULTS_MS = 4000;
+/** Without faults, everything that is awaited happens within this time. */
+const LIMIT_MS = 60_000;
+/** Share of the runs whose faults begin before the cluster is founded. */
+const EARLY_SHARE = 0.15;
+/** Share of the processes that start with an absurd time of day. */
+const ABSURD_SHARE = 0.1;
+/** More events than any correct run has: something repeats without end. */
+const MAX_EVENTS = 1_000_000;
 
-/** What came of a run. */
-export interface ReplicaRunResult {
-  /** What was wrong; empty if nothing was. */
-  readonly problems: readonly string[];
-  /** Commands that were applied, as their callers know. */
-  readonly applied: number;
-  /** Changes that watches have told, and how often one had to begin anew. */
-  readonly changes: number;
-  readonly resets: number;
-  /** How often a client got a lock. */
-  readonly grants: number;
-  /** How often a backup was restored. */
-  readonly restores: number;
+/** One run: its parts, and the order in which they act. */
+class ReplicaRun {
+  readonly #world: TracedWorld;
+  readonly #cluster: SupervisedCluster<RunningReplica>;
+  readonly #limits: ReplicaLimits;
+  readonly #workload: ReplicaWorkload;
+  readonly #injector: FaultInjector;
+  readonly #areFaultsEarly: boolean;
+
+  constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
+    const random = randomsOf(seed)('setup');
+    const profile = drawReplicaProfile(random, {});
+    this.#world = newWorld({ seed, profile, rules: replicaRules, traceLines });
+    const { scheduler, checker, randomFor, write } = this.#world;
+    this.#cluster = new SupervisedCluster(this.#world, (node, process) =>
+      this.#boot(node, process),
+    );
+    const ids = ['a', 'b', 'c', 'd', 'e'].slice(0, profile.nodes);
+    for (const id of ids) this.#cluster.add(id);
+    this.#limits = drawReplicaLimits(seed);
+    const committed = watchCommitted(checker);
+    this.#workload = newWorkload({
+      seed,
+      random: randomFor('workload'),
+      scheduler,
+      ids,
+      limits: this.#limits,
+      maxCommandBytes: profile.maxCommandBytes,
+      write: (who, text) => write?.(who, text),
+      violated: (rule, message) => checker.violated(rule, message),
+      committed: () => committed,
+    });
+    const own = faultsOfReplicas(this.#cluster, (running) => this.#close(running));
+    const kinds = drawFaults(random, own);
+    const everyMs = oneOf(random, [300, 600, 1200]);
+    const faults = randomFor('faults');
+    this.#injector = new FaultInjector(this.#cluster, faults, kinds, everyMs, strikes ?? null);
+    this.#areFaultsEarly = random.next() < EARLY_SHARE;
+    write?.('--', `seed ${seed} ${JSON.stringify({ ...profile, replicaLimits: this.#limits })}`);
+  }
+
+  async run(): Promise<RunResult> {
+    const { checker } = this.#world;
+    for (const act of [this.#disturb, this.#recover, this.#judge, this.#closeAll]) {
+      if (checker.violation === null) await act.call(this);
+    }
+    return resultOf(this.#world, this.#injector, this.#workload.counts());
+  }
+
+  /** The program of every node: the application starts its replica. */
+  async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
+    if (node.random.next() < ABSURD_SHARE) setAbsurdTime(process, node.random);
+    const peers = Object.fromEntries(this.#cluster.nodes.map(({ id, address }) => [id, address]));
+    const options = { peers, ...this.#workload.optionsFor(node.id, process) };
+    process.watcher = (what) => this.#workload.happened(process, what);
+    const start = { options, limits: this.#limits, discovery: null };
+    const running = await RunningReplica.start(node, process, start);
+    this.#workload.started(running);
+    return running;
+  }
+
+  async #close(running: RunningReplica): Promise<void> {
+    const { id, process } = running;
+    this.#world.write?.(id, 'closes');
+    this.#workload.happened(process, 'closing');
+    await running.close();
+    this.#world.write?.(id, 'has closed');
+    this.#workload.happened(process, 'closed');
+  }
+
+  async #disturb(): Promise<void> {
+    this.#cluster.start();
+    if (!this.#areFaultsEarly) await this.#allServe();
+    this.#injector.start();
+    await this.#until(() => false, FAULTS_MS);
+    this.#injector.stop();
+  }
+
+  /** An operator replaces each disk that has rotted, and all replicas become ready. */
+  async #recover(): Promise<void> {
+    for (const node of this.#cluster.nodes.filter(({ isDamaged }) => isDamaged)) {
+      const isReplaced = (): boolean => !node.isDamaged || replaceDisk(this.#cluster, node);
+      await this.#expect(() => (isReplaced() ? null : `the others to serve without ${node.id}`));
+    }
+    await this.#allServe();
+  }
+
+  async #judge(): Promise<void> {
+    const { checker } = this.#world;
+    const { nodes } = this.#cluster;
+    const hasAll = ({ raft }: SimNode): boolean => {
+      if (raft?.appliedIndex() !== checker.facts.committedUpTo) return false;
+      // The applied index tells what the state machines were given; they may not have finished.
+      const { fsm_pending: pending } = raft.stats();
+      return pending === '0';
+    };
+    this.#workload.windDown();
+    await this.#expect(
+      () => this.#workload.waitsFor() ?? (nodes.every(hasAll) ? null : 'all to apply the same'),
+    );
+    if (checker.violation !== null) return;
+    const problems = this.#workload.judge(nodes.flatMap(({ running }) => running ?? []));
+    if (problems.length > 0) checker.violated('clients-are-told-the-truth', problems.join('\n  '));
+  }
+
+  async #closeAll(): Promise<void> {
+    this.#cluster.close();
+    const open = new Set(this.#cluster.nodes.flatMap(({ running }) => running ?? []));
+    for (const running of open) {
+      running.process.deliver(0, () => void this.#close(running).then(() => open.delete(running)));
+    }
+    await this.#expect(() => (open.size === 0 ? null : 'all replicas to close'));
+  }
+
+  #allServe(): Promise<void> {
+    return this.#expect(() => (this.#cluster.nodes.every(serves) ? null : 'all to be ready'));
+  }
+
+  /** Lets time pass until nothing is awaited any more; the run fails if that takes too long. */
+  async #expect(waitsFor: () => string | null): Promise<void> {
+    if (await this.#until(() => waitsFor() === null, LIMIT_MS)) return;
+    const states = this.#cluster.nodes.map(describeReplica);
+    const text = [`waited ${LIMIT_MS} ms without faults for ${waitsFor()}`, ...states];
+    this.#world.checker.violated('liveness', text.join('\n  '));
+  }
+
+  #until(isDone: () => boolean, ms: number): Promise<boolean> {
+    const { scheduler, checker } = this.#world;
+    return this.#cluster.until(isDone, ms, () => {
+      if (scheduler.eventsRun <= MAX_EVENTS) return;
+      checker.violated('liveness', `more than ${MAX_EVENTS} events: something spins`);
+    });
+  }
 }
 
 /**
- * Runs replicas with clients on each of them while things go wrong, and says whether the clients
- * were told the truth.
+ * Runs replicas with clients on each of them while things go wrong. What they do wrong is in the
+ * result, and is not thrown.
  */
-export async function runReplicas(options: ReplicaRunOptions): Promise<ReplicaRunResult> {
-  const { seed, size = 5, kinds = ANY_TROUBLE, count = 12 } = options;
-  const clients: ReplicaClients[] = [];
-  const replicas = new SimulatedReplicas({
-    seed,
-    ids: ['a', 'b', 'c', 'd', 'e', 'f', 'g'].slice(0, size),
-    machine: () => new Register(),
-    config: { maxCommandSize: MAX_COMMAND_BYTES },
-    limits: drawReplicaLimits(seed),
-    machines: () => ({ [MAP]: replicatedMap() }),
-    opened: (replica) => {
-      for (const client of clients) client.opened?.(replica);
-    },
-  });
-  const { random } = replicas;
-  const writers = new Writers(random);
-  const map = new MapClients(random);
-  clients.push(writers, map);
-  const backups = new Backups(() => {
-    for (const client of clients) client.restored?.();
-  });
-  const problems: string[] = [];
-  try {
-    replicas.start();
-    await replicas.allReady();
-    const act = (replica: SimulatedReplica<Register>): void => {
-      const isBackup = options.restores === true && random.next() < 0.2;
-      const client = isBackup ? backups : random.next() < 0.5 ? writers : map;
-      replica.process?.deliver(0, () => {
-        if (replica.running !== null) client.act(replica.running);
-      });
-    };
-    await makeTrouble(replicas, { kinds, count, act });
-    await replicas.until('the end of a restore', () => backups.isIdle());
-    await settle(replicas);
-  } catch (error) {
-    problems.push(asError(error).message);
-  }
-  const running = replicas.replicas.flatMap(({ running }) => running ?? []);
-  if (problems.length === 0) problems.push(...clients.flatMap((client) => client.judge(running)));
-  const { changes, resets } = map;
-  const { restores } = backups;
-  return { problems, applied: writers.applied, changes, resets, grants: 0, restores };
-}
-
-/** Everybody can write again, all replicas become the same, and the job that always runs does. */
-async function settle(replicas: SimulatedReplicas<Register>): Promise<void> {
-  const haveEnded = (): boolean => {
-    return replicas.replicas.every(({ running }) => running !== null && haveValuesEnded(running));
-  };
-  for (const replica of replicas.replicas) {
-    // A replica that gets the state of a backup only now could not tell what became of a command.
-    await replicas.call(replica, (node) => node.sync(5000));
-    await replicas.applyLast(replica, `${replica.id}/last`);
-  }
-  // All that these clients sent before has been applied by now.
-  await replicas.until('no value that outlives its time', haveEnded, ALL_ENDED_MS);
-  const sizes = (): unknown[] => {
-    return replicas.replicas.map(({ machine }) => machine?.commands.length);
-  };
-  await replicas.until('the same everywhere', () => new Set(sizes()).size === 1);
+export function runReplicas(options: RunOptions): Promise<RunResult> {
+  return new ReplicaRun(options).run();
 }

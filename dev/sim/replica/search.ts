@@ -1,32 +1,88 @@
+import { faultKinds } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { Search } from '../search.ts';
-import { type ReplacementResult, replaceMachines } from './replacements.ts';
-import { type ReplicaRunResult, runReplicas } from './run.ts';
+import { shrink } from '../shrink.ts';
+import { replaceMachines } from './replacements.ts';
+import { replicaRules } from './rules.ts';
+import { runReplicas } from './run.ts';
+import type { RunOptions, RunResult } from './run-result.ts';
 
-/** A restore may take back what clients were told, so only one of so many runs has restores. */
-const RESTORES_EVERY = 3;
+/** So many last lines are kept, and so many of them are printed unless the user says otherwise. */
+const KEPT_LINES = 50_000;
+const PRINTED_LINES = 200;
+/** Nine lines of ten are about the messages and the writes of Raft. */
+const OF_RAFT = /^ *[\d.]+ \S+ +(sends|asks for|has synced|commits) /;
+/** One needs another cluster, the other the state machine of plain nodes. */
+const NOT_FOR_REPLICAS: readonly string[] = ['wrong-address', 'unreadable-snapshots'];
 
-/** A search that adds up the counts of its runs. */
-function searchWith(run: (seed: number) => Promise<ReplicaRunResult | ReplacementResult>): Search {
-  const totals = new Map<string, number>();
-  return {
-    folders: ['replica/'],
-    async run(seed) {
-      const { problems, ...counts } = await run(seed);
-      for (const [name, count] of Object.entries(counts)) {
-        totals.set(name, (totals.get(name) ?? 0) + count);
-      }
-      return problems.length === 0 ? null : `seed ${seed}: ${problems.join('\n  ')}`;
-    },
-    describe: () => Array.from(totals, ([name, total]) => `${total} ${name}`).join(', '),
-  };
+/** How a {@link ReplicaSearch} tells of its runs. */
+export interface Printing {
+  /** How many lines of a trace. */
+  readonly lines?: number | undefined;
+  /** Gets the trace of a clean run; `null` writes none, which is faster. */
+  readonly printTrace: ((text: string) => void) | null;
+}
+
+/** A search with whole replicas, which adds up the counts of its runs. */
+class ReplicaSearch implements Search {
+  readonly folders = ['replica/'];
+  readonly #run: (options: RunOptions) => Promise<RunResult>;
+  readonly #printing: Printing;
+  readonly #totals = new Map<string, number>();
+  readonly #struck = new Set<string>(NOT_FOR_REPLICAS);
+
+  constructor(run: (options: RunOptions) => Promise<RunResult>, printing: Printing) {
+    this.#run = run;
+    this.#printing = printing;
+  }
+
+  async run(seed: number): Promise<string | null> {
+    const { printTrace } = this.#printing;
+    const result = await this.#run({ seed, traceLines: printTrace === null ? 0 : KEPT_LINES });
+    if (result.violation !== null) return this.#describeShrunk(seed);
+    for (const [name, count] of Object.entries(result.counts)) {
+      this.#totals.set(name, (this.#totals.get(name) ?? 0) + count);
+    }
+    for (const kind of result.faults.keys()) this.#struck.add(kind);
+    printTrace?.([...this.#lines(result), `seed ${seed}: trace ${result.traceHash}`].join('\n'));
+    return null;
+  }
+
+  describe(): string {
+    return Array.from(this.#totals, ([name, total]) => `${total} ${name}`).join(', ');
+  }
+
+  gaps(): string[] {
+    return faultKinds.filter((kind) => !this.#struck.has(kind));
+  }
+
+  /** Says what broke, with as few faults as it needs. */
+  async #describeShrunk(seed: number): Promise<string> {
+    const options: RunOptions = { seed };
+    const shrunk = await shrink(options, this.#run);
+    if (shrunk === null) return `seed ${seed} breaks a rule, but not when it runs again`;
+    const result = await this.#run({ ...shrunk.options, traceLines: KEPT_LINES });
+    const faults = result.trace.filter((line) => / -- +fault \d/.test(line));
+    const { invariant, message } = result.violation ?? {};
+    const needed = `${result.strikes.length} faults are needed, found in ${shrunk.runs} runs`;
+    const broken = `seed ${seed}: ${invariant}: ${message}`;
+    return [...this.#lines(result), needed, ...faults, broken].join('\n');
+  }
+
+  /** The end of the trace; with the messages and writes of Raft only if it has broken a rule. */
+  #lines({ trace, violation }: RunResult): readonly string[] {
+    const isOfRaft = replicaRules.some(({ name }) => name === violation?.invariant);
+    const lines = isOfRaft ? trace : trace.filter((line) => !OF_RAFT.test(line));
+    return lines.slice(Math.max(lines.length - (this.#printing.lines ?? PRINTED_LINES), 0));
+  }
 }
 
 /** Replicas with clients on each of them, under faults. */
-export function replicaSearch(): Search {
-  return searchWith((seed) => runReplicas({ seed, restores: seed % RESTORES_EVERY === 0 }));
+export function replicaSearch(printing: Printing): Search {
+  const wholly = ['replica/commands/', 'replica/map/', 'replica/locks/'];
+  return Object.assign(new ReplicaSearch(runReplicas, printing), { wholly });
 }
 
 /** Replicas that find each other by gossip, while machines are lost for good and replaced. */
-export function discoverySearch(): Search {
-  return searchWith(replaceMachines);
+export function discoverySearch(printing: Printing): Search {
+  return new ReplicaSearch(replaceMachines, printing);
 }

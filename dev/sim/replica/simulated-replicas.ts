@@ -1,53 +1,28 @@
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
-import { type Config, defaultConfig } from '../../../raft/config.ts';
+import type { Random } from '../../../internal/random.ts';
+import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
-import { asError, codeOf } from '../../../raft/errors.ts';
-import { newRaft } from '../../../raft/raft.ts';
 import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
 import type { ReplicaListeners } from '../../../replica/events/listeners.ts';
-import type { Discovery } from '../../../replica/membership/discovered-founding.ts';
-import { PROTOCOL_HEADER, RAFT_HEADER, type RequestKind } from '../../../replica/peers/frames.ts';
+import { PROTOCOL_HEADER, type RequestKind } from '../../../replica/peers/frames.ts';
 import { PeerClient } from '../../../replica/peers/peer-client.ts';
+import type { Replica } from '../../../replica/replica.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../../../replica/replica-limits.ts';
-import { ReplicaRunner } from '../../../replica/runner.ts';
-import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
-import { type CrashKind, SimDisk } from '../../../testing/sim/disk/disk.ts';
-import { AtomicDiskStore } from '../../../testing/sim/disk/disk-log-store.ts';
-import { SimFileSystem } from '../../../testing/sim/disk/sim-file-system.ts';
-import { SimNetwork } from '../../../testing/sim/network/network.ts';
-import { SimStreamLayer } from '../../../testing/sim/network/sim-stream-layer.ts';
-import { Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { ReplicaRunner } from '../../../replica/runner.ts';
+import type { CrashKind, SimDisk } from '../../../testing/sim/disk/disk.ts';
+import { isolate } from '../../../testing/sim/faults/strike.ts';
+import type { SimNetwork } from '../../../testing/sim/network/network.ts';
+import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
+import { type Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { newWorld, type World } from '../../../testing/sim/world/world.ts';
 import { newNetworkTransportWithConfig } from '../../../transport/network/new-network-transport.ts';
 import { newMux } from '../../../transport/stream/mux.ts';
-import type { RunningReplica } from './clients.ts';
-
-const DISK_SPEED = { minSyncMs: 0.2, maxSyncMs: 3 };
-const APPLY_TIMEOUT_MS = 5000;
-/** A queue with a small limit has room after this time, when nothing goes wrong. */
-const MAX_FULL_MS = 5000;
-const ignored = (): void => {};
-const diskWatcher = {
-  writeIssued: ignored,
-  snapshotAppeared: ignored,
-  writeSynced: ignored,
-  writeFailed: ignored,
-};
-
-/** Timeouts for a fast network, and snapshots so early that replicas need them. */
-const config: Config = {
-  ...defaultConfig(),
-  heartbeatTimeout: 150,
-  electionTimeout: 150,
-  leaderLeaseTimeout: 100,
-  // Followers learn of commits at once, so this is only one more heartbeat.
-  commitTimeout: 200,
-  eagerCommit: true,
-  snapshotInterval: 100,
-  snapshotThreshold: 16,
-  trailingLogs: 4,
-  logger: silentLogger,
-};
+import type { StreamLayer } from '../../../transport/stream/stream-layer.ts';
+import { PLAIN_PROFILE } from './profiles.ts';
+import { describeReplica } from './run-result.ts';
+import { type OpenDiscovery, RunningReplica } from './running-replica.ts';
 
 /** How {@link SimulatedReplicas} are made. */
 export interface SimulatedReplicasOptions<M extends StateMachine> {
@@ -62,38 +37,38 @@ export interface SimulatedReplicasOptions<M extends StateMachine> {
   readonly limits?: ReplicaLimits;
   /** Called in the process of each replica that has opened. */
   readonly opened?: (replica: RunningReplica) => void;
+  /**
+   * Where they run; a replica that stops by itself is restarted there. Default: a world without
+   * rules of Raft, in which only the test starts replicas.
+   */
+  readonly world?: World;
 }
 
 /** Sends a request to a replica. */
 export type Ask = (to: ServerID, kind: RequestKind, body: unknown) => Promise<unknown>;
 
-/** One replica: its disk outlives its processes. */
+/** One replica: what it is started with, and what runs now. */
 export class SimulatedReplica<M extends StateMachine> {
   readonly id: ServerID;
-  /** What it is started with. */
+  /** Its machine. */
+  readonly host: SimNode<RunningReplica>;
+  /** With this one; it moves to that address at its next start. */
   peers: ReadonlyMap<ServerID, ServerAddress>;
   readonly join: readonly ServerAddress[] | null;
   /** Called at each start: what gossip tells it; `null` for a replica that does not gossip. */
-  discover: (() => Discovery) | null = null;
+  discover: (() => OpenDiscovery) | null = null;
   isVoter = true;
   listeners: ReplicaListeners = {};
-  disk: SimDisk;
-  process: SimProcess | null = null;
-  node: ReplicaRunner | null = null;
-  machine: M | null = null;
-  /** The same with all its state machines, once it has opened. */
-  running: RunningReplica | null = null;
-  /** Why it did not start, or has stopped by itself. */
-  failure: Error | null = null;
+  /** The state machine of its newest process. */
+  newestMachine: M | null = null;
 
   constructor(
-    id: ServerID,
-    disk: SimDisk,
+    host: SimNode<RunningReplica>,
     peers: ReadonlyMap<ServerID, ServerAddress>,
-    join: readonly ServerAddress[] | null = null,
+    join: readonly ServerAddress[] | null,
   ) {
-    this.id = id;
-    this.disk = disk;
+    this.id = host.id;
+    this.host = host;
     this.peers = peers;
     this.join = join;
   }
@@ -102,26 +77,62 @@ export class SimulatedReplica<M extends StateMachine> {
     return this.peers.get(this.id) ?? '';
   }
 
+  get disk(): SimDisk {
+    return this.host.disk;
+  }
+
+  get process(): SimProcess | null {
+    return this.host.process;
+  }
+
+  /** `null` until it has opened, and so are the next three. */
+  get running(): RunningReplica | null {
+    return this.host.running;
+  }
+
+  get replica(): Replica | null {
+    return this.running?.replica ?? null;
+  }
+
+  get node(): ReplicaRunner | null {
+    return this.running?.node ?? null;
+  }
+
+  get machine(): M | null {
+    return this.running === null ? null : this.newestMachine;
+  }
+
+  /** Why it did not start, or has stopped by itself. */
+  get failure(): Error | null {
+    return this.host.stopCause;
+  }
+
   get isReady(): boolean {
-    return this.node?.isReady ?? false;
+    return this.replica?.ready ?? false;
   }
 }
 
-/** Real replicas in one thread, on a virtual clock and on simulated streams and disks. */
+/** Replicas in the world of the simulator, for tests that say themselves what happens when. */
 export class SimulatedReplicas<M extends StateMachine> {
-  readonly scheduler = new Scheduler();
+  readonly cluster: SupervisedCluster<RunningReplica>;
+  readonly scheduler: Scheduler;
   readonly network: SimNetwork;
   readonly replicas: SimulatedReplica<M>[];
   readonly random: Random;
   readonly #options: SimulatedReplicasOptions<M>;
 
   constructor(options: SimulatedReplicasOptions<M>) {
+    const { seed, ids } = options;
+    const world =
+      options.world ?? newWorld({ seed, profile: PLAIN_PROFILE, rules: [], traceLines: 0 });
     this.#options = options;
-    this.random = seededRandom(options.seed);
-    const watcher = { requestSent: ignored, replySent: ignored };
-    this.network = new SimNetwork(this.scheduler, this.#newRandom(), watcher);
-    const peers = new Map(options.ids.map((id) => [id, this.addressOf(id)]));
-    this.replicas = options.ids.map((id) => new SimulatedReplica<M>(id, this.#newDisk(id), peers));
+    this.scheduler = world.scheduler;
+    this.network = world.network;
+    this.random = world.randomFor('test');
+    this.cluster = new SupervisedCluster(world, (node, process) => this.#boot(node, process));
+    if (options.world === undefined) this.cluster.close();
+    const peers = new Map(ids.map((id) => [id, this.addressOf(id)]));
+    this.replicas = ids.map((id) => new SimulatedReplica<M>(this.cluster.add(id), peers, null));
   }
 
   /** One more replica, which knows only these addresses; with `null` it founds a cluster. */
@@ -130,8 +141,7 @@ export class SimulatedReplicas<M extends StateMachine> {
     join: readonly ServerAddress[] | null,
     address = this.addressOf(id),
   ): SimulatedReplica<M> {
-    const peers = new Map([[id, address]]);
-    const replica = new SimulatedReplica<M>(id, this.#newDisk(id), peers, join);
+    const replica = new SimulatedReplica<M>(this.cluster.add(id), new Map([[id, address]]), join);
     this.replicas.push(replica);
     return replica;
   }
@@ -167,49 +177,34 @@ export class SimulatedReplicas<M extends StateMachine> {
 
   /** Starts replicas that are down; by default, all. */
   start(replicas: readonly SimulatedReplica<M>[] = this.replicas): void {
-    for (const replica of replicas) {
-      if (replica.process !== null) continue;
-      const process = new SimProcess(
-        this.scheduler,
-        replica.id,
-        randomInteger(this.random, 1, 1e6),
-      );
-      replica.process = process;
-      replica.failure = null;
-      process.deliver(0, () => void this.#boot(replica, process));
+    for (const { host, address } of replicas) {
+      if (!host.isUp) host.address = address;
+      host.start();
     }
   }
 
   /** Ends a process without a word; its disk stays. */
-  crash(replica: SimulatedReplica<M>, kind: CrashKind = 'kill'): void {
-    if (replica.process === null) return;
-    replica.process.kill();
-    this.network.crashed(replica.address, kind === 'kill');
-    replica.disk.crash(kind);
-    Object.assign(replica, { process: null, node: null, machine: null, running: null });
+  crash({ host }: SimulatedReplica<M>, kind: CrashKind = 'kill'): void {
+    host.crash(kind);
   }
 
   /** Ends a process and replaces its disk by an empty one. */
-  wipe(replica: SimulatedReplica<M>): void {
-    this.crash(replica, 'power-loss');
-    replica.disk = this.#newDisk(replica.id);
+  wipe({ host }: SimulatedReplica<M>): void {
+    host.wipe('power-loss');
   }
 
   /** A machine is lost for good, with its disk. */
   lose(replica: SimulatedReplica<M>): void {
-    this.crash(replica, 'power-loss');
+    this.cluster.lose(replica.host);
     this.replicas.splice(this.replicas.indexOf(replica), 1);
   }
 
   /** Cuts a replica off from all others, until the network is healed. */
-  isolate({ address }: SimulatedReplica<M>): void {
-    for (const other of this.replicas) {
-      this.network.cut(address, other.address);
-      this.network.cut(other.address, address);
-    }
+  isolate({ host }: SimulatedReplica<M>): void {
+    isolate(this.cluster, host);
   }
 
-  /** Lets virtual time pass. */
+  /** Lets virtual time pass. Throws when a rule is broken, as everything that waits does. */
   async run(ms: number): Promise<void> {
     await this.#until(() => false, ms);
   }
@@ -217,11 +212,8 @@ export class SimulatedReplicas<M extends StateMachine> {
   /** Lets time pass until `isDone`; throws when `limitMs` pass before. */
   async until(what: string, isDone: () => boolean, limitMs = 30_000): Promise<void> {
     if (await this.#until(isDone, limitMs)) return;
-    const states = this.replicas.map(({ id, node, failure }) => {
-      const why = failure?.message ?? node?.waitsFor ?? (node?.isReady ? 'ready' : 'not ready');
-      return `${id}: ${why}`;
-    });
-    throw new Error(`seed ${this.#options.seed}: ${what} expected; ${states.join('; ')}`);
+    const states = this.cluster.nodes.map(describeReplica);
+    throw new Error([`seed ${this.#options.seed}: ${what} expected`, ...states].join('\n  '));
   }
 
   /** Waits until all replicas are ready. */
@@ -235,21 +227,6 @@ export class SimulatedReplicas<M extends StateMachine> {
       const { node } = replica;
       return node === null ? Promise.reject(new Error('it is down')) : act(node);
     });
-  }
-
-  /** Applies a command of the main state machine, once there is room for it in the queue. */
-  async applyLast(replica: SimulatedReplica<M>, command: string): Promise<void> {
-    const endMs = this.scheduler.nowMs + MAX_FULL_MS;
-    for (;;) {
-      try {
-        await this.call(replica, (node) => node.apply('', command, APPLY_TIMEOUT_MS));
-        return;
-      } catch (error) {
-        const isFull = codeOf(asError(error).cause) === 'ERR_TOO_MANY_COMMANDS';
-        if (!isFull || this.scheduler.nowMs > endMs) throw error;
-        await this.run(10);
-      }
-    }
   }
 
   async #inProcess<T>(process: SimProcess | null, act: () => Promise<T>): Promise<T> {
@@ -266,79 +243,35 @@ export class SimulatedReplicas<M extends StateMachine> {
     return result.value as T;
   }
 
-  #until(isDone: () => boolean, ms: number): Promise<boolean> {
-    return this.scheduler.run(isDone, this.scheduler.nowMs + ms, ignored);
+  async #until(isDone: () => boolean, ms: number): Promise<boolean> {
+    const hasHappened = await this.cluster.until(isDone, ms);
+    const { violation } = this.cluster.world.checker;
+    if (violation === null) return hasHappened;
+    throw new Error(`seed ${this.#options.seed}: ${violation.invariant}: ${violation.message}`);
   }
 
-  #newRandom(): Random {
-    return seededRandom(randomInteger(this.random, 0, 2 ** 31));
+  #openPort(address: ServerAddress, process: SimProcess): StreamLayer {
+    return openPort(this.network, { process, address, random: this.random, isSmooth: true });
   }
 
-  #newDisk(id: ServerID): SimDisk {
-    return new SimDisk(this.scheduler, this.#newRandom(), id, DISK_SPEED, diskWatcher);
-  }
-
-  #openPort(address: ServerAddress, process: SimProcess): SimStreamLayer {
-    // Most seeds are about replicas, and every fourth one about the bytes between them, too.
-    const isSmooth = this.#options.seed % 4 !== 0;
-    const random = this.#newRandom();
-    const port = new SimStreamLayer(this.network, process, address, random, isSmooth);
-    this.network.listen(address, {
-      address,
-      process,
-      receive: ignored,
-      connected: (connection) => port.take(connection),
-    });
-    return port;
-  }
-
-  async #boot(replica: SimulatedReplica<M>, process: SimProcess): Promise<void> {
-    const { id, disk } = replica;
-    const { address } = replica;
-    const mux = newMux(this.#openPort(address, process));
-    const own = { clock: process, random: this.#newRandom(), localID: id };
-    const store = new AtomicDiskStore(disk, process, 0);
-    const machine = this.#options.machine();
-    const machines = { ...this.#options.machines?.(), '': machine };
+  async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
+    const replica = this.replicas.find(({ host }) => host === node);
+    if (replica === undefined) throw new Error(`expected a replica ${node.id}`);
+    const { machine, machines, config = {}, limits = REPLICA_LIMITS, opened } = this.#options;
+    const { address, peers, join } = replica;
+    replica.newestMachine = machine();
+    const options = {
+      ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
+      ...(join !== null && { join }),
+      voter: replica.isVoter,
+      machine: replica.newestMachine,
+      machines: machines?.() ?? {},
+      on: replica.listeners,
+      config,
+    };
     const discovery = replica.discover?.() ?? null;
-    const transportOptions = { maxPool: 3, timeout: 400, clock: process, logger: silentLogger };
-    try {
-      const node = await ReplicaRunner.open({
-        id,
-        isVoter: replica.isVoter,
-        peers: replica.peers,
-        join: replica.join,
-        discovery,
-        logger: silentLogger,
-        newRaft,
-        machines,
-        listeners: replica.listeners,
-        limits: this.#options.limits ?? REPLICA_LIMITS,
-        config: { ...config, ...this.#options.config, ...own },
-        logs: store,
-        stable: store,
-        snapshots: await FileSnapshotStore.open('data', 2, {
-          fileSystem: new SimFileSystem(disk, process),
-          logger: silentLogger,
-          clock: process,
-        }),
-        layer: mux.layer(PROTOCOL_HEADER),
-        openTransport: (provider) =>
-          newNetworkTransportWithConfig({
-            ...transportOptions,
-            stream: mux.layer(RAFT_HEADER),
-            ...(discovery !== null && { serverAddressProvider: provider }),
-          }),
-        closeStores: async () => {},
-      });
-      const running = { id, process, node, machines };
-      Object.assign(replica, { node, machine, running });
-      this.#options.opened?.(running);
-      void node.stopped.then((error) => {
-        if (replica.node === node) replica.failure = error;
-      });
-    } catch (error) {
-      replica.failure = asError(error);
-    }
+    const running = await RunningReplica.start(node, process, { options, limits, discovery });
+    opened?.(running);
+    return running;
   }
 }

@@ -1,8 +1,8 @@
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import { codeOf } from '../../../raft/errors.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
-import type { ReplicaClients, RunningReplica } from './clients.ts';
 import { Register } from './register.ts';
+import type { RunningReplica } from './running-replica.ts';
 
 /** A leader refuses what is larger. */
 export const MAX_COMMAND_BYTES = 4096;
@@ -23,7 +23,7 @@ interface Written {
 }
 
 /** Callers on every replica of a `Register`, and a judge of what they were told. */
-export class Writers implements ReplicaClients {
+export class Writers {
   readonly #random: Random;
   /** The commands that each process was given, in order. */
   readonly #written = new Map<SimProcess, Written[]>();

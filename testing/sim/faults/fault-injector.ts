@@ -202,18 +202,20 @@ export class FaultInjector {
   /** The server to which something happened or its counterpart, and all its links or one. */
   #oneConcerned({ node, other }: Moment, random: Random): FaultTarget {
     const [one, two] = random.next() < 0.5 ? [node, other] : [other, node];
-    const target = this.#withAllLinks(this.#nodeOf(one ?? node));
-    if (one === null || two === null || random.next() < 0.5) return target;
-    return { ...target, others: [this.#nodeOf(two)] };
+    const struck = this.#nodeOf(one ?? node);
+    if (struck === undefined) return this.#anybody(random);
+    const target = this.#withAllLinks(struck);
+    const counterpart = one === null ? undefined : this.#nodeOf(two);
+    if (counterpart === undefined || random.next() < 0.5) return target;
+    return { ...target, others: [counterpart] };
   }
 
   #withAllLinks(node: SimNode): FaultTarget {
     return { node, others: this.#cluster.nodes.filter((other) => other !== node) };
   }
 
-  #nodeOf({ id }: NodeView): SimNode {
-    const node = this.#cluster.nodes.find((one) => one.id === id);
-    if (node === undefined) throw new Error(`no node is called ${id}`);
-    return node;
+  /** `undefined` for a machine that was lost. */
+  #nodeOf(view: NodeView | null): SimNode | undefined {
+    return this.#cluster.nodes.find((node) => node === view);
   }
 }

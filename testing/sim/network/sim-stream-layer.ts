@@ -2,6 +2,7 @@ import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
+import type { RPC } from '../../../raft/ports/transport.ts';
 import { AcceptQueue } from '../../../transport/stream/accept-queue.ts';
 import type { StreamConnection, StreamLayer } from '../../../transport/stream/stream-layer.ts';
 import type { SimProcess } from '../world/scheduler.ts';
@@ -117,4 +118,27 @@ export class SimStreamLayer implements StreamLayer {
     endpoint.connected(far);
     return near;
   }
+}
+
+/** Who opens a port; the last two are as for a {@link SimStreamLayer}. */
+export interface PortOptions {
+  readonly process: SimProcess;
+  readonly address: ServerAddress;
+  readonly random: Random;
+  readonly isSmooth: boolean;
+}
+
+/**
+ * A stream layer that listens at its address until its process ends.
+ *
+ * @param receive gets the requests that faults make up, which come as whole messages
+ */
+export function openPort(
+  network: SimNetwork,
+  { process, address, random, isSmooth }: PortOptions,
+  receive: (rpc: RPC) => void = () => {},
+): SimStreamLayer {
+  const port = new SimStreamLayer(network, process, address, random, isSmooth);
+  network.listen(address, { address, process, receive, connected: (one) => port.take(one) });
+  return port;
 }

@@ -21,6 +21,7 @@ import {
 } from '../../../raft/ports/messages.ts';
 import { type AppendPipeline, RPC } from '../../../raft/ports/transport.ts';
 import { NetworkTransport } from '../../../transport/network/network-transport.ts';
+import type { NetworkTransportConfig } from '../../../transport/network/network-transport-config.ts';
 import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { drawTransportLimits } from '../world/small-limits.ts';
@@ -46,17 +47,26 @@ export interface WatchedTransportOptions {
   /** See `TransportLimits.maxBytes`. */
   readonly maxBytes: number;
   readonly logger: Logger;
+  /** What a program gives that shares its port with Raft. Default: it listens by itself. */
+  readonly shared?: Pick<NetworkTransportConfig, 'stream' | 'serverAddressProvider'>;
 }
 
 /** Requests on their way to the node, each with an answer that the checker sees. */
 class WatchedInbox extends Channel<RPC> {
   readonly #inbox: Channel<RPC>;
   readonly #watch: (rpc: RPC) => RPC;
+  /** Requests that a reader has put back: the checker has seen them already. */
+  readonly #putBack = new WeakSet<RPC>();
 
   constructor(inbox: Channel<RPC>, watch: (rpc: RPC) => RPC) {
     super();
     this.#inbox = inbox;
-    this.#watch = watch;
+    this.#watch = (rpc) => (this.#putBack.has(rpc) ? rpc : watch(rpc));
+  }
+
+  override send(rpc: RPC): Promise<void> {
+    this.#putBack.add(rpc);
+    return this.#inbox.send(rpc);
   }
 
   override async receive(): Promise<IteratorResult<RPC, undefined>> {
@@ -79,6 +89,8 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   readonly #watchedInbox: WatchedInbox;
   /** Since when it listens, in virtual milliseconds. */
   readonly #sinceMs: number;
+  /** False when requests may go to another address than the one that the node names. */
+  readonly #knowsTargets: boolean;
   /** Requests that its node has read and not answered. */
   #owed = 0;
   /** When its node has last answered a request that is no heartbeat. */
@@ -86,7 +98,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   #heartbeatHandler: ((rpc: RPC) => void) | null = null;
 
   constructor(options: WatchedTransportOptions) {
-    const { network, process, address, random, timeoutMs, maxBytes, logger } = options;
+    const { network, process, address, random, timeoutMs, maxBytes, logger, shared } = options;
     const layer = new SimStreamLayer(network, process, address, random);
     const judged = {
       ...logger,
@@ -100,6 +112,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     };
     super({
       stream: layer,
+      ...shared,
       clock: process,
       logger: judged,
       timeout: timeoutMs,
@@ -114,7 +127,8 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     this.#layer = layer;
     this.#watchedInbox = new WatchedInbox(super.consumer(), (rpc) => this.#watched(rpc));
     this.#sinceMs = network.scheduler.nowMs;
-    network.listen(address, this);
+    this.#knowsTargets = shared?.serverAddressProvider === undefined;
+    if (shared === undefined) network.listen(address, this);
   }
 
   override consumer(): Channel<RPC> {
@@ -289,7 +303,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
   }
 
   #judge(complaint: string | null): void {
-    if (complaint === null) return;
+    if (complaint === null || !this.#knowsTargets) return;
     const { address } = this;
     this.#network
       .watcherOf(address)

@@ -66,10 +66,10 @@ export class SimNode<R extends Running = Running> implements NodeView {
   #snapshotSettings: SnapshotSettings;
   #isLost = false;
 
-  constructor(world: World, id: ServerID, program: Program<R>) {
-    const { profile, randomFor, site = 'sim' } = world;
+  constructor(world: World, random: Random, id: ServerID, program: Program<R>) {
+    const { profile, site = 'sim' } = world;
     this.world = world;
-    this.random = randomFor(`node ${id}`);
+    this.random = random;
     this.id = id;
     this.#program = program;
     this.address = `${site}:${id}`;

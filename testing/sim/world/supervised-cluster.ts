@@ -49,10 +49,13 @@ export class SupervisedCluster<R extends Running = Running> {
 
   /** One more server, with an empty disk. It is down until it is started. */
   add(id: ServerID): SimNode<R> {
-    const node = new SimNode(this.world, id, this.#program);
+    const { randomFor, checker } = this.world;
+    // A machine that takes the name of another one must not draw the same numbers.
+    const purpose = this.#byName.has(id) ? `machine ${checker.facts.nodes.length}` : `node ${id}`;
+    const node = new SimNode(this.world, randomFor(purpose), id, this.#program);
     this.#nodes = [...this.#nodes, node];
     this.#byName.set(id, node);
-    this.world.checker.addNode(node);
+    checker.addNode(node);
     return node;
   }
 
@@ -90,11 +93,12 @@ export class SupervisedCluster<R extends Running = Running> {
     for (const node of this.nodes) node.start();
   }
 
-  /** Crashes a node and starts it again after `downMs`. */
+  /** Crashes a node and starts it again after `downMs`, unless its machine is lost. */
   crash(node: SimNode, kind: CrashKind, downMs: number): void {
-    node.crash(kind);
+    const exists = (): boolean => this.nodes.some((one) => one === node);
+    if (exists()) node.crash(kind);
     this.world.scheduler.schedule(downMs, () => {
-      if (this.nodes.some((one) => one === node)) node.start();
+      if (exists()) node.start();
     });
   }
 

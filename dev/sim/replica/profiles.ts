@@ -1,0 +1,65 @@
+import { type Random, seededRandom } from '../../../internal/random.ts';
+import { DEFAULT_MAX_COMMAND_BYTES } from '../../../raft/config.ts';
+import { NODE_LIMITS } from '../../../raft/runtime/node-limits.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { drawProfile, type Profile } from '../../../testing/sim/world/profile.ts';
+
+/** What `startReplica` leaves no choice about, and what only plain nodes have. */
+const OF_EVERY_REPLICA: Partial<Profile> = {
+  spares: 0,
+  neighbours: 0,
+  oldNodes: false,
+  userRestores: false,
+  realTransport: true,
+  atomicStores: true,
+  separateStores: false,
+  applyMs: 0,
+};
+
+/** For tests that tell a story: a fast network and disk, and snapshots so early that they matter. */
+export const PLAIN_PROFILE: Profile = drawProfile(seededRandom(0), {
+  ...OF_EVERY_REPLICA,
+  heartbeatTimeoutMs: 150,
+  electionTimeoutMs: 150,
+  leaseTimeoutMs: 100,
+  // Followers learn of commits at once, so this is only one more heartbeat.
+  commitTimeoutMs: 200,
+  rpcTimeoutMs: 400,
+  maxAppendEntries: 64,
+  batchApplyCh: false,
+  preVoteDisabled: false,
+  snapshotIntervalMs: 100,
+  snapshotThreshold: 16,
+  trailingLogs: 4,
+  retainedSnapshots: 2,
+  chunkBytes: 65_536,
+  buffersPerSync: 128,
+  readDelayMs: 0,
+  diskSpeed: { minSyncMs: 0.2, maxSyncMs: 3 },
+  mixedConfigs: false,
+  limits: NODE_LIMITS,
+  maxCommandBytes: DEFAULT_MAX_COMMAND_BYTES,
+});
+
+/**
+ * Draws the profile of a search; fields of `fixed` are taken as they are. Leases and jobs take
+ * seconds, so heartbeats and snapshots are rarer than in runs of plain nodes: they would take most
+ * of the processor's time.
+ */
+export function drawReplicaProfile(random: Random, fixed: Partial<Profile>): Profile {
+  return drawProfile(random, {
+    ...OF_EVERY_REPLICA,
+    nodes: oneOf(random, [3, 3, 3, 3, 3, 3, 3, 3, 1, 5]),
+    heartbeatTimeoutMs: oneOf(random, [250, 400]),
+    commitTimeoutMs: 1000,
+    rpcTimeoutMs: oneOf(random, [150, 400, 1000]),
+    segmentBytes: oneOf(random, [8_000, 16_000]),
+    snapshotIntervalMs: oneOf(random, [200, 500, 1000]),
+    snapshotThreshold: oneOf(random, [8, 30]),
+    trailingLogs: oneOf(random, [0, 2, 10]),
+    chunkBytes: oneOf(random, [65_536, 65_536, 1000]),
+    maxCommandBytes: 4096,
+    mixedConfigs: false,
+    ...fixed,
+  });
+}

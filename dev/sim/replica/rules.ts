@@ -1,0 +1,31 @@
+import { safetyRules } from '../raft/timing-rules.ts';
+
+/** The rules of safety that cannot judge replicas, by the reason. */
+const NOT_FOR_REPLICAS: Readonly<Record<string, readonly string[]>> = {
+  // The workload compares the state machines of replicas with its model instead.
+  'they read the state of `SimFSM`': [
+    'state-machine-safety',
+    'state-ordering',
+    'one-call-of-the-fsm',
+    'snapshot-equals-replay',
+  ],
+  // A replica makes these calls by itself. The workload judges the answers of the replica instead.
+  'they judge the answers of `Raft` to the clients of the simulator': [
+    'answered-after-applied',
+    'barrier-waits',
+    'every-future-settles-once',
+    'given-up-calls-end',
+    'given-up-restores-are-not-done',
+    'given-up-transfers-end',
+    'linear-reads',
+    'reads-are-confirmed',
+    'truthful-changes',
+    'truthful-outcomes',
+    'verified-leader',
+  ],
+};
+
+const leftOut = new Set(Object.values(NOT_FOR_REPLICAS).flat());
+
+/** The rules of Raft that hold after every event of a run with replicas: all others, new ones too. */
+export const replicaRules = safetyRules.filter(({ name }) => !leftOut.has(name));

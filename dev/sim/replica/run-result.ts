@@ -1,0 +1,61 @@
+import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
+import type { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { TracedWorld } from '../../../testing/sim/world/world.ts';
+import type { RunningReplica } from './running-replica.ts';
+
+/** Which run of replicas; the same options give the same run. */
+export interface RunOptions {
+  readonly seed: number;
+  /** The numbers of the faults that come, from 1: the others are left out. Default: all. */
+  readonly strikes?: readonly number[];
+  /** How many last lines of the trace are kept. Default: 0, which is faster. */
+  readonly traceLines?: number;
+}
+
+/** How a run of replicas went. */
+export interface RunResult {
+  /** The first rule that was broken, of Raft or of the clients; `null` when none was. */
+  readonly violation: Violation | null;
+  /** The last lines of what happened. */
+  readonly trace: readonly string[];
+  /** A hash over all lines, if any are written: equal runs have equal hashes. */
+  readonly traceHash: string;
+  /** The numbers of the faults that came. */
+  readonly strikes: readonly number[];
+  /** How often each kind of fault came, and how often one at each kind of moment. */
+  readonly faults: ReadonlyMap<string, number>;
+  /** What has happened how often. */
+  readonly counts: Readonly<Record<string, number>>;
+}
+
+/** The result of a run that is over. */
+export function resultOf(
+  { scheduler, checker, trace }: TracedWorld,
+  { strikes, struck }: Pick<FaultInjector, 'strikes' | 'struck'>,
+  counts: RunResult['counts'],
+): RunResult {
+  return {
+    violation: checker.violation,
+    trace: trace.tail(),
+    traceHash: trace.hash,
+    strikes,
+    faults: struck,
+    counts: {
+      steps: scheduler.eventsRun,
+      'virtual seconds': Math.round(scheduler.nowMs / 1000),
+      faults: strikes.length,
+      entries: checker.facts.committedUpTo,
+      ...counts,
+    },
+  };
+}
+
+/** What a replica does now, for people who wonder why a wait does not end. */
+export function describeReplica({ id, isUp, running, stopCause }: SimNode<RunningReplica>): string {
+  if (stopCause !== null) return `${id} has stopped: ${stopCause.message}`;
+  if (running === null) return `${id} ${isUp ? 'starts' : 'is down'}`;
+  const { role, term, ready, waitsFor, committed, applied } = running.replica.status();
+  const state = running.isClosing ? 'closes' : (waitsFor ?? (ready ? 'ready' : 'not ready'));
+  return `${id}: ${state}; ${role} in term ${term}, committed ${committed}, applied ${applied}`;
+}

@@ -1,0 +1,15 @@
+import { expect, it } from 'vitest';
+import { runReplicas } from './run.ts';
+
+it.each([1, 2, 3, 4])('replicas keep every rule with seed %i', async (seed) => {
+  const { violation, counts } = await runReplicas({ seed });
+  expect(violation).toBeNull();
+  expect(counts).not.toMatchObject({ entries: 0 });
+});
+
+it('the same seed gives the same run of replicas, whether somebody writes it down or not', async () => {
+  const first = await runReplicas({ seed: 5, traceLines: 1 });
+  const second = await runReplicas({ seed: 5, traceLines: 1 });
+  expect(second.traceHash).toBe(first.traceHash);
+  expect((await runReplicas({ seed: 5 })).counts).toEqual(first.counts);
+});

@@ -1,0 +1,159 @@
+import { randomInteger } from '../../../internal/random.ts';
+import type { ServerID } from '../../../raft/configuration.ts';
+import { Raft } from '../../../raft/raft.ts';
+import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
+import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { Discovery } from '../../../replica/membership/discovered-founding.ts';
+import type { ReplicaOptions } from '../../../replica/options.ts';
+import type { Replica } from '../../../replica/replica.ts';
+import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
+import { ReplicaRunner } from '../../../replica/runner.ts';
+import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
+import { WatchedTransport } from '../../../testing/sim/network/watched-transport.ts';
+import { configOf } from '../../../testing/sim/world/profile.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { Running, SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { StartedReplica } from './workload.ts';
+
+const HOUR_MS = 3_600_000;
+/** Share of the processes whose bytes are cut anywhere, which takes twice as many events. */
+const ROUGH_SHARE = 0.15;
+
+/** What gossip tells a replica, until it closes. */
+export type OpenDiscovery = Discovery & { close(): Promise<void> };
+
+/** How a process starts its replica. */
+export interface ReplicaStart {
+  /** As for `startReplica`. The node gives the id, and its profile the rest of `config`. */
+  readonly options: Omit<ReplicaOptions<StateMachine, Record<string, StateMachine>>, 'id'>;
+  readonly limits: ReplicaLimits;
+  /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
+  readonly discovery: OpenDiscovery | null;
+}
+
+/** The program of a node that is a replica: the one of `startReplica`, on a simulated platform. */
+export class RunningReplica implements Running, StartedReplica {
+  readonly id: ServerID;
+  readonly process: SimProcess;
+  readonly replica: Replica;
+  /** What is inside the replica, for tests of its parts. */
+  readonly node: ReplicaRunner;
+  /** Its state machines by name. */
+  readonly machines: Readonly<Record<string, StateMachine>>;
+  stopCause: Error | null = null;
+  /** True from the call of {@link RunningReplica.close} on. */
+  isClosing = false;
+
+  private constructor(
+    process: SimProcess,
+    replica: Replica,
+    node: ReplicaRunner,
+    { options }: ReplicaStart,
+  ) {
+    this.id = replica.id;
+    this.process = process;
+    this.replica = replica;
+    this.node = node;
+    this.machines = { ...options.machines, '': options.machine };
+    void replica.stopped.then((cause) => {
+      this.stopCause = cause;
+    });
+  }
+
+  /** Starts a replica inside a new process, whose time of day is wrong by hours. */
+  static async start(
+    node: SimNode,
+    process: SimProcess,
+    start: ReplicaStart,
+  ): Promise<RunningReplica> {
+    process.jump(randomInteger(node.random, -12 * HOUR_MS, 12 * HOUR_MS));
+    const { options, discovery } = start;
+    const { localID: _, logger: __, ...tuned } = configOf(node.profile);
+    const own = { clock: process, random: node.newRandom() };
+    const all = {
+      ...options,
+      id: node.id,
+      logger: node.newLogger(process),
+      config: { ...tuned, eagerCommit: true, ...options.config, ...own },
+      ...(discovery && { discover: discovery.expect > 0 ? { expect: discovery.expect } : {} }),
+    };
+    const platform = new SimulatedPlatform(node, process, start);
+    const replica = await assembleReplica(all, platform);
+    if (platform.runner === null) throw new Error('expected a replica to open its runner');
+    return new RunningReplica(process, replica, platform.runner, start);
+  }
+
+  get raft(): Raft | null {
+    return this.node.raft;
+  }
+
+  get hasStopped(): boolean {
+    return !this.node.isLive;
+  }
+
+  close(): Promise<void> {
+    this.isClosing = true;
+    return this.replica.close();
+  }
+}
+
+/** The disk and the network of a node, in place of files and sockets. */
+class SimulatedPlatform implements Platform {
+  readonly isVoter = true;
+  runner: ReplicaRunner | null = null;
+  readonly #node: SimNode;
+  readonly #process: SimProcess;
+  readonly #start: ReplicaStart;
+  #transport: WatchedTransport | null = null;
+
+  constructor(node: SimNode, process: SimProcess, start: ReplicaStart) {
+    this.#node = node;
+    this.#process = process;
+    this.#start = start;
+  }
+
+  config: Platform['config'] = () => ({});
+
+  openStore: Platform['openStore'] = async () => {
+    const store = await this.#node.openStore(this.#process);
+    return Object.assign(store, { snapshots: await this.#node.openSnapshots(this.#process) });
+  };
+
+  openStream: Platform['openStream'] = async (address) => {
+    const random = this.#node.newRandom();
+    const isSmooth = random.next() >= ROUGH_SHARE;
+    const port = { process: this.#process, address, random, isSmooth };
+    return openPort(this.#node.world.network, port, (rpc) => this.#transport?.receive(rpc));
+  };
+
+  openDiscovery: Platform['openDiscovery'] = async () => {
+    if (this.#start.discovery === null) throw new Error('expected a simulated discovery');
+    return this.#start.discovery;
+  };
+
+  newTransport: NonNullable<Platform['newTransport']> = (shared) => {
+    const { world, address, profile } = this.#node;
+    this.#transport = new WatchedTransport({
+      network: world.network,
+      process: this.#process,
+      address,
+      random: this.#node.newRandom(),
+      timeoutMs: profile.rpcTimeoutMs,
+      maxBytes: profile.transportBytes,
+      logger: this.#node.newLogger(this.#process),
+      shared,
+    });
+    return this.#transport;
+  };
+
+  openRunner: NonNullable<Platform['openRunner']> = async (parts) => {
+    const { limits } = this.#node.profile;
+    this.runner = await ReplicaRunner.open({
+      ...parts,
+      limits: this.#start.limits,
+      newRaft: (config, fsm, logs, stable, snaps, trans) =>
+        Raft.start({ config, fsm, logs, stable, snaps, trans, limits }),
+    });
+    return this.runner;
+  };
+}
