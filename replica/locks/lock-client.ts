@@ -36,7 +36,7 @@ export type LockEffect =
   | { readonly kind: 'timer'; readonly lease: string; readonly delayMs: number | null }
   /** Asks for the input `start`, as soon as a caller's code may run. */
   | { readonly kind: 'granted'; readonly call: LockCall }
-  /** Calls the callback, at once. */
+  /** The callback has to be called now. */
   | { readonly kind: 'started'; readonly call: LockCall; readonly token: number }
   /** The callback gets no lock. Without an error, it is not available or its job is done. */
   | { readonly kind: 'refused'; readonly call: LockCall; readonly error: Error | null }

@@ -2,7 +2,6 @@ import { onAbort } from '../../internal/abort.ts';
 import { describe } from '../../internal/checks.ts';
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import { runMicrotask } from '../../internal/microtask.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Random } from '../../internal/random.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
@@ -39,18 +38,18 @@ export interface HoldCall extends LockCall {
   readonly atClose: 'abort' | 'finish';
 }
 
+/** How the wait for a lock has ended: with a token, with `null` for the callback, or in failure. */
+type Answer = { readonly token: number | null } | { readonly failure: unknown };
+
 /** The caller of {@link LockRunner.hold}. It is kept until it has `settled` and `ended`. */
 interface Caller {
   readonly call: HoldCall;
-  /** Each takes the caller out of its wait; `null` from then on. */
-  waiting: {
-    readonly start: (token: number) => void;
-    /** The callback gets `null`. */
-    readonly skip: () => void;
-    readonly fail: (reason: unknown) => void;
-  } | null;
-  /** Of the lock that its callback has now. */
-  signal: AbortController | null;
+  /** `null` while it waits. */
+  answer: Answer | null;
+  /** Lets it look at its answer, or try to start. */
+  wake: () => void;
+  /** Aborts the signal of its lock, while its callback runs. */
+  running: AbortController | null;
   /** Its callback has settled, or will never get a lock. */
   readonly settled: Deferred<void>;
   /** The table no longer has its request. */
@@ -95,20 +94,28 @@ export class LockRunner {
    * Waits for a lock, and holds it until `callback` has settled. The callback gets `null` if the
    * lock is not available, or its job is done. Settles as the callback did, after the release.
    */
-  hold<T>(call: HoldCall, callback: (lock: Lock | null) => MaybePromise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      if (call.signal?.aborted === true) return reject(call.signal.reason);
-      const refusal = this.#refusal ?? this.#validateRoom();
-      if (refusal !== null) return reject(refusal);
-      const [settled, ended] = [newDeferred<void>(), newDeferred<void>()];
-      const caller: Caller = { call, waiting: null, signal: null, settled, ended };
-      this.#wait(caller, {
-        start: (token) => resolve(this.#run(caller, token, callback)),
-        // Not at once: the table may be in the middle of an entry.
-        skip: () => resolve(Promise.resolve(null).then(callback)),
-        fail: reject,
+  async hold<T>(call: HoldCall, callback: (lock: Lock | null) => MaybePromise<T>): Promise<T> {
+    if (call.signal?.aborted === true) throw call.signal.reason;
+    const refusal = this.#refusal ?? this.#validateRoom();
+    if (refusal !== null) throw refusal;
+    const caller = this.#add(call);
+    const stopWaiting = this.#limitWait(caller);
+    this.tell({ kind: 'request', call });
+    while (caller.answer === null) {
+      await new Promise<void>((resolve) => {
+        caller.wake = resolve;
       });
-    });
+      // No await between this and the callback: other code could block until the lease is over.
+      this.tell({ kind: 'start', call });
+    }
+    stopWaiting();
+    const { answer } = caller;
+    if ('token' in answer && answer.token !== null) {
+      return await this.#run(caller, answer.token, callback);
+    }
+    caller.settled.resolve();
+    if ('failure' in answer) throw answer.failure;
+    return await callback(null);
   }
 
   /** Returns a test that is true once the table shows all requests and releases made so far. */
@@ -122,9 +129,9 @@ export class LockRunner {
   tell(input: LockInput): void {
     if (this.#stopped.signal.aborted) return;
     const effects = this.#client.step(input, this.options.clock.monotonicMs());
-    // Callers' code runs last, as it may call `tell` again before this call has returned.
-    for (const effect of effects) if (!runsCallersCode(effect)) this.#perform(effect);
-    for (const effect of effects) if (runsCallersCode(effect)) this.#perform(effect);
+    // Signals come last: their listeners may call `tell` again before this call has returned.
+    for (const effect of effects) if (effect.kind !== 'lost') this.#perform(effect);
+    for (const effect of effects) if (effect.kind === 'lost') this.#perform(effect);
   }
 
   /** Ends the waits, and waits for the callbacks up to `timeout`. See `Replica.close`. */
@@ -132,15 +139,15 @@ export class LockRunner {
     const { clock, logger } = this.options;
     this.#refusal ??= reason;
     const callers = [...this.#callers.values()];
-    for (const { waiting } of callers) waiting?.fail(reason);
-    for (const { call, signal } of callers) if (call.atClose === 'abort') signal?.abort(reason);
+    for (const caller of callers) this.#fail(caller, reason);
+    for (const { call, running } of callers) if (call.atClose === 'abort') running?.abort(reason);
     const all = (what: 'settled' | 'ended') => Promise.all(callers.map((one) => one[what].promise));
     try {
       const closing = this.#stopped.signal;
       await repeat({ clock, closing, timeout, everyMs: 0, failure: '' }, () => all('settled'));
       await isWithin(clock, CLOSE_RELEASE_MS, all('ended'));
     } catch {
-      const running = callers.filter(({ signal }) => signal !== null);
+      const running = callers.filter((caller) => caller.running !== null);
       const locks = running.slice(0, MAX_LOGGED_NAMES).map(({ call }) => call.name);
       const text = 'closing while jobs still run: their locks stay taken until their ttl is over';
       if (running.length > 0 && !this.#stopped.signal.aborted) {
@@ -156,10 +163,10 @@ export class LockRunner {
     this.#stopped.abort(reason);
     for (const timer of this.#timers.values()) timer.cancel();
     this.#timers.clear();
-    for (const { waiting, signal, ended } of [...this.#callers.values()]) {
-      waiting?.fail(reason);
-      signal?.abort(reason);
-      ended.resolve();
+    for (const caller of [...this.#callers.values()]) {
+      this.#fail(caller, reason);
+      caller.running?.abort(reason);
+      caller.ended.resolve();
     }
   }
 
@@ -171,49 +178,45 @@ export class LockRunner {
     return new RaftError('ERR_TOO_MANY_LOCKS', text);
   }
 
-  /** Asks for the lock, and calls exactly one of `then`. */
-  #wait(caller: Caller, then: NonNullable<Caller['waiting']>): void {
-    const { call, settled, ended } = caller;
-    const { signal, ifAvailable } = call;
-    const stopListening = signal && onAbort(signal, () => caller.waiting?.fail(signal.reason));
-    const late = (): void => caller.waiting?.fail(unanswered(call));
-    const timer = ifAvailable ? this.options.clock.setTimer(DEFAULT_TIMEOUT_MS, late) : null;
-    const leave = (): void => {
-      caller.waiting = null;
-      stopListening?.();
-      timer?.cancel();
-    };
-    caller.waiting = {
-      start: (token) => {
-        leave();
-        then.start(token);
-      },
-      skip: () => {
-        leave();
-        settled.resolve();
-        then.skip();
-      },
-      fail: (reason) => {
-        leave();
-        settled.resolve();
-        then.fail(reason);
-        this.tell({ kind: 'drop', call });
-      },
-    };
+  #add(call: HoldCall): Caller {
+    const [settled, ended] = [newDeferred<void>(), newDeferred<void>()];
+    const caller: Caller = { call, answer: null, wake: () => {}, running: null, settled, ended };
     this.#callers.set(call, caller);
     void Promise.all([settled.promise, ended.promise]).then(() => this.#callers.delete(call));
-    this.tell({ kind: 'request', call });
+    return caller;
+  }
+
+  /** Ends the wait at the caller's signal, or that of `ifAvailable` in time. Returns the undo. */
+  #limitWait(caller: Caller): () => void {
+    const { signal, ifAvailable } = caller.call;
+    if (signal !== undefined) return onAbort(signal, () => this.#fail(caller, signal.reason));
+    if (!ifAvailable) return () => {};
+    const late = (): void => this.#fail(caller, unanswered(caller.call));
+    const timer = this.options.clock.setTimer(DEFAULT_TIMEOUT_MS, late);
+    return () => timer.cancel();
+  }
+
+  #answer(caller: Caller, answer: Answer): void {
+    caller.answer ??= answer;
+    caller.wake();
+  }
+
+  /** Ends the wait of a caller, if it still waits. */
+  #fail(caller: Caller, failure: unknown): void {
+    if (caller.answer !== null) return;
+    this.#answer(caller, { failure });
+    this.tell({ kind: 'drop', call: caller.call });
   }
 
   async #run<T>(caller: Caller, token: number, run: (lock: Lock) => MaybePromise<T>): Promise<T> {
     const { call, settled, ended } = caller;
     const { name, mode, ttlMs } = call;
     const controller = new AbortController();
-    caller.signal = controller;
+    caller.running = controller;
     try {
       return await run({ name, mode, token, signal: controller.signal });
     } finally {
-      caller.signal = null;
+      caller.running = null;
       controller.abort(new RaftError('ERR_LOCK_LOST', `the lock ${describe(name)} was released`));
       this.tell({ kind: 'drop', call });
       settled.resolve();
@@ -228,20 +231,20 @@ export class LockRunner {
       const { lease, delayMs } = effect;
       return this.#setTimer(lease, delayMs, { kind: 'timer', lease });
     }
-    const { call } = effect;
-    const caller = this.#callers.get(call);
+    const caller = this.#callers.get(effect.call);
+    if (caller === undefined) return;
     switch (effect.kind) {
       case 'granted':
-        return runMicrotask(() => this.tell({ kind: 'start', call }));
+        return caller.wake();
       case 'started':
-        return caller?.waiting?.start(effect.token);
+        return this.#answer(caller, { token: effect.token });
       case 'refused':
-        return effect.error ? caller?.waiting?.fail(effect.error) : caller?.waiting?.skip();
+        return this.#answer(caller, effect.error ? { failure: effect.error } : { token: null });
       case 'lost':
-        if (caller?.signal?.signal.aborted === false) caller.signal.abort(lost(call));
+        if (caller.running?.signal.aborted === false) caller.running.abort(lost(effect.call));
         return;
       case 'ended':
-        return caller?.ended.resolve();
+        return caller.ended.resolve();
     }
   }
 
@@ -269,11 +272,6 @@ export class LockRunner {
     };
     this.#timers.set(key, this.options.clock.setTimer(delayMs, fire));
   }
-}
-
-/** True for effects that call a callback, or the listeners of its signal. */
-function runsCallersCode({ kind }: LockEffect): boolean {
-  return kind === 'started' || kind === 'lost';
 }
 
 /** The reason of a signal whose lock was not renewed. */
