@@ -1,6 +1,6 @@
 import { editDistance } from './edit-distance.ts';
 import { hasMethod } from './has-method.ts';
-import { RaftError } from './raft-error.ts';
+import { RaftError, type RaftErrorCode } from './raft-error.ts';
 
 /** Describes a value for an error message: its type, and the value if that is short. */
 export function describe(value: unknown): string {
@@ -37,6 +37,7 @@ export function readOptions<Key extends string>(
   name: string,
   value: unknown,
   known: readonly Key[],
+  codeForUnknownKey: RaftErrorCode = 'ERR_INVALID_ARGUMENT',
 ): { readonly [K in Key]?: unknown } {
   if (Object.prototype.toString.call(value) !== '[object Object]') {
     throwInvalid(name, `an object with any of ${known.join(', ')}`, value);
@@ -46,7 +47,7 @@ export function readOptions<Key extends string>(
     if (known.some((option) => option === key)) continue;
     const [nearest] = known.toSorted((a, b) => editDistance(key, a) - editDistance(key, b));
     const text = `${name} has no key ${describe(key)}, did you mean ${nearest}?`;
-    throw new RaftError('ERR_INVALID_ARGUMENT', `${text} It may have: ${known.join(', ')}`);
+    throw new RaftError(codeForUnknownKey, `${text} It may have: ${known.join(', ')}`);
   }
   const copy: { [K in Key]?: unknown } = {};
   for (const key of known) if (key in given) copy[key] = given[key];

@@ -252,6 +252,9 @@ const configKeys: Readonly<Record<keyof Config, unknown>> = {
   random: true,
 };
 
+/** The keys that a config may have. */
+export const CONFIG_KEYS: readonly string[] = Object.keys(configKeys);
+
 /** A key with at most this many wrong letters counts as misspelled; others are ignored. */
 const MAX_WRONG_LETTERS = 2;
 
@@ -259,9 +262,7 @@ const MAX_WRONG_LETTERS = 2;
 function checkKeys(config: Config): void {
   for (const key of Object.keys(config)) {
     if (Object.hasOwn(configKeys, key)) continue;
-    const meant = Object.keys(configKeys).find(
-      (known) => editDistance(key, known) <= MAX_WRONG_LETTERS,
-    );
+    const meant = CONFIG_KEYS.find((known) => editDistance(key, known) <= MAX_WRONG_LETTERS);
     if (meant !== undefined) throwInvalid(`config has no key ${key}, did you mean ${meant}?`);
   }
 }

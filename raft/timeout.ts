@@ -44,8 +44,8 @@ export interface ParsedTimeout {
   readonly signal: AbortSignal | undefined;
 }
 
-function isAbortSignal(value: object): value is AbortSignal {
-  return 'aborted' in value && 'addEventListener' in value;
+function isAbortSignal(value: unknown): value is AbortSignal {
+  return 'aborted' in Object(value) && 'addEventListener' in Object(value);
 }
 
 /** Validates a timeout; throws `ERR_INVALID_ARGUMENT`. */
@@ -56,7 +56,7 @@ export function parseTimeout(timeout: Timeout): ParsedTimeout {
   }
   const { timeout: timeoutMs = 0, signal } = timeout;
   checkTimeout(timeoutMs);
-  if (signal !== undefined && (typeof signal !== 'object' || !isAbortSignal(signal))) {
+  if (signal !== undefined && !isAbortSignal(signal)) {
     const text = `signal must be an AbortSignal, got ${describe(signal)}`;
     throw new RaftError('ERR_INVALID_ARGUMENT', text);
   }

@@ -3,16 +3,30 @@ import { checkObject } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
-import { RaftError } from '../internal/raft-error.ts';
-import { checkParts } from '../raft/arguments.ts';
-import { type Config, defaultConfig, validateConfig } from '../raft/config.ts';
+import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
+import {
+  Claim,
+  markUsed,
+  optionOf,
+  refuseUsedMachine,
+  refuseUsedStream,
+} from './arguments/claim.ts';
+import { configOf } from './arguments/raft-config.ts';
+import {
+  type AnyOptions,
+  invalid,
+  readReplicaOptions,
+  readStore,
+  readStream,
+} from './arguments/replica-options.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
+import { ReplicatedMap } from './map/replicated-map.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
@@ -48,17 +62,12 @@ export interface Platform {
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
   ReplicaOptions<StateMachine>,
-  'data' | 'listen' | 'tls' | 'logger'
+  'data' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
 >;
 
 const MAX_POOL = 3;
 const TRANSPORT_TIMEOUT_MS = 10_000;
 const NO_VOTE = 'this replica has no vote, as the browser may delete its data';
-
-/** An error for options that contradict each other, or are not there. */
-export function invalid(text: string): RaftError {
-  return new RaftError('ERR_INVALID_CONFIG', text);
-}
 
 interface Place {
   readonly id: ServerID;
@@ -88,19 +97,6 @@ function placeOf({
   throw invalid(`expected an id with its address and no peers; got ${id}, ${address} and ${names}`);
 }
 
-function configOf(
-  id: ServerID,
-  options: Pick<ReplicaOptions<StateMachine>, 'config' | 'logger'>,
-): Config {
-  const { config, logger } = options;
-  const { logLevel: level = 'WARN' } = config ?? {};
-  const own = logger ?? newLineLogger('raft', undefined, level);
-  // Followers serve reads, so they have to learn of commits at once.
-  const all = { ...defaultConfig(), eagerCommit: true, logger: own, ...config, localID: id };
-  validateConfig(all);
-  return all;
-}
-
 /** Whether a replica votes. Throws if one that does not would have to found a cluster. */
 function isVoter(
   { voter, join, discover }: Pick<ReplicaOptions<StateMachine>, 'voter' | 'join' | 'discover'>,
@@ -114,15 +110,41 @@ function isVoter(
 }
 
 /** What the options say of this replica. Throws if they are wrong, before anything is opened. */
-function checkedOptions<M extends StateMachine>(
-  options: ReplicaOptions<M, Record<string, StateMachine>>,
+function checkedOptions(
+  options: AnyOptions,
   platform: Platform,
 ): Place & { readonly votes: boolean; readonly settings: Config } {
-  const { machine, machines } = options;
-  for (const given of [machine, ...Object.values(machines ?? {})]) checkParts({ machine: given });
   const place = placeOf(options);
   const votes = isVoter(options, platform);
-  return { ...place, votes, settings: configOf(place.id, options) };
+  const settings = configOf(place.id, options);
+  if (options.stream !== undefined) refuseUsedStream(options.stream);
+  return { ...place, votes, settings };
+}
+
+/** Reserves the state machines of a replica, and returns them by name; `''` is the main one. */
+async function claimMachines(
+  claim: Claim,
+  { machine, machines }: AnyOptions,
+): Promise<Record<string, StateMachine>> {
+  const all = { ...machines, '': machine };
+  claim.take(Object.entries(all).map(([name, one]) => [optionOf(name), one]));
+  for (const [name, one] of Object.entries(all)) {
+    if (!(one instanceof ReplicatedMap)) await refuseUsedMachine(name, one);
+  }
+  return all;
+}
+
+/** Reserves the store and the stream layer of the caller, so that the replica may close them. */
+function claimParts(claim: Claim, { store, stream }: Pick<AnyOptions, 'store' | 'stream'>): void {
+  const parts: [string, object][] = [];
+  if (store !== undefined) parts.push(['store', readStore('store', store)]);
+  if (stream !== undefined) parts.push(['stream', readStream('stream', stream)]);
+  claim.take(parts);
+}
+
+function loggerOf({ logger, config }: AnyOptions): PartLogger {
+  const own = logger && named(logger, 'replica');
+  return new PartLogger('replica', own ?? newLineLogger('replica', config?.logOutput));
 }
 
 /**
@@ -132,24 +154,31 @@ function checkedOptions<M extends StateMachine>(
 export async function assembleReplica<
   M extends StateMachine,
   Others extends Record<string, StateMachine> = Record<never, StateMachine>,
->(options: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
-  checkObject('options', 'ReplicaOptions', options);
-  const { discover, machine, machines, logger } = options;
-  let { store, stream } = options;
+>(given: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
+  checkObject('options', 'ReplicaOptions', given);
+  const claim = new Claim();
+  claimParts(claim, given);
+  let { store, stream } = given;
   const { newTransport = newNetworkTransportWithConfig, openRunner = ReplicaRunner.open } =
     platform;
   let layer: StreamLayer | null = null;
   let discovery: Awaited<ReturnType<Platform['openDiscovery']>> | null = null;
   const closeStores = async (): Promise<void> => {
-    await discovery?.close();
     const open = store;
     store = undefined;
-    await open?.close?.();
+    if (stream !== undefined) markUsed(stream);
+    try {
+      await discovery?.close();
+      await open?.close?.();
+    } finally {
+      claim.release();
+    }
   };
-  if (store !== undefined) checkParts({ store, stable: store, snaps: store.snapshots });
-  if (stream !== undefined) checkParts({ stream });
   try {
+    const options = readReplicaOptions(given);
+    const { discover } = options;
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
+    const machines = await claimMachines(claim, options);
     store ??= await platform.openStore(options);
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
@@ -158,11 +187,9 @@ export async function assembleReplica<
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
     const config = { ...platform.config(store), ...settings };
-    const log = new PartLogger(
-      'replica',
-      logger === undefined ? newLineLogger('replica') : named(logger, 'replica'),
-    );
+    const log = loggerOf(options);
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
+    Object.values(machines).forEach(markUsed);
     const node = await openRunner({
       ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots },
       ...{ logs: store, stable: store, closeStores },
@@ -170,7 +197,7 @@ export async function assembleReplica<
       join: options.join ?? null,
       listeners: options.on ?? {},
       layer,
-      machines: { ...machines, '': machine },
+      machines,
       logger: log,
       openTransport: (provider) =>
         newTransport({

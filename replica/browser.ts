@@ -4,7 +4,8 @@
  * @packageDocumentation
  */
 import { isCommitTracking } from '../raft/ports/log.ts';
-import { assembleReplica, invalid, type Platform } from './assemble.ts';
+import { invalid } from './arguments/replica-options.ts';
+import { assembleReplica, type Platform } from './assemble.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';

@@ -82,7 +82,7 @@ describe('a replica on given parts', () => {
     const machine = node.replicatedMap<string, number>();
     for (const wrong of [{ machine: undefined }, { machine, machines: { other: {} } }]) {
       const options = Object.assign({ id: 'a', machine, stream, store }, wrong);
-      const message = /^machine must be an object with apply\(\), got /;
+      const message = /^machine(s\["other"\])? must be an object with apply\(\), got /;
       const starting = Reflect.apply(node.startReplica, undefined, [options]);
       await expect(starting).rejects.toThrow(message);
     }

@@ -59,7 +59,8 @@ export interface ReplicaOptions<
   /**
    * Your data, and how a command changes them. All replicas apply the same commands in the same
    * order, so `apply` must depend on nothing else: not on the time, nor on random numbers. Return
-   * errors from it; if it throws, the replica stops. Must be empty at the start.
+   * errors from it; if it throws, the replica stops. Must be empty at the start: an object that
+   * an earlier replica has used is refused, unless its `snapshot()` has no items.
    */
   readonly machine: M;
   /**
@@ -67,7 +68,10 @@ export interface ReplicaOptions<
    * again what it has on its disk before `startReplica` resolves.
    */
   readonly on?: ReplicaListeners;
-  /** More state machines, by name. */
+  /**
+   * Up to 256 more state machines, by name. A name is not empty, does not begin with `quorate/`,
+   * and is no property that every object has, such as `constructor`.
+   */
   readonly machines?: Others;
   /** The address to listen on, such as `0.0.0.0:7000`. Default: the one for the others. */
   readonly listen?: string;
@@ -86,6 +90,10 @@ export interface ReplicaOptions<
   readonly voter?: boolean;
   /** A pino logger or one like it. Default: lines on standard error. */
   readonly logger?: Logger;
-  /** Other settings of Raft. Default: those of `defaultConfig()`, with `logLevel` "WARN". */
+  /**
+   * Other settings of Raft. Default: those of `defaultConfig()`, with `logLevel` "WARN" and
+   * `eagerCommit`. A replica refuses `noSnapshotRestoreOnStart`, `shutdownOnRemove: false`, an
+   * older `protocolVersion`, a `localID` other than `id`, and a `maxCommandSize` below 4,096.
+   */
   readonly config?: Partial<Config>;
 }

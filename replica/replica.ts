@@ -1,3 +1,4 @@
+import { checkIndex } from '../raft/arguments.ts';
 import {
   Configuration,
   hasVote,
@@ -7,7 +8,9 @@ import {
 } from '../raft/configuration.ts';
 import type { Raft } from '../raft/raft.ts';
 import { raftStateToString } from '../raft/state.ts';
-import { parseTimeout, type Timeout, type TimeoutOptions } from '../raft/timeout.ts';
+import type { Timeout, TimeoutOptions } from '../raft/timeout.ts';
+import { readTimeout } from './arguments/call-timeout.ts';
+import { readName } from './arguments/replica-options.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaEvents, ReplicaListener } from './events/listeners.ts';
 import { type Job, Jobs } from './locks/jobs.ts';
@@ -19,7 +22,6 @@ import {
   type OnceOptions,
   tokenOf,
 } from './locks/lock-options.ts';
-import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { ReplicaRunner } from './runner.ts';
 
 /** The commands of a state machine. */
@@ -110,9 +112,10 @@ export class Replica<
    * If this process is paused for a minute, the call may end with its timeout afterwards. The
    * command was then applied at most once.
    *
-   * @param command data: what JSON has, and bytes, dates and bigints
+   * @param command data: what JSON has, and bytes, dates and bigints. Anything else, and what
+   *   `parseCommand` refuses, rejects with `ERR_INVALID_ARGUMENT`
    * @param options limit for the whole call, in milliseconds, 0 for none; or an object with that
-   *   `timeout`, an `AbortSignal` and a `lock`. Default: 10,000
+   *   `timeout`, an `AbortSignal` and a `lock`. Default, also in such an object: 10,000
    * @returns the result of `apply` of the state machine; an `Error` that it returned is thrown.
    *   After `ERR_NOT_APPLIED` and `ERR_INVALID_ARGUMENT` the command was not applied, and never
    *   will be; after `ERR_OUTCOME_UNKNOWN` it may have been applied, or may be in a moment.
@@ -123,18 +126,12 @@ export class Replica<
     return this.#apply('', command, options) as Promise<ResponseOf<M>>;
   }
 
-  async #apply(
-    machine: string,
-    command: unknown,
-    options: number | ApplyOptions = DEFAULT_TIMEOUT_MS,
-  ): Promise<unknown> {
-    if (typeof options !== 'object' || options === null || !('lock' in options)) {
-      return await this.#runner.apply(machine, command, options);
-    }
+  async #apply(name: string, command: unknown, options?: number | ApplyOptions): Promise<unknown> {
+    const timeout = readTimeout(options, 'lock');
     // `lock: undefined` is refused: the caller believes that the command is fenced.
-    const { lock, ...limits } = options;
-    const timeout = { timeout: DEFAULT_TIMEOUT_MS, ...limits };
-    return await this.#runner.apply(machine, command, timeout, tokenOf(lock));
+    const token =
+      typeof options === 'object' && 'lock' in options ? tokenOf(options.lock) : undefined;
+    return await this.#runner.apply(name, command, timeout, token);
   }
 
   /**
@@ -145,8 +142,8 @@ export class Replica<
    * @param timeout as for {@link Replica.apply}
    * @returns rejects with `ERR_TIMEOUT`, which says why, or `ERR_ABORTED`
    */
-  sync(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    return this.#runner.sync(timeout);
+  async sync(timeout?: Timeout): Promise<void> {
+    await this.#runner.sync(readTimeout(timeout));
   }
 
   /**
@@ -196,7 +193,7 @@ export class Replica<
    * Calls `listener` for each event of one type; the events are in `docs/replicas.md`. What a
    * listener throws is logged, and harms nothing.
    *
-   * @returns call it to remove the listener
+   * @returns call it to remove the listener. Throws `ERR_INVALID_ARGUMENT` for an unknown type
    *
    * @example
    * ```ts
@@ -226,8 +223,8 @@ export class Replica<
    * @returns resolves when the other one is a member, and rejects with `ERR_INVALID_CONFIG` if it
    *   cannot be
    */
-  join(address: ServerAddress, timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    return this.#runner.membership.join(address, timeout);
+  async join(address: ServerAddress, timeout?: Timeout): Promise<void> {
+    await this.#runner.membership.join(readName('address', address), readTimeout(timeout));
   }
 
   /**
@@ -239,12 +236,12 @@ export class Replica<
    * @returns resolves when it is no member any more; rejects with `ERR_NOT_MEMBER` if there is none
    *   at this address, and with `ERR_INVALID_CONFIGURATION` for the last one that votes
    */
-  async leave(address?: ServerAddress, timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
+  async leave(address?: ServerAddress, timeout?: Timeout): Promise<void> {
+    const limit = readTimeout(timeout);
     if (address !== undefined && address !== this.#runner.address) {
-      return this.#runner.membership.leave(address, timeout);
+      return this.#runner.membership.leave(readName('address', address), limit);
     }
-    parseTimeout(timeout);
-    await this.#runner.leave(timeout);
+    await this.#runner.leave(limit);
   }
 
   /**
@@ -255,8 +252,9 @@ export class Replica<
    *   that there is
    * @returns rejects as `raft.snapshot()` does if there is none yet and none can be taken
    */
-  snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {
-    return this.#runner.snapshot(index);
+  async snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {
+    checkIndex('index', index);
+    return await this.#runner.snapshot(index);
   }
 
   /**
@@ -314,9 +312,8 @@ export class Replica<
    *   aborts their signals and names them in the log, and their locks stay taken for `ttl`
    * @returns rejects only with `ERR_INVALID_ARGUMENT`, before anything is closed
    */
-  async close(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    parseTimeout(timeout);
-    await this.#runner.close(timeout);
+  async close(timeout?: Timeout): Promise<void> {
+    await this.#runner.close(readTimeout(timeout));
   }
 
   /** Closes the replica when the block ends that declared it with `await using`. */

@@ -1,9 +1,11 @@
 import { join } from 'node:path';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../store/wal/index.ts';
+import { splitHostPort } from '../transport/stream/socket-address.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
-import { assembleReplica, invalid, type Platform } from './assemble.ts';
+import { invalid } from './arguments/replica-options.ts';
+import { assembleReplica, type Platform } from './assemble.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
 import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { ReplicaOptions } from './options.ts';
@@ -26,7 +28,9 @@ const node: Platform = {
       throw error;
     }
   },
-  openStream(address, { listen = address, tls }) {
+  openStream(address, { listen = address, tls, peers = {}, join: members = [] }) {
+    // A malformed address of another replica would show only as one that never answers.
+    for (const other of [...Object.values(peers), ...members]) splitHostPort(other);
     return tls === undefined
       ? newTCPStreamLayer(listen, address)
       : newTLSStreamLayer(listen, address, tls);
@@ -45,9 +49,12 @@ const node: Platform = {
  * Resolves before the others are there, so that your service can answer probes: see
  * {@link Replica.ready}. Until then, `apply()` and `sync()` wait.
  *
- * @returns rejects with a `RaftError` that says what to do, such as `ERR_INVALID_CONFIG`, with the
- *   system's error if the port is taken, and with those of `newWALStore` and `newRaft` for data
- *   that cannot be read. Nothing stays open then
+ * @param options checked and copied during the call
+ * @returns rejects with `ERR_INVALID_ARGUMENT` for an option that is unknown or has the wrong type,
+ *   and for an object that another replica uses; with `ERR_INVALID_CONFIG` for options that do not
+ *   fit together, and for a wrong `config`; with `ERR_INVALID_ADDRESS`; with the system's error if
+ *   the port is taken; and with those of `newWALStore` and `newRaft` for data that cannot be read.
+ *   Nothing stays open then
  *
  * @example
  * ```ts

@@ -1,9 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { SEED } from '../dev/fixtures/tier.ts';
+import { fc, runs } from '../dev/fixtures/fast-check.ts';
 import { readItems, writeItems } from '../raft/typed/item-frames.ts';
 import { msgpackCodec } from './msgpack-codec.ts';
 
@@ -109,7 +108,7 @@ describe('a value', () => {
       expect(unpack(encode(value))).toEqual(value);
       expect(decode(pack(value))).toEqual(value);
     });
-    fc.assert(property, { seed: SEED });
+    fc.assert(property);
     expect(decode(hex('92 ca 3fc00000 d6 ff 00000001'))).toEqual([1.5, new Date(1000)]);
   });
 });
@@ -142,7 +141,7 @@ describe('decoding', () => {
       }
       return isDeepStrictEqual(decode(encode(value)), value);
     });
-    fc.assert(property, { seed: SEED, numRuns: 2000 });
+    fc.assert(property, runs(2000));
   });
 
   it('allocates no array for an object with a number as key', () => {

@@ -2,6 +2,7 @@ import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Configuration, ServerID } from '../../raft/configuration.ts';
+import { wrapError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import { framesOf } from '../../raft/typed/item-frames.ts';
@@ -84,9 +85,16 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     return this.#timed.some((machine) => machine.hasDeadlines);
   }
 
-  /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` for what cannot be encoded. */
-  encode(machine: string, command: unknown): Uint8Array {
-    return this.#machineOf(machine).encode(command);
+  /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` for one that its machine cannot take. */
+  encode(name: string, command: unknown): Uint8Array {
+    const machine = this.#machineOf(name);
+    const data = machine.encode(command);
+    try {
+      if (this.#given(name).parseCommand !== undefined) machine.checkCommand(data);
+    } catch (thrown) {
+      throw wrapError('ERR_INVALID_ARGUMENT', 'the state machine refuses the command', thrown);
+    }
+    return data;
   }
 
   checkCommand(data: Uint8Array | null): void {

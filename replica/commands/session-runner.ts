@@ -58,7 +58,7 @@ export class SessionRunner {
   /** Entries of this tick, which are sent together. */
   #batch: SessionEntry[] = [];
   #batchAttempt = 0;
-  /** Why the last attempt failed. */
+  /** Why the newest attempt failed, until the leader answers. Never the refusal of one command. */
   #lastFailure: Error | null = null;
   #whenIdle: () => void = () => {};
   /** Why no more commands are accepted. */
@@ -145,18 +145,20 @@ export class SessionRunner {
     if (entries.length === 0 || this.#isClosed) return;
     this.#options.propose(entries.map(encodeEntry)).then(
       (refusal) => {
+        this.#lastFailure = null;
         if (refusal === null) return;
         const { place, error } = refusal;
         const entry = entries[place];
-        this.#lastFailure = error;
-        if (entry === undefined || entry.kind === 'open') this.tell({ kind: 'failed', attempt });
+        if (entry === undefined || entry.kind === 'open') this.#failed(attempt, error);
         else this.tell({ kind: 'refused', attempt, number: entry.number, error });
       },
-      (error: unknown) => {
-        this.#lastFailure = asError(error);
-        this.tell({ kind: 'failed', attempt });
-      },
+      (error: unknown) => this.#failed(attempt, asError(error)),
     );
+  }
+
+  #failed(attempt: number, error: Error): void {
+    if (attempt === this.#batchAttempt) this.#lastFailure = error;
+    this.tell({ kind: 'failed', attempt });
   }
 
   #giveUp(command: Command, reason: Error): void {

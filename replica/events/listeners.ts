@@ -1,3 +1,4 @@
+import { throwInvalid } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Server } from '../../raft/configuration.ts';
@@ -61,34 +62,43 @@ export type ReplicaListeners = { readonly [T in keyof ReplicaEvents]?: ReplicaLi
 
 type Listeners = { readonly [T in keyof ReplicaEvents]: Set<ReplicaListener<T>> };
 
-function setOf<Listener>(given: Listener | undefined): Set<Listener> {
-  return new Set(given === undefined ? [] : [given]);
+function noListeners(): Listeners {
+  return {
+    join: new Set(),
+    leave: new Set(),
+    leader: new Set(),
+    candidate: new Set(),
+    follower: new Set(),
+    stateChanged: new Set(),
+    heartbeatTimeout: new Set(),
+    startElection: new Set(),
+    apply: new Set(),
+    updated: new Set(),
+    refresh: new Set(),
+  };
 }
+
+/** The types of all events. */
+export const EVENT_TYPES = Object.keys(noListeners()) as readonly (keyof ReplicaEvents)[];
 
 /** The listeners of a replica. */
 export class ReplicaEventHub {
   readonly #logger: Logger;
-  readonly #listeners: Listeners;
+  readonly #listeners = noListeners();
 
   constructor(logger: Logger, given: ReplicaListeners) {
     this.#logger = logger;
-    this.#listeners = {
-      join: setOf(given.join),
-      leave: setOf(given.leave),
-      leader: setOf(given.leader),
-      candidate: setOf(given.candidate),
-      follower: setOf(given.follower),
-      stateChanged: setOf(given.stateChanged),
-      heartbeatTimeout: setOf(given.heartbeatTimeout),
-      startElection: setOf(given.startElection),
-      apply: setOf(given.apply),
-      updated: setOf(given.updated),
-      refresh: setOf(given.refresh),
+    const add = <T extends keyof ReplicaEvents>(type: T): void => {
+      const listener: ReplicaListener<T> | undefined = given[type];
+      if (listener !== undefined) this.on(type, listener);
     };
+    EVENT_TYPES.forEach(add);
   }
 
   /** See `Replica.on`. */
   on<T extends keyof ReplicaEvents>(type: T, listener: ReplicaListener<T>): () => void {
+    if (!EVENT_TYPES.includes(type)) throwInvalid('type', `one of ${EVENT_TYPES.join(', ')}`, type);
+    if (typeof listener !== 'function') throwInvalid('listener', 'a function', listener);
     const listeners: Set<ReplicaListener<T>> = this.#listeners[type];
     listeners.add(listener);
     return () => void listeners.delete(listener);

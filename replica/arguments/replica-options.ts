@@ -1,0 +1,194 @@
+import { LAN_PROFILE } from '../../gossip/core/config.ts';
+import { checkMethods, readOptions, throwInvalid } from '../../internal/checks.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { checkName, checkParts } from '../../raft/arguments.ts';
+import { MAX_SERVERS } from '../../raft/configuration.ts';
+import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
+import type { PEM, TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
+import type { StateMachine } from '../commands/replicated-fsm.ts';
+import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
+import type { DiscoverOptions } from '../membership/discovery.ts';
+import type { ReplicaOptions, ReplicaStore } from '../options.ts';
+import { readConfig } from './raft-config.ts';
+import {
+  fieldsOf,
+  listOf,
+  oneOf,
+  type Reader,
+  readFlag,
+  readNumber,
+  readString,
+  readText,
+  recordOf,
+} from './readers.ts';
+
+/** The options of a replica, without the types of its state machines. */
+export type AnyOptions = ReplicaOptions<StateMachine, Record<string, StateMachine>>;
+
+/** The entry that opens a session lists the machines, and an entry has a limit for its parts. */
+const MAX_MACHINES = 256;
+
+/** An error for options that contradict each other, or are not there. */
+export function invalid(text: string): RaftError {
+  return new RaftError('ERR_INVALID_CONFIG', text);
+}
+
+/** Reads an id or an address. */
+export const readName: Reader<string> = (name, value) => {
+  checkName(name, value);
+  return value === '' ? throwInvalid(name, 'a string that is not empty', value) : String(value);
+};
+
+const readMachineName: Reader<string> = (name, value) => {
+  const text = readName(name, value);
+  // As a key of an object, such a name would find what every object inherits.
+  if (text in Object.prototype) throwInvalid(name, 'no property that every object has', text);
+  if (text.startsWith('quorate/')) throwInvalid(name, 'outside of "quorate/"', text);
+  return text;
+};
+
+const readMachine: Reader<StateMachine> = (name, value) => {
+  checkMethods(name, value, ['apply', 'snapshot', 'restore']);
+  const optional = ['parseCommand', 'parseItem'].filter((key) => Object(value)[key] !== undefined);
+  checkMethods(name, value, optional);
+  return value as StateMachine;
+};
+
+/** Checks the methods of a store. */
+export const readStore: Reader<ReplicaStore> = (name, value) => {
+  const { snapshots, close } = Object(value);
+  checkParts({ store: value, stable: value, snaps: snapshots });
+  if (close !== undefined) checkMethods(name, value, ['close']);
+  return value as ReplicaStore;
+};
+
+/** Checks the methods of a stream layer. */
+export const readStream: Reader<StreamLayer> = (_name, value) => {
+  checkParts({ stream: value });
+  return value as StreamLayer;
+};
+
+const readLogger: Reader<Logger> = (name, value) => {
+  checkMethods(name, value, ['trace', 'debug', 'info', 'warn', 'error']);
+  return value as Logger;
+};
+
+/** Listeners are called as methods of the object that has them. */
+const readListeners: Reader<ReplicaListeners> = (name, value) => {
+  const given = Object.entries(readOptions(name, value, EVENT_TYPES));
+  const bound = given.map(([type, listener]) => {
+    if (listener === undefined) return [type, undefined];
+    if (typeof listener === 'function') return [type, listener.bind(value)];
+    return throwInvalid(`${name}.${type}`, 'a function', listener);
+  });
+  return Object.fromEntries(bound);
+};
+
+/** Errors end up in logs, so this one does not show the value. */
+function throwInvalidSecret(name: string, expected: string, value: unknown): never {
+  const text = `${name} must be ${expected}, got a value of type ${typeof value}`;
+  throw new RaftError('ERR_INVALID_ARGUMENT', text);
+}
+
+/** Only Node has certificates and gossip. There the copy of a `Buffer` is a `Buffer`. */
+const readSecret: Reader<PEM> = (name, value) => {
+  if (typeof value === 'string') return value;
+  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value) as Buffer;
+  return throwInvalidSecret(name, 'a string or bytes', value);
+};
+
+const readPEMs: Reader<PEM | PEM[]> = (name, value) =>
+  Array.isArray(value) ? listOf(readSecret)(name, value) : readSecret(name, value);
+
+const readTLS = fieldsOf<TLSOptions>(
+  {
+    ca: readPEMs,
+    cert: readSecret,
+    key: readSecret,
+    passphrase: (name, value) =>
+      typeof value === 'string' ? value : throwInvalidSecret(name, 'a string', value),
+    crl: readPEMs,
+    serverName: readText,
+    allowedNames: (name, value) =>
+      typeof value === 'function' ? (peer) => value(peer) : listOf(readText)(name, value),
+    minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
+    handshakeTimeout: readNumber,
+    logger: readLogger,
+  },
+  ['ca', 'cert', 'key'],
+);
+
+const readDiscover = fieldsOf<DiscoverOptions>({
+  expect: readNumber,
+  bind: readText,
+  advertise: readText,
+  seeds: listOf(readText),
+  secretKeys: (name, value) =>
+    Array.isArray(value)
+      ? listOf(readSecret)(name, value)
+      : throwInvalidSecret(name, 'an array', value),
+  label: readString,
+  compress: readFlag,
+  profile: oneOf('lan', 'wan', 'local'),
+  config: fieldsOf<Record<string, number>>(
+    Object.fromEntries(Object.keys(LAN_PROFILE).map((key) => [key, readNumber])),
+  ),
+  protocol: oneOf('serf', 'memberlist'),
+});
+
+const readFields = fieldsOf<AnyOptions>(
+  {
+    // An id that is empty or missing gets the error that lists the peers.
+    id: readString,
+    peers: recordOf(readName, readName),
+    address: readName,
+    discover: readDiscover,
+    join: listOf(readName),
+    data: readText,
+    store: readStore,
+    machine: readMachine,
+    on: readListeners,
+    machines: recordOf(readMachineName, readMachine),
+    listen: readText,
+    tls: readTLS,
+    stream: readStream,
+    voter: readFlag,
+    logger: readLogger,
+    config: readConfig,
+  },
+  ['machine'],
+);
+
+/** Of each pair, the first would be ignored. */
+const ALTERNATIVES = [
+  ['data', 'store'],
+  ['listen', 'stream'],
+  ['tls', 'stream'],
+] as const;
+
+function checkPeers({ peers = {} }: AnyOptions): void {
+  const known = Object.values(peers);
+  if (known.length > MAX_SERVERS) {
+    throw invalid(`expected at most ${MAX_SERVERS} peers, got ${known.length}`);
+  }
+  const twice = known.find((one, place) => known.indexOf(one) < place);
+  if (twice !== undefined) throw invalid(`expected an address for each peer, got ${twice} twice`);
+}
+
+/**
+ * Checks the options of `startReplica`, and copies them. Throws `ERR_INVALID_ARGUMENT` for a wrong
+ * type or an unknown key, and `ERR_INVALID_CONFIG` for options that do not fit together.
+ */
+export function readReplicaOptions(given: unknown): AnyOptions {
+  const options = readFields('options', given);
+  for (const [one, other] of ALTERNATIVES) {
+    if (options[one] === undefined || options[other] === undefined) continue;
+    throw invalid(`expected ${one} or ${other}, got both`);
+  }
+  const count = Object.keys(options.machines ?? {}).length;
+  if (count > MAX_MACHINES)
+    throw invalid(`expected at most ${MAX_MACHINES} machines, got ${count}`);
+  checkPeers(options);
+  return options;
+}
