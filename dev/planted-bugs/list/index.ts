@@ -4,6 +4,7 @@ import { electionBugs } from './elections.ts';
 import { gossipBugs } from './gossip.ts';
 import { membershipBugs } from './membership.ts';
 import { replicaCommandBugs } from './replica-commands.ts';
+import { replicaLockBugs } from './replica-locks.ts';
 import { replicaMachineBugs } from './replica-machines.ts';
 import { replicaMembershipBugs } from './replica-membership.ts';
 import { replicationBugs } from './replication.ts';
@@ -21,6 +22,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...storeBugs,
   ...transportBugs,
   ...replicaCommandBugs,
+  ...replicaLockBugs,
   ...replicaMachineBugs,
   ...replicaMembershipBugs,
   ...gossipBugs,

@@ -1,25 +1,7 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** Bugs in the locks and the map of replicas. */
+/** Bugs in the time and the map of replicas. */
 export const replicaMachineBugs: readonly PlantedBug[] = [
-  {
-    name: 'locks-not-in-snapshots',
-    title: 'a lock is free on a replica that has restored a snapshot',
-    file: 'replica/locks/lock-table.ts',
-    find: '[whole, ...locks,',
-    replace: '[whole,',
-    search: 'replicas',
-    test: 'replica/locks/lock-table.test.ts',
-  },
-  {
-    name: 'former-holder-releases-lock',
-    title: 'an old token renews or releases the lock of the next holder',
-    file: 'replica/locks/lock-table.ts',
-    find: 'this.#locks.get(name)?.token === command.token',
-    replace: 'this.#locks.has(name)',
-    search: 'replicas',
-    test: 'replica/locks/lock-table.test.ts',
-  },
   {
     name: 'time-counted-twice',
     title: 'locks and values end early when two leaders count the same time',

@@ -1,0 +1,78 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs in the locks and jobs of replicas. */
+export const replicaLockBugs: readonly PlantedBug[] = [
+  {
+    name: 'late-grant-starts',
+    title: 'a callback starts on a grant that its replica has applied late',
+    file: 'replica/locks/lock-client.ts',
+    find: ' || !this.#isCertain(request.lease)) return;',
+    replace: ') return;',
+    search: 'replicas',
+    test: 'replica/locks/leases.test.ts',
+  },
+  {
+    name: 'lease-counts-from-the-answer',
+    title: 'a process counts its ttl from the answer to a renewal, not from its sending',
+    file: 'replica/locks/lock-client.ts',
+    find: 'lease.renewedMs = sentMs;',
+    replace: 'lease.renewedMs = this.#nowMs;',
+    search: 'replicas',
+    test: 'replica/locks/leases.test.ts',
+  },
+  {
+    name: 'snapshot-is-not-compared',
+    title: 'a process does not look at its locks after a snapshot',
+    file: 'replica/runner.ts',
+    find: "this.locks.tell({ kind: 'restored' });",
+    replace: '',
+    search: 'replicas',
+    test: 'replica/locks/whole-replicas.test.ts',
+  },
+  {
+    name: 'shared-request-overtakes',
+    title: 'a shared request is granted past an exclusive one that waits',
+    file: 'replica/locks/lock-table.ts',
+    find: 'if (!admits(queue, request.mode)) return;',
+    replace: 'if (!admits(queue, request.mode)) continue;',
+    search: 'replicas',
+    test: 'replica/locks/lock-manager.test.ts',
+  },
+  {
+    name: 'last-token-not-in-snapshots',
+    title: 'tokens go back on a replica that has restored a snapshot',
+    file: 'replica/locks/lock-table.ts',
+    find: 'this.#lastToken = item.lastToken;',
+    replace: '',
+    search: 'replicas',
+    test: 'replica/locks/lock-table.test.ts',
+  },
+  {
+    name: 'aborted-job-is-done',
+    title: 'once records a job that returned because its signal was aborted',
+    file: 'replica/locks/jobs.ts',
+    find: 'throwIfCutShort(call, signal);\n      if (!recordsFirst)',
+    replace: 'if (!recordsFirst)',
+    search: 'replicas',
+    test: 'replica/locks/jobs.test.ts',
+  },
+  {
+    name: 'released-token-still-fences',
+    title: 'a command is applied under a lock that was released',
+    file: 'replica/locks/lock-table.ts',
+    find: 'if (token !== null) this.#holders.delete(token);',
+    replace: '',
+    search: 'replicas',
+    test: 'replica/locks/lock-table.test.ts',
+  },
+  {
+    name: 'close-frees-a-running-job',
+    title: 'close() releases the lock of a callback that still runs',
+    file: 'replica/locks/lock-runner.ts',
+    find: "if (call.atClose === 'abort') running?.abort(reason);",
+    replace:
+      "if (call.atClose === 'abort') { running?.abort(reason); this.tell({ kind: 'drop', call }); }",
+    search: 'replicas',
+    test: 'replica/locks/jobs.test.ts',
+  },
+];
