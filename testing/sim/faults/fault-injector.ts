@@ -6,7 +6,7 @@ import { oneOf } from '../world/one-of.ts';
 import type { SimNode } from '../world/sim-node.ts';
 import type { SupervisedCluster } from '../world/supervised-cluster.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import { eventMoments, type Moment, Moments, messageMoments } from './moments.ts';
+import { type Moment, type Moments, RaftMoments } from './moments.ts';
 import { askAsStrangers } from './strangers.ts';
 import { type FaultTarget, type ProgramFault, strike } from './strike.ts';
 
@@ -20,6 +20,14 @@ interface Drawn {
   readonly kind: FaultKind | ProgramFault;
   /** Random numbers only for this fault, so that leaving it out does not change the others. */
   readonly random: Random;
+}
+
+/** How faults fit a protocol other than Raft. */
+export interface FaultTiming {
+  /** The longest time for which a fault lasts, in milliseconds. */
+  readonly maxFaultMs: number;
+  /** What faults may wait for. */
+  readonly moments: Moments;
 }
 
 /** Milliseconds between a moment and its fault: often none, most often few. */
@@ -39,6 +47,7 @@ export class FaultInjector {
   readonly #schedule: Random;
   readonly #kinds: readonly (FaultKind | ProgramFault)[];
   readonly #maxPauseMs: number;
+  readonly #maxFaultMs: number;
   readonly #moments: Moments;
   readonly #struck = new Map<string, number>();
   readonly #wanted: ReadonlySet<number> | null;
@@ -56,12 +65,14 @@ export class FaultInjector {
     kinds: readonly (FaultKind | ProgramFault)[],
     maxPauseMs: number,
     wanted: readonly number[] | null,
+    timing?: FaultTiming,
   ) {
     this.#cluster = cluster;
     this.#schedule = random;
     this.#kinds = kinds;
     this.#maxPauseMs = maxPauseMs;
-    this.#moments = new Moments(cluster.world.checker);
+    this.#maxFaultMs = timing?.maxFaultMs ?? MAX_FAULT_MS;
+    this.#moments = timing?.moments ?? new RaftMoments(cluster.world.checker);
     this.#wanted = wanted === null ? null : new Set(wanted);
   }
 
@@ -140,8 +151,8 @@ export class FaultInjector {
   /** Strikes when something has happened `times` times to a server, and `left` times in all. */
   #waitFor(drawn: Drawn, times: number, left: number): void {
     const { random } = drawn;
-    const awaited =
-      random.next() < 0.2 ? oneOf(random, messageMoments) : oneOf(random, eventMoments);
+    const { messages, events } = this.#moments;
+    const awaited = oneOf(random, random.next() < 0.2 ? messages : events);
     const wait = (many: number, rest: number): void => {
       this.#moments.wait(awaited, many, (moment) => {
         const target = this.#oneConcerned(moment, random);
@@ -158,8 +169,8 @@ export class FaultInjector {
   /** A message comes late: when something has happened that its sender did not know. */
   #holdBack({ number, random }: Drawn): void {
     const { network, write } = this.#cluster.world;
-    const message = oneOf(random, messageMoments);
-    const event = oneOf(random, eventMoments);
+    const message = oneOf(random, this.#moments.messages);
+    const event = oneOf(random, this.#moments.events);
     this.#moments.wait(message, 1, ({ node, other }) => {
       if (other === null || this.#stopped) return;
       const release = network.holdNext(node.address, other.address);
@@ -176,7 +187,7 @@ export class FaultInjector {
   }
 
   #strike({ number, kind, random }: Drawn, target: FaultTarget, why: string): void {
-    const whileMs = randomInteger(random, 5, MAX_FAULT_MS);
+    const whileMs = randomInteger(random, 5, this.#maxFaultMs);
     const later = this.#later.bind(this);
     if (!strike(kind, { ...target, cluster: this.#cluster, random, whileMs, later })) return;
     const name = typeof kind === 'string' ? kind : kind.name;

@@ -46,8 +46,6 @@ export type MomentKind = (typeof momentKinds)[number];
 
 /** Something that has just happened. */
 export interface Moment {
-  /** What. */
-  readonly kind: MomentKind;
   /** The server to which it happened, or which sent the message. */
   readonly node: NodeView;
   /** Its counterpart: the receiver, the leader, or the leader before when a leader was elected. */
@@ -55,7 +53,6 @@ export interface Moment {
 }
 
 interface Waiting {
-  readonly kind: MomentKind;
   readonly times: number;
   readonly seen: Map<NodeView, number>;
   readonly act: (moment: Moment) => void;
@@ -79,55 +76,80 @@ function kindOfWrite({ disk }: NodeView, write: DiskWrite): MomentKind | null {
 }
 
 /** Tells faults of the moments for which they wait. */
-export class Moments {
-  readonly #checker: InvariantChecker;
-  readonly #waiting = new Map<MomentKind, Waiting[]>();
-  /** The newest leader. */
-  #leader: NodeView | null = null;
-  /** The target of the last transfer. */
-  #transferTarget: NodeView | null = null;
+export class Moments<Kind extends string = string> {
+  /** The kinds of messages that are sent. */
+  readonly messages: readonly [Kind, ...Kind[]];
+  /** What else may happen. */
+  readonly events: readonly [Kind, ...Kind[]];
+  readonly #waiting = new Map<string, Waiting[]>();
 
-  constructor(checker: InvariantChecker) {
-    this.#checker = checker;
-    checker.watch(this.#newWatcher());
+  constructor(messages: readonly [Kind, ...Kind[]], events: readonly [Kind, ...Kind[]]) {
+    this.messages = messages;
+    this.events = events;
   }
 
   /**
    * Calls `act` once, in the middle of what happens, when `kind` has happened `times` times to one
    * server. Of all that wait for the same, one is called each time.
    */
-  wait(kind: MomentKind, times: number, act: (moment: Moment) => void): void {
+  wait(kind: Kind, times: number, act: (moment: Moment) => void): void {
     const others = this.#waiting.get(kind) ?? [];
-    this.#waiting.set(kind, [...others, { kind, times, seen: new Map(), act }]);
+    this.#waiting.set(kind, [...others, { times, seen: new Map(), act }]);
+  }
+
+  /** Says that something has just happened to a node. */
+  happened(kind: Kind, node: NodeView, other: NodeView | null): void {
+    const waiting = this.#waiting.get(kind);
+    if (waiting === undefined) return;
+    for (const { seen } of waiting) seen.set(node, (seen.get(node) ?? 0) + 1);
+    const at = waiting.findIndex(({ times, seen }) => (seen.get(node) ?? 0) >= times);
+    const [due] = at < 0 ? [] : waiting.splice(at, 1);
+    if (waiting.length === 0) this.#waiting.delete(kind);
+    due?.act({ node, other: other === node ? null : other });
+  }
+}
+
+/** The moments of Raft, as the checker sees them. */
+export class RaftMoments extends Moments<MomentKind> {
+  readonly #checker: InvariantChecker;
+  /** The newest leader. */
+  #leader: NodeView | null = null;
+  /** The target of the last transfer. */
+  #transferTarget: NodeView | null = null;
+
+  constructor(checker: InvariantChecker) {
+    super(messageMoments, eventMoments);
+    this.#checker = checker;
+    checker.watch(this.#newWatcher());
   }
 
   #newWatcher(): Watcher {
     return {
-      started: (node) => this.#happened('start', node, this.#leader),
+      started: (node) => this.happened('start', node, this.#leader),
       elected: (node) => this.#elected(node),
       asked: ({ kind, node }) => {
-        if (kind === 'restore') this.#happened('user-restore', node, this.#leader);
+        if (kind === 'restore') this.happened('user-restore', node, this.#leader);
       },
-      committed: (node) => this.#happened('commit', node, this.#leader),
-      restored: (node) => this.#happened('restore', node, this.#leader),
-      snapshotAppeared: (node) => this.#happened('snapshot', node, this.#leader),
-      writeFailed: (node) => this.#happened('failed-write', node, this.#leader),
+      committed: (node) => this.happened('commit', node, this.#leader),
+      restored: (node) => this.happened('restore', node, this.#leader),
+      snapshotAppeared: (node) => this.happened('snapshot', node, this.#leader),
+      writeFailed: (node) => this.happened('failed-write', node, this.#leader),
       requestSent: (node, request, to) => {
         if (request.kind === 'TimeoutNowRequest') this.#transferTarget = to ?? null;
-        this.#happened(isHeartbeat(request) ? 'heartbeat' : request.kind, node, to ?? null);
+        this.happened(isHeartbeat(request) ? 'heartbeat' : request.kind, node, to ?? null);
       },
-      replySent: (node, _request, { kind }, to) => this.#happened(kind, node, to ?? null),
+      replySent: (node, _request, { kind }, to) => this.happened(kind, node, to ?? null),
       writeIssued: (node, write) => {
         const kind = kindOfWrite(node, write);
-        if (kind !== null) this.#happened(kind, node, this.#leader);
+        if (kind !== null) this.happened(kind, node, this.#leader);
         if (write.kind === 'store' || write.kind === 'replace') this.#lookAt(node, write.logs);
       },
     };
   }
 
   #elected(node: NodeView): void {
-    this.#happened('election', node, this.#leader);
-    if (node === this.#transferTarget) this.#happened('leadership-transfer', node, this.#leader);
+    this.happened('election', node, this.#leader);
+    if (node === this.#transferTarget) this.happened('leadership-transfer', node, this.#leader);
     this.#transferTarget = null;
     this.#leader = node;
   }
@@ -137,12 +159,12 @@ export class Moments {
     const { facts } = this.#checker;
     for (const { type, data, term } of logs) {
       if (type !== LogType.LogConfiguration || data === null) continue;
-      this.#happened('configuration-change', node, this.#leader);
+      this.happened('configuration-change', node, this.#leader);
       // Followers write the same entry later: a server is promoted once.
       if (facts.leaderOf(term) !== node.id) continue;
       const [before] = facts.configurationsOf(node);
       const promoted = before && this.#promoted(before.configuration, decodeConfiguration(data));
-      if (promoted !== undefined) this.#happened('promotion', promoted, node);
+      if (promoted !== undefined) this.happened('promotion', promoted, node);
     }
   }
 
@@ -150,15 +172,5 @@ export class Moments {
   #promoted(before: Configuration, after: Configuration): NodeView | undefined {
     const { nodes } = this.#checker.facts;
     return nodes.find(({ id }) => hasVote(after, id) && !hasVote(before, id));
-  }
-
-  #happened(kind: MomentKind, node: NodeView, other: NodeView | null): void {
-    const waiting = this.#waiting.get(kind);
-    if (waiting === undefined) return;
-    for (const { seen } of waiting) seen.set(node, (seen.get(node) ?? 0) + 1);
-    const at = waiting.findIndex(({ times, seen }) => (seen.get(node) ?? 0) >= times);
-    const [due] = at < 0 ? [] : waiting.splice(at, 1);
-    if (waiting.length === 0) this.#waiting.delete(kind);
-    due?.act({ kind, node, other: other === node ? null : other });
   }
 }

@@ -6,7 +6,7 @@ import type { RaftNode } from '../../../../raft/node.ts';
 import { RaftState } from '../../../../raft/state.ts';
 import type { KeyValueInput } from '../../../../testing/check/index.ts';
 import type { MemberChangeKind } from '../../../../testing/sim/checker/member-changes.ts';
-import { eventMoments, Moments } from '../../../../testing/sim/faults/moments.ts';
+import { eventMoments, RaftMoments } from '../../../../testing/sim/faults/moments.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { commandOf, isResponse } from '../../../../testing/sim/world/sim-fsm.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
@@ -49,7 +49,7 @@ export class Workload {
   readonly #cluster: SupervisedCluster;
   readonly #random: Random;
   readonly #calls: Calls;
-  readonly #moments: Moments;
+  readonly #moments: RaftMoments;
   #proposed = 0;
   #applied = 0;
   #stopped = false;
@@ -59,7 +59,7 @@ export class Workload {
     this.#cluster = cluster;
     this.#random = random;
     this.#calls = new Calls(cluster.world.checker, random);
-    this.#moments = new Moments(cluster.world.checker);
+    this.#moments = new RaftMoments(cluster.world.checker);
   }
 
   /** How many commands were asked for. */

@@ -1,5 +1,5 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
-import { Moments } from '../../../../testing/sim/faults/moments.ts';
+import { RaftMoments } from '../../../../testing/sim/faults/moments.ts';
 import { flood, isolate } from '../../../../testing/sim/faults/strike.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 
@@ -9,7 +9,7 @@ import type { SupervisedCluster } from '../../../../testing/sim/world/supervised
  */
 export function returnBriefly(cluster: SupervisedCluster): void {
   const { scheduler, network, checker } = cluster.world;
-  const moments = new Moments(checker);
+  const moments = new RaftMoments(checker);
   scheduler.schedule(500, () => {
     const follower = cluster.nodes.find(({ isLeader }) => !isLeader);
     if (follower === undefined) return;

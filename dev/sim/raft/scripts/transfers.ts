@@ -1,6 +1,6 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { hasVote } from '../../../../raft/configuration.ts';
-import { Moments } from '../../../../testing/sim/faults/moments.ts';
+import { RaftMoments } from '../../../../testing/sim/faults/moments.ts';
 import { flood, isolate } from '../../../../testing/sim/faults/strike.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
@@ -91,7 +91,7 @@ function replaceLeader(
  */
 export function muteTransferTarget(cluster: SupervisedCluster, random: Random): void {
   const { scheduler, network, checker } = cluster.world;
-  const moments = new Moments(checker);
+  const moments = new RaftMoments(checker);
   for (const round of [1, 2, 3]) {
     scheduler.schedule(500 * round, () => {
       const leader = cluster.someLeader(random);
