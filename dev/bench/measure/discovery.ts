@@ -7,7 +7,7 @@ import type { WireOptions } from '../../../gossip/messages.ts';
 import { nodeCipher } from '../../../gossip/wire/node-cipher.ts';
 import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { SimulatedGossip } from '../../sim/gossip/simulated-gossip.ts';
+import { ScriptedCluster } from '../../sim/gossip/scripted-cluster.ts';
 
 const REAL_SIZE = 10;
 const SIMULATED_SIZES = [100, 500];
@@ -71,22 +71,21 @@ async function costOfReal(seconds: number): Promise<DiscoveryCost> {
 }
 
 /** Members are simulated, but each packet is encrypted, compressed, and read again. */
-function costOfSimulated(members: number, seconds: number): DiscoveryCost {
-  const sim = new SimulatedGossip(1);
-  sim.startMany(members, { tags });
+async function costOfSimulated(members: number, seconds: number): Promise<DiscoveryCost> {
+  const sim = new ScriptedCluster(1);
+  await sim.startMany(members, { tags });
   // Until all of them know each other.
-  sim.run((seconds * 1000) / 2);
+  await sim.run((seconds * 1000) / 2);
   let [packets, bytes] = [0, 0];
-  sim.onPacket = (_, input) => {
-    if (input.kind !== 'packet') return;
-    for (const packet of encodePacket(input.messages, wire)) {
+  sim.sockets.onPacket = (_from, _to, messages) => {
+    for (const packet of encodePacket(messages, wire)) {
       packets += 1;
       bytes += packet.length;
       decodePacket(packet, wire);
     }
   };
   const startMs = performance.now();
-  sim.run(seconds * 1000);
+  await sim.run(seconds * 1000);
   const busyMs = performance.now() - startMs;
   const memberSeconds = members * seconds;
   return {
@@ -101,6 +100,8 @@ function costOfSimulated(members: number, seconds: number): DiscoveryCost {
 export async function measureDiscovery(seconds: number): Promise<DiscoveryCost[]> {
   const real = await costOfReal(seconds);
   // The first run is slower, until the code is compiled.
-  costOfSimulated(100, seconds);
-  return [real, ...SIMULATED_SIZES.map((members) => costOfSimulated(members, seconds))];
+  await costOfSimulated(100, seconds);
+  const costs = [real];
+  for (const members of SIMULATED_SIZES) costs.push(await costOfSimulated(members, seconds));
+  return costs;
 }

@@ -1,10 +1,9 @@
 import { expect, it } from 'vitest';
-import type { GossipInput } from '../../../gossip/core/input.ts';
 import type { WireOptions } from '../../../gossip/messages.ts';
 import { GossipError } from '../../../gossip/wire/errors.ts';
 import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
-import { SimulatedGossip } from './simulated-gossip.ts';
+import { ScriptedCluster } from './scripted-cluster.ts';
 
 const PACKETS = 100_000;
 const wire: WireOptions = {
@@ -16,32 +15,26 @@ const wire: WireOptions = {
 };
 
 /** The packets of a small cluster in which much happens. */
-function recordPackets(): Uint8Array[] {
-  const sim = new SimulatedGossip(1);
+async function recordPackets(): Promise<Uint8Array[]> {
+  const sim = new ScriptedCluster(1);
   const packets: Uint8Array[] = [];
-  sim.onPacket = (_, input) => {
-    if (input.kind === 'packet') packets.push(...encodePacket(input.messages, wire));
-  };
-  const [first, second] = sim.startMany(5, { tags: { role: 'web' } });
-  if (first === undefined || second === undefined) return expect.fail('no member');
-  sim.run(5000);
-  const payload = Uint8Array.of(1, 2, 3);
-  sim.input(first, { kind: 'sendEvent', name: 'event', payload, coalesce: true });
-  const entries = new Map([['key', { json: '[1]', expiresAtMs: null }]]);
-  sim.input(first, { kind: 'setState', entries });
-  sim.run(3000);
-  sim.kill(second);
-  sim.run(20_000);
-  sim.input(first, { kind: 'leave' });
-  sim.run(5000);
+  sim.sockets.onPacket = (_from, _to, messages) => packets.push(...encodePacket(messages, wire));
+  const [first, second] = await sim.startMany(5, { tags: { role: 'web' } });
+  await sim.run(5000);
+  first.gossip.sendEvent('event', Uint8Array.of(1, 2, 3), { coalesce: true });
+  first.gossip.setLocalState('key', [1]);
+  await sim.run(3000);
+  second.machine.crash('kill');
+  await sim.run(20_000);
+  void first.gossip.leave();
+  await sim.run(5000);
   return packets;
 }
 
-it('damaged packets crash no member and fill no memory', () => {
-  const packets = recordPackets();
-  const sim = new SimulatedGossip(2);
-  const [target] = sim.startMany(3);
-  if (target === undefined) return expect.fail('no member');
+it('damaged packets crash no member and fill no memory', async () => {
+  const packets = await recordPackets();
+  const sim = new ScriptedCluster(2);
+  const [target] = await sim.startMany(3);
   const random = seededRandom(3);
   const below = (limit: number) => randomInteger(random, 0, limit - 1);
   let accepted = 0;
@@ -50,14 +43,12 @@ it('damaged packets crash no member and fill no memory', () => {
     for (let changes = below(4); changes >= 0; changes -= 1)
       packet[below(packet.length)] = below(256);
     try {
-      const messages = decodePacket(packet, wire);
-      const input: GossipInput = { kind: 'packet', from: target.endpoint, messages };
-      sim.input(target, input);
+      sim.forge(target, ...decodePacket(packet, wire));
       accepted += 1;
     } catch (error) {
       if (!(error instanceof GossipError)) throw error;
     }
-    if (i % 100 === 0) sim.run(50);
+    if (i % 100 === 0) await sim.run(50);
   }
   expect(accepted).toBeGreaterThan(PACKETS / 2);
   const { members, former, news, relays, requests, events, queries, states } = target.node;

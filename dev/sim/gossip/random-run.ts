@@ -1,160 +1,217 @@
-import { isSameEndpoint } from '../../../gossip/core/address.ts';
-import type { StateEntries } from '../../../gossip/state-codec.ts';
-import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
-import { SimulatedGossip } from './simulated-gossip.ts';
-import { SIMULATED_CONFIG, type SimulatedMember } from './simulated-member.ts';
+import type { GossipEvent } from '../../../gossip/events.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { asError } from '../../../raft/errors.ts';
+import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
+import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
+import { Moments } from '../../../testing/sim/faults/moments.ts';
+import type { ProgramFault, Strike } from '../../../testing/sim/faults/strike.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import { drawSwarm } from '../../../testing/sim/world/profile.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { GossipCluster, MEMBER_CHANGES, type Member, type Role } from './gossip-cluster.ts';
+import { disagreement, GossipRules } from './rules.ts';
 
-/** Something that goes wrong in a run, or changes. */
-type Event = 'cut' | 'split' | 'pause' | 'kill' | 'restart' | 'leave' | 'state' | 'loss';
-
-const EVENTS: readonly Event[] = [
-  'cut',
-  'split',
-  'pause',
+/** The faults of the world that concern a process without disk and without Raft. */
+const FAULTS: readonly FaultKind[] = [
   'kill',
-  'restart',
-  'leave',
-  'state',
-  'state',
+  'power-loss',
+  'pause',
+  'pause',
+  'clock-jump',
+  'isolate',
+  'one-way',
+  'split',
+  'slow-link',
+  'stalled-link',
   'loss',
+  'duplication',
+  'reordering',
+  'storm',
+  'late-message',
 ];
-const MAX_EVENTS = 12;
-const MAX_PAUSE_MS = 20_000;
-/** Two push/pull intervals, and a suspicion that nobody confirms. */
-const SETTLING_MS = 150_000;
+const MESSAGES = ['ping', 'indirectPing', 'ack', 'suspect', 'alive', 'dead'] as const;
+const EVENTS = ['start', 'suspicion', 'refutation', ...MEMBER_CHANGES] as const;
+/** Shorter than a suspicion, longer, and longer than members speak of the dead. */
+const MAX_FAULTS_MS = [3000, 12_000, 12_000, 60_000] as const;
+/** Gossip is so many times slower than the simulated Raft, for which pauses are drawn. */
+const SLOWER = 20;
+const MAX_MEMBERS = 8;
+const TROUBLE_MS = 40_000;
+const MAX_WORK_PAUSE_MS = 8000;
+const MAX_CLOCK_ERROR_MS = 3_600_000;
+/** What only an exchange with a random member mends may take many of them. */
+const SETTLING_MS = 900_000;
+/** Members must agree for so long: an old accusation may still be under way. */
+const AGREED_MS = 5000;
 
-function stateOf(value: number): StateEntries {
-  return new Map([['value', { json: `${value}`, expiresAtMs: null }]]);
+/** What came of a run. */
+export interface GossipRunResult {
+  /** The rule that was broken, and how; `null` if none was. */
+  readonly broken: string | null;
+  /** How often each fault struck, and applications were told each kind of event. */
+  readonly counts: ReadonlyMap<string, number>;
+  /** The last lines of the trace. */
+  readonly trace: readonly string[];
 }
 
-/** A random history of a small cluster, and what must hold at its end. */
+/** A small cluster whose applications are busy while faults strike. */
 class RandomRun {
-  readonly #sim: SimulatedGossip;
+  readonly #cluster: GossipCluster;
+  readonly #rules: GossipRules;
+  readonly #faults: FaultInjector;
   readonly #random: Random;
-  /** When each member left, unless its name came back. */
-  readonly #leftMs = new Map<string, number>();
-  /**
-   * Whether messages were lost, or a member was not known: then a member may seem to have failed.
-   */
-  #mayMiss = false;
-  #lastHost = 0;
+  readonly #moments = new Moments(MESSAGES, EVENTS);
+  /** The name that each machine has, or had when it went down. */
+  readonly #names = new Map<SimNode, string>();
+  /** Names that no machine has any more. */
+  readonly #freeNames: string[] = [];
+  readonly #told = new Map<string, number>();
+  #lastNumber = 0;
+  #isCalm = false;
 
-  constructor(seed: number) {
-    this.#sim = new SimulatedGossip(seed);
-    this.#random = seededRandom(seed ^ 0x5eed);
-  }
-
-  /** Returns which rule was broken, or `null`. */
-  run(): string | null {
-    const size = randomInteger(this.#random, 3, 12);
-    this.#tendSeeds();
-    this.#sim.startMany(size);
-    this.#lastHost = size;
-    this.#sim.run(5000);
-    const events = randomInteger(this.#random, 1, MAX_EVENTS);
-    for (let i = 0; i < events; i += 1) {
-      this.#cause(EVENTS[randomInteger(this.#random, 0, EVENTS.length - 1)] ?? 'state');
-      this.#sim.run(randomInteger(this.#random, 0, 15_000));
-    }
-    this.#sim.network.heal();
-    this.#sim.network.loss = 0;
-    for (const member of this.#sim.members.values()) this.#sim.resume(member);
-    this.#sim.run(SETTLING_MS);
-    return this.#violation();
-  }
-
-  /** As the runtime does it: a node that could not join tries again. */
-  #tendSeeds(): void {
-    for (const member of this.#running()) {
-      const isKnown = ({ name, endpoint }: SimulatedMember) => {
-        const known = member.node.members.get(name);
-        return known?.status === 'alive' && isSameEndpoint(known, endpoint);
-      };
-      const missing = this.#running().find((other) => !isKnown(other));
-      if (missing !== undefined) this.#sim.join(member, missing);
-    }
-    this.#sim.after(SIMULATED_CONFIG.reconnectInterval, () => this.#tendSeeds());
-  }
-
-  #running(): SimulatedMember[] {
-    return [...this.#sim.members.values()].filter(({ isAlive }) => isAlive);
-  }
-
-  #pick(): SimulatedMember | undefined {
-    const running = this.#running();
-    return running[randomInteger(this.#random, 0, running.length - 1)];
-  }
-
-  #cause(event: Event): void {
-    const [member, other] = [this.#pick(), this.#pick()];
-    if (member === undefined || other === undefined || member === other) return;
-    const { network } = this.#sim;
-    if (event === 'cut') network.cut(member.name, other.name);
-    else if (event === 'loss') network.loss = this.#random.next() * 0.3;
-    else if (event === 'split') this.#split();
-    else if (event === 'pause') this.#pause(member);
-    else if (event === 'state') {
-      const entries = stateOf(randomInteger(this.#random, 0, 1000));
-      this.#sim.input(member, { kind: 'setState', entries });
-    } else if (this.#running().length > 2) this.#end(member, event);
-    this.#mayMiss ||= event === 'cut' || event === 'loss' || event === 'split';
-  }
-
-  #split(): void {
-    const names = this.#running().map(({ name }) => name);
-    const at = randomInteger(this.#random, 1, names.length - 1);
-    this.#sim.network.split(names.slice(0, at), names.slice(at));
-    this.#sim.after(randomInteger(this.#random, 0, 120_000), () => this.#sim.network.heal());
-  }
-
-  #pause(member: SimulatedMember): void {
-    member.isPaused = true;
-    this.#mayMiss = true;
-    const durationMs = randomInteger(this.#random, 0, MAX_PAUSE_MS);
-    this.#sim.after(durationMs, () => this.#sim.resume(member));
-  }
-
-  #end(member: SimulatedMember, event: Event): void {
-    this.#leftMs.delete(member.name);
-    if (event === 'leave') {
-      this.#sim.input(member, { kind: 'leave' });
-      this.#sim.run(3000);
-      this.#leftMs.set(member.name, this.#sim.nowMs);
-    }
-    this.#sim.kill(member);
-    if (event !== 'restart') return;
-    const [seed] = this.#running();
-    const hasMoved = this.#random.next() < 0.5;
-    const host = hasMoved ? this.#newHost() : (member.endpoint.addr[3] ?? 0);
-    this.#mayMiss ||= hasMoved;
-    this.#sim.join(this.#sim.start(member.name, host), seed);
-  }
-
-  #newHost(): number {
-    this.#lastHost += 1;
-    return this.#lastHost;
-  }
-
-  #violation(): string | null {
-    if (!this.#sim.isConverged()) {
-      const running = this.#running().map(({ name }) => name);
-      return `${running.join(' ')} are running; some see ${this.#sim.views().join('; ')}`;
-    }
-    for (const { name, node } of this.#running()) {
-      const body = `${node.states.get(name)?.body}`;
-      const others = this.#running().map((other) => `${other.node.states.get(name)?.body}`);
-      if (others.some((known) => known !== body)) return `the state of ${name} differs`;
-    }
-    if (this.#mayMiss) return null;
-    const failed = this.#sim.told.find(
-      ({ change, name, atMs }) =>
-        change === 'peer_failed' && atMs > (this.#leftMs.get(name) ?? Number.POSITIVE_INFINITY),
+  constructor(seed: number, traceLines: number) {
+    this.#cluster = new GossipCluster(seed, (...start) => this.#roleOf(...start), traceLines);
+    const { world, machines, watchers, sockets } = this.#cluster;
+    const random = world.randomFor('faults');
+    const leave: ProgramFault = { name: 'leave', strike: (strike) => this.#leave(strike) };
+    const { kinds, everyMs } = drawSwarm(random, [...FAULTS, leave]);
+    const timing = { maxFaultMs: oneOf(random, MAX_FAULTS_MS), moments: this.#moments };
+    this.#faults = new FaultInjector(machines, random, kinds, SLOWER * everyMs, null, timing);
+    this.#random = world.randomFor('applications');
+    this.#rules = new GossipRules(
+      world,
+      () => !FAULTS.some((kind) => this.#faults.struck.has(kind)),
     );
-    return failed === undefined ? null : `${failed.name} left, and failed for ${failed.observer}`;
+    watchers.push(this.#rules, {
+      told: (member, event) => this.#onEvent(member, event),
+      decided: ({ machine }, decision, other) => {
+        if (decision !== 'death') this.#moments.happened(decision, machine, this.#machineOf(other));
+      },
+    });
+    sockets.onPacket = (from, to, messages) => {
+      const [sender, receiver] = [this.#machineAt(from.address), this.#machineAt(to.address)];
+      for (const { kind } of messages) {
+        if (kind === 'nack' || kind === 'user' || sender === null) continue;
+        this.#moments.happened(kind, sender, receiver);
+      }
+    };
+  }
+
+  async run(): Promise<GossipRunResult> {
+    const { machines, world } = this.#cluster;
+    const faults = this.#faults;
+    const size = randomInteger(this.#random, 2, MAX_MEMBERS);
+    for (let i = 1; i <= size; i += 1) machines.add(`n${i}`).start();
+    let broken: string | null;
+    try {
+      faults.start();
+      this.#work();
+      await this.#cluster.run(TROUBLE_MS);
+      this.#isCalm = true;
+      faults.stop();
+      broken = await this.#settle();
+    } catch (error) {
+      broken = asError(error).message;
+    }
+    return {
+      broken,
+      counts: new Map([...faults.struck, ...this.#told]),
+      trace: world.trace.tail(),
+    };
+  }
+
+  async #settle(): Promise<string | null> {
+    let lastDifference: string | null = null;
+    for (let ms = 0, agreedMs = 0; ms < SETTLING_MS; ms += 1000) {
+      await this.#cluster.run(1000);
+      const now = disagreement(this.#cluster.members);
+      agreedMs = now === null ? agreedMs + 1000 : 0;
+      if (agreedMs >= AGREED_MS) return null;
+      lastDifference = now ?? lastDifference;
+    }
+    return `agree-in-the-end: ${lastDifference}`;
+  }
+
+  /**
+   * Most processes have the name of the last one on their machine. Others are new members, or
+   * members that ran on another machine. No two have the same time of day.
+   */
+  #roleOf(machine: SimNode, process: SimProcess): Role {
+    const random = this.#random;
+    const last = this.#names.get(machine);
+    let name = last;
+    if (name === undefined || random.next() < 0.4) {
+      name = (random.next() < 0.6 ? this.#freeNames.shift() : undefined) ?? `m${this.#number()}`;
+      if (last !== undefined) this.#freeNames.push(last);
+    }
+    this.#names.set(machine, name);
+    const errorMs = oneOf(random, [100, MAX_CLOCK_ERROR_MS]);
+    process.jump(randomInteger(random, -errorMs, errorMs));
+    this.#moments.happened('start', machine, null);
+    return { name, tags: { process: `${this.#number()}` }, seeds: ['members'] };
+  }
+
+  /** A member leaves and closes; its machine starts a new process later. */
+  #leave({ node, whileMs }: Strike): boolean {
+    const { machines, members } = this.#cluster;
+    const member = members.find(({ machine }) => machine === node);
+    if (member === undefined) return false;
+    member.process.deliver(0, () => {
+      if (member.node.leaving !== 'no') return;
+      this.#rules.leaves(member, this.#cluster.members);
+      void member.close().then(() => machines.crash(node, 'kill', this.#isCalm ? 0 : whileMs));
+    });
+    return true;
+  }
+
+  /** Now and then, an application makes a few calls in a short time. */
+  #work(): void {
+    const random = this.#random;
+    const member = oneOf(random, this.#cluster.members);
+    for (let calls = randomInteger(random, 1, 3); calls > 0; calls -= 1) {
+      member?.process.deliver(randomInteger(random, 0, 400), () => this.#call(member));
+    }
+    this.#cluster.world.scheduler.schedule(randomInteger(random, 1, MAX_WORK_PAUSE_MS), () => {
+      if (!this.#isCalm) this.#work();
+    });
+  }
+
+  #call({ gossip, node, process }: Member): void {
+    if (node.leaving !== 'no') return;
+    const number = this.#number();
+    const key = oneOf(this.#random, ['a', 'b']);
+    const expiresAt = new Date(process.wallTime().getTime() + 2000);
+    oneOf(this.#random, [
+      () => gossip.setTags({ number: `${number}` }),
+      () => gossip.sendEvent(`e${number}`, new Uint8Array(0)),
+      () => gossip.setLocalState(key, number),
+      () => gossip.setLocalState(key, number, { expiresAt }),
+      () => gossip.setLocalState(key, undefined),
+    ])();
+  }
+
+  #onEvent({ machine }: Member, event: GossipEvent): void {
+    this.#told.set(`told ${event.type}`, (this.#told.get(`told ${event.type}`) ?? 0) + 1);
+    if (event.type === 'user_event') return;
+    this.#moments.happened(event.type, machine, this.#machineOf(event.peer.name));
+  }
+
+  #machineOf(name: string): SimNode | null {
+    return this.#cluster.machines.nodes.find((node) => this.#names.get(node) === name) ?? null;
+  }
+
+  #machineAt(address: string): SimNode | null {
+    return this.#cluster.machines.nodes.find((node) => node.address === address) ?? null;
+  }
+
+  #number(): number {
+    this.#lastNumber += 1;
+    return this.#lastNumber;
   }
 }
 
-/** Runs a random history; returns which rule was broken, or `null`. */
-export function runRandomly(seed: number): string | null {
-  return new RandomRun(seed).run();
+/** Runs one seed. The same seed gives the same run, with and without a trace. */
+export function runRandomly(seed: number, traceLines = 0): Promise<GossipRunResult> {
+  return new RandomRun(seed, traceLines).run();
 }

@@ -1,14 +1,20 @@
 import type { Search } from '../search.ts';
 import { runRandomly } from './random-run.ts';
 
-/** Members that are cut off, paused, killed and restarted must find each other again. */
+const TRACE_LINES = 60;
+
+/** Members that only gossip, under the faults of processes and of the network. */
 export function gossipSearch(): Search {
+  const totals = new Map<string, number>();
   return {
     folders: ['gossip/core/'],
     async run(seed) {
-      const broken = runRandomly(seed);
-      return broken === null ? null : `seed ${seed}: ${broken}`;
+      const { broken, counts } = await runRandomly(seed);
+      for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
+      if (broken === null) return null;
+      const { trace } = await runRandomly(seed, TRACE_LINES);
+      return [`seed ${seed}: ${broken}`, ...trace].join('\n');
     },
-    describe: () => 'all members agree in the end',
+    describe: () => Array.from(totals, ([name, total]) => `${total} ${name}`).join(', '),
   };
 }

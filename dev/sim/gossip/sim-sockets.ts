@@ -39,8 +39,8 @@ export class SimSockets {
   loss = 0;
   /** Machines whose port of gossip is blocked, while their other ports work. */
   readonly blocked = new Set<ServerAddress>();
-  /** Sees each packet that is sent to an open socket. */
-  onPacket: (to: SimSocket, messages: readonly PacketMessage[], from: Endpoint) => void = () => {};
+  /** Sees each packet that is given to the network. */
+  onPacket: (from: SimSocket, to: SimSocket, messages: readonly PacketMessage[]) => void = () => {};
   readonly #network: SimNetwork;
   readonly #random: Random;
   readonly #endpoints = new Map<ServerAddress, Endpoint>();
@@ -75,11 +75,10 @@ export class SimSockets {
 
   /** Binds the port of a machine. */
   open(socket: SimSocket): GossipParts['network'] {
-    const endpoint = this.endpointOf(socket.address);
-    this.#sockets.set(formatEndpoint(endpoint), socket);
+    this.#sockets.set(formatEndpoint(this.endpointOf(socket.address)), socket);
     this.#network.powerOn(socket.address);
     return {
-      send: ({ to, messages }) => this.#send(socket.address, endpoint, to, messages),
+      send: ({ to, messages }) => this.#send(socket, to, messages),
       request: ({ to, message, timeoutMs }) => this.#request(socket, to, message, timeoutMs),
       respond: ({ requestID, message }) => {
         this.#answers.get(requestID)?.(message);
@@ -97,12 +96,13 @@ export class SimSockets {
     return this.blocked.has(from) || this.blocked.has(to);
   }
 
-  #send(sender: ServerAddress, from: Endpoint, to: Endpoint, messages: readonly PacketMessage[]) {
+  #send(sender: SimSocket, to: Endpoint, messages: readonly PacketMessage[]): void {
+    const from = this.endpointOf(sender.address);
     const key = formatEndpoint(to);
     const meant = this.#sockets.get(key);
-    if (meant === undefined || this.#isBlocked(sender, meant.address)) return;
+    if (meant === undefined || this.#isBlocked(sender.address, meant.address)) return;
     if (this.loss > 0 && this.#random.next() < this.loss) return;
-    this.onPacket(meant, messages, from);
+    this.onPacket(sender, meant, messages);
     const arrive = (): void => {
       // Another process may have the port by now.
       const socket = this.#sockets.get(key);
@@ -120,7 +120,7 @@ export class SimSockets {
         process.deliver(0, () => process.deliver(BACKLOG_MS, readLate));
       }
     };
-    this.#network.carry(sender, meant.address, arrive, true);
+    this.#network.carry(sender.address, meant.address, arrive, true);
   }
 
   #request(client: SimSocket, to: Endpoint, message: StreamMessage, timeoutMs: number) {

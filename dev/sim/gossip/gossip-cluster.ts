@@ -1,0 +1,128 @@
+import { formatEndpoint } from '../../../gossip/core/address.ts';
+import type { MemberChange } from '../../../gossip/core/effect.ts';
+import type { GossipEvent } from '../../../gossip/events.ts';
+import { assert } from '../../../internal/assert.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
+import { drawProfile } from '../../../testing/sim/world/profile.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { Running, SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import { newWorld, randomsOf, type TracedWorld } from '../../../testing/sim/world/world.ts';
+import { type MemberSettings, openMember, type SimMember } from './sim-member.ts';
+import { SimSockets } from './sim-sockets.ts';
+
+/** How often {@link GossipCluster.runUntil} looks, which costs more than most events. */
+const LOOK_INTERVAL_MS = 100;
+
+export const MEMBER_CHANGES = [
+  'new_peer',
+  'update',
+  'peer_failed',
+  'peer_alive',
+  'peer_left',
+] as const satisfies readonly MemberChange[];
+
+/** The program of a machine that only gossips. */
+export interface Member extends SimMember, Running {
+  readonly machine: SimNode;
+}
+
+/** Which member a new process is. */
+export interface Role extends MemberSettings {
+  readonly name: string;
+}
+
+/** A member begins to suspect another one, declares it dead, or refutes its accusation. */
+export type Decision = 'suspicion' | 'death' | 'refutation';
+
+/** The lines of a member's log that tell of decisions. */
+const DECISIONS = new Map<string, Decision>([
+  ['Suspect has failed, no acks received', 'suspicion'],
+  ['Marking node as failed, suspect timeout reached', 'death'],
+  ['Refuting a suspect message', 'refutation'],
+  ['Refuting a dead message', 'refutation'],
+]);
+
+/** Sees what members decide, and tell their applications. */
+export interface MemberWatcher {
+  told?(member: Member, event: GossipEvent): void;
+  /** @param other the name of the accused, or of the accuser */
+  decided?(member: Member, decision: Decision, other: string): void;
+}
+
+/** Machines of the simulated world whose processes only gossip. */
+export class GossipCluster {
+  readonly world: TracedWorld;
+  readonly machines: SupervisedCluster<Member>;
+  readonly sockets: SimSockets;
+  readonly watchers: MemberWatcher[] = [];
+
+  /** @param roleOf is asked inside each new process */
+  constructor(
+    seed: number,
+    roleOf: (machine: SimNode, process: SimProcess) => Role,
+    traceLines = 0,
+  ) {
+    const profile = drawProfile(randomsOf(seed)('profile'), {});
+    this.world = newWorld({ seed, profile, rules: [], traceLines });
+    this.sockets = new SimSockets(this.world.network, this.world.randomFor('sockets'));
+    this.machines = new SupervisedCluster(this.world, async (machine, process) =>
+      this.#open(machine, process, roleOf(machine, process)),
+    );
+  }
+
+  /** The members whose processes live. */
+  get members(): Member[] {
+    return this.machines.nodes.flatMap(({ running }) => running ?? []);
+  }
+
+  /** Lets virtual time pass. Throws if a rule is broken. */
+  async run(durationMs: number): Promise<void> {
+    await this.machines.until(() => false, durationMs);
+    const { violation } = this.world.checker;
+    assert(violation === null, () => `${violation?.invariant}: ${violation?.message}`);
+  }
+
+  /** Runs until `isDone` holds; returns after how many milliseconds, `Infinity` for never. */
+  async runUntil(isDone: () => boolean, withinMs: number): Promise<number> {
+    for (let ms = 0; ms <= withinMs; ms += LOOK_INTERVAL_MS) {
+      if (isDone()) return ms;
+      await this.run(LOOK_INTERVAL_MS);
+    }
+    return Number.POSITIVE_INFINITY;
+  }
+
+  #open(machine: SimNode, process: SimProcess, role: Role): Member {
+    const { id, address } = machine;
+    const { write } = this.world;
+    const traced = machine.newLogger(process);
+    const line =
+      (level: keyof Logger): Logger['info'] =>
+      (fields, message) => {
+        traced[level](fields, message);
+        const decision = DECISIONS.get(message);
+        if (decision === undefined) return;
+        const other = String(fields['node'] ?? fields['from']);
+        for (const watcher of this.watchers) watcher.decided?.(member, decision, other);
+      };
+    const logger = { ...traced, info: line('info'), warn: line('warn') };
+    const random = machine.newRandom();
+    const opened = openMember(this.sockets, { ...role, address, process, random, logger });
+    const { gossip, node } = opened;
+    const member: Member = Object.assign(opened, {
+      machine,
+      raft: null,
+      hasStopped: false,
+      stopCause: null,
+      close: () => gossip.leave().then(() => gossip.close()),
+    });
+    write?.(id, `is ${role.name} at ${formatEndpoint(node.self)}`);
+    for (const type of [...MEMBER_CHANGES, 'user_event'] as const) {
+      gossip.on(type, (event) => {
+        write?.(id, `is told ${type} of ${'peer' in event ? event.peer.name : event.name}`);
+        for (const watcher of this.watchers) watcher.told?.(member, event);
+      });
+    }
+    return member;
+  }
+}

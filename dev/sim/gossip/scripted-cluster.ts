@@ -1,0 +1,89 @@
+import type { MemberChange } from '../../../gossip/core/effect.ts';
+import type { PacketMessage } from '../../../gossip/wire/packet.ts';
+import { assert } from '../../../internal/assert.ts';
+import { partition } from '../../../testing/sim/faults/strike.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { type Decision, GossipCluster, type Member, type Role } from './gossip-cluster.ts';
+import { disagreement } from './rules.ts';
+import type { MemberSettings } from './sim-member.ts';
+
+/** What the application of a member was told of another one. */
+export interface Told {
+  readonly observer: string;
+  readonly change: MemberChange;
+  readonly name: string;
+  readonly keys: readonly string[];
+}
+
+/** A cluster in which a test decides who starts, and which keeps all that members tell. */
+export class ScriptedCluster extends GossipCluster {
+  readonly told: Told[] = [];
+  readonly userEvents: { readonly observer: string; readonly name: string }[] = [];
+  readonly decisions: Decision[] = [];
+  readonly #roles: Map<SimNode, Role>;
+
+  constructor(seed: number, traceLines = 0) {
+    const roles = new Map<SimNode, Role>();
+    super(seed, (machine) => roles.get(machine) ?? { name: machine.id }, traceLines);
+    this.#roles = roles;
+    this.watchers.push({
+      told: ({ name: observer }, event) => {
+        if (event.type === 'user_event') this.userEvents.push({ observer, name: event.name });
+        else
+          this.told.push({ observer, change: event.type, name: event.peer.name, keys: event.keys });
+      },
+      decided: (_, decision) => this.decisions.push(decision),
+    });
+  }
+
+  /** Starts a member that is alone, on a new machine or on one that is down. No time passes. */
+  async start(role: Role, machine: SimNode = this.#newMachine()): Promise<Member> {
+    this.#roles.set(machine, role);
+    machine.start();
+    await this.run(0);
+    const member = this.members.find((one) => one.machine === machine);
+    assert(member !== undefined, `expected ${role.name} to start`);
+    return member;
+  }
+
+  /** Starts `m0`, `m1` and so on, at least two, which join the first one. */
+  async startMany(
+    count: number,
+    settings?: MemberSettings,
+  ): Promise<[Member, Member, ...Member[]]> {
+    const first = await this.start({ ...settings, name: 'm0' });
+    const startOther = (i: number): Promise<Member> =>
+      this.start({ ...settings, name: `m${i}`, seeds: [first.gossip.address] });
+    const members: [Member, Member, ...Member[]] = [first, await startOther(1)];
+    while (members.length < count) members.push(await startOther(members.length));
+    return members;
+  }
+
+  /** Cuts all links between the members of a group and the others. */
+  cutOff(group: readonly Member[]): void {
+    partition(
+      this.machines,
+      group.map(({ machine }) => machine),
+    );
+  }
+
+  /** Gives a member a packet that seems to come from a stranger. */
+  forge({ gossip }: Member, ...messages: PacketMessage[]): void {
+    gossip.input({ kind: 'packet', from: this.sockets.endpointOf('stranger'), messages });
+  }
+
+  /** Runs until all members agree, and throws if that takes longer than `withinMs`. */
+  async agrees(withinMs: number): Promise<void> {
+    const tookMs = await this.runUntil(() => disagreement(this.members) === null, withinMs);
+    assert(tookMs <= withinMs, () => `after ${withinMs} ms, ${disagreement(this.members)}`);
+  }
+
+  /** How often applications were told `change`, of `name` if given. */
+  count(change: MemberChange, name?: string): number {
+    return this.told.filter((t) => t.change === change && (name ?? t.name) === t.name).length;
+  }
+
+  #newMachine(): SimNode {
+    return this.machines.add(`n${this.machines.nodes.length}`);
+  }
+}
