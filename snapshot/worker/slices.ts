@@ -72,6 +72,8 @@ export interface SliceOptions<Item> {
   readonly source: Source<Item>;
   /** Returns buffers of an item that are not used elsewhere: they are moved instead of copied. */
   readonly transfer: ((item: Item) => readonly ArrayBuffer[]) | undefined;
+  /** Throws for an item that must not be sent. */
+  readonly check?: ((item: Item) => void) | undefined;
   readonly pace: SliceBudget;
   /** Cancels the work. */
   readonly signal: AbortSignal;
@@ -83,8 +85,9 @@ export interface SliceOptions<Item> {
  */
 export async function sendSlices<Item>(
   writer: PipeWriter<unknown[]>,
-  { source, transfer, pace, signal }: SliceOptions<Item>,
+  options: SliceOptions<Item>,
 ): Promise<void> {
+  const { source, pace, signal } = options;
   const { clock, sliceMs } = pace;
   const iterator = iteratorOf(source);
   const next = iterator.next.bind(iterator);
@@ -96,7 +99,7 @@ export async function sendSlices<Item>(
       signal.throwIfAborted();
       const startMs = clock.monotonicMs();
       const slice = new Slice(startMs + sliceMs * SPARE * readingShare, clock);
-      isDone = await slice.fill(next, transfer);
+      isDone = await slice.fill(next, options);
       const readMs = clock.monotonicMs();
       post(writer, slice);
       const spentMs = clock.monotonicMs() - startMs;
@@ -140,12 +143,13 @@ class Slice {
   }
 
   /** Reads at least one item, and more while there is time. True at the end of the source. */
-  async fill<Item>(next: Next<Item>, transfer: SliceOptions<Item>['transfer']): Promise<boolean> {
+  async fill<Item>(next: Next<Item>, { transfer, check }: SliceOptions<Item>): Promise<boolean> {
     do {
       const pulled = next();
       // Synchronous items are not awaited: that would take most of a slice's time.
       const result = 'then' in pulled ? await pulled : pulled;
       if (result.done === true) return true;
+      check?.(result.value);
       for (const buffer of transfer?.(result.value) ?? []) this.gatherer.move(buffer);
       this.items.push(this.gatherer.gather(result.value));
     } while (!this.#isFull);

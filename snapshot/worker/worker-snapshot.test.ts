@@ -179,7 +179,14 @@ describe.each([
       throw receivedError('ERR_OF_THE_SOURCE', 'no more');
     };
     expect(await attempt(failing())).toBe('ERR_OF_THE_SOURCE');
-    expect(await attempt([() => 1])).toBe('ERR_INVALID_ARGUMENT');
+    for (const item of [
+      () => 1,
+      { at: new (class Point {})() },
+      [Object.create(null)],
+      /a/.exec('a'),
+    ]) {
+      expect(await attempt([item])).toBe('ERR_INVALID_ARGUMENT');
+    }
   });
 });
 

@@ -1,4 +1,6 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { checkObjects } from '../../internal/msgpack/value-refusal.ts';
+import { wrapError } from '../../raft/errors.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { isWorkerSnapshotSink } from '../file/state-file.ts';
@@ -30,6 +32,15 @@ function toSink(sink: SnapshotSink): SnapshotOutput {
   return { target: port2, ports: [port2], work: [drained()], pipes: [chunks] };
 }
 
+/** Sending makes a plain object of an instance of a class, so the worker could not refuse it. */
+function checkItem(item: unknown): void {
+  try {
+    checkObjects(item);
+  } catch (thrown) {
+    throw wrapError('ERR_INVALID_ARGUMENT', 'expected an item that can be encoded', thrown);
+  }
+}
+
 function encodeTo<Item>(
   { target, ports, work, pipes }: SnapshotOutput,
   init: WorkerSnapshotInit<Item>,
@@ -44,7 +55,9 @@ function encodeTo<Item>(
   const codec = moduleOf(encode);
   const what = { kind: 'encode', slices, target, compress, codec } as const;
   const task = workers.run(what, [slices, ...ports], signal);
-  const sent = sendSlices(writer, { source, transfer, pace: paceOf(init, SNAPSHOT_SHARE), signal });
+  const check = codec === null ? checkItem : undefined;
+  const pace = paceOf(init, SNAPSHOT_SHARE);
+  const sent = sendSlices(writer, { source, transfer, check, pace, signal });
   return finish({ cancellation, task, work: [...work, sent], pipes: [...pipes, writer] });
 }
 
@@ -55,9 +68,8 @@ function encodeTo<Item>(
  * any other store gets the bytes through `SnapshotSink.write`. Beyond Go.
  *
  * The default encoding, msgpack, has null, booleans, numbers, strings, bigints of 64 bits,
- * `Uint8Array`, `Date`, arrays and plain objects. Items reach the thread by `structuredClone`, so
- * an instance of your own class is written as a plain object. The bytes are the same as those of
- * `typedFSM`: each can read the snapshots of the other.
+ * `Uint8Array`, `Date`, arrays and plain objects, and refuses all else. The bytes are the same as
+ * those of `typedFSM`: each can read the snapshots of the other.
  *
  * `persist()` rejects with a `RaftError`: `ERR_SNAPSHOT_WORKER` if the worker crashed, ran out of
  * memory or could not write (see `cause`), `ERR_SNAPSHOT_CANCELLED` if `signal` was aborted or the

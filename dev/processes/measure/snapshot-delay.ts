@@ -57,7 +57,7 @@ class KeyedStore implements FSM {
     if (this.encoder === 'in a worker') return workerSnapshot({ source, release });
     const persist = async (sink: SnapshotSink) => {
       if (this.encoder === 'on the main thread') await writeItems(sink, source, msgpackCodec);
-      else await sink.write(msgpackCodec.encode([...source]));
+      else await writeItems(sink, [[...source]], msgpackCodec);
     };
     return { persist, release };
   }
