@@ -1,5 +1,4 @@
 import { onAbort } from '../internal/abort.ts';
-import { newDeferred } from '../internal/deferred.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../internal/time/clock.ts';
 import { asError } from '../raft/errors.ts';
@@ -25,20 +24,32 @@ export interface RepeatOptions {
 export async function repeat<T>(options: RepeatOptions, attempt: () => Promise<T>): Promise<T> {
   const { clock, timeout, closing, everyMs, failure } = options;
   const { timeoutMs, signal } = parseTimeout(timeout);
-  const end = newDeferred<never>();
-  let hasEnded = false;
+  let ending: Error | null = null;
   let last: Error | null = null;
+  let interrupt: (error: Error) => void = () => {};
   const stop = (error: Error): void => {
-    hasEnded = true;
-    end.reject(error);
+    ending ??= error;
+    interrupt(ending);
   };
-  const timers: TimerHandle[] = [];
+  // No Promise.race with a promise for the end: that promise would keep every race in memory, and
+  // some callers repeat for as long as the replica runs.
+  const untilStopped = <R>(begin: () => Promise<R>): Promise<R> =>
+    new Promise((resolve, reject) => {
+      interrupt = reject;
+      if (ending === null) begin().then(resolve, reject);
+      else reject(ending);
+    });
+  let pause: TimerHandle | undefined;
+  const wait = (): Promise<void> =>
+    new Promise((resolve) => {
+      pause = clock.setTimer(everyMs, resolve);
+    });
   const expire = (): void => {
     const why = last === null ? '' : `: ${last.message}`;
     const text = `${failure} within ${timeoutMs} ms${why}`;
     stop(new RaftError('ERR_TIMEOUT', text, last === null ? {} : { cause: last }));
   };
-  if (timeoutMs > 0) timers.push(clock.setTimer(timeoutMs, expire));
+  const limit = timeoutMs > 0 ? clock.setTimer(timeoutMs, expire) : undefined;
   const stopOn = (given: AbortSignal, reason: () => Error): (() => void) => {
     if (!given.aborted) return onAbort(given, () => stop(reason()));
     stop(reason());
@@ -49,18 +60,15 @@ export async function repeat<T>(options: RepeatOptions, attempt: () => Promise<T
   try {
     for (;;) {
       try {
-        return await Promise.race([end.promise, attempt()]);
+        return await untilStopped(attempt);
       } catch (error) {
-        if (hasEnded) return await end.promise;
         last = asError(error);
       }
-      const wait = newDeferred<void>();
-      timers.push(clock.setTimer(everyMs, wait.resolve));
-      await Promise.race([end.promise, wait.promise]);
-      timers.pop();
+      await untilStopped(wait);
     }
   } finally {
-    for (const timer of timers) timer.cancel();
+    limit?.cancel();
+    pause?.cancel();
     for (const stopListening of listeners) stopListening();
   }
 }
