@@ -83,7 +83,7 @@ describe('startReplica', () => {
       await newTLSStreamLayer('127.0.0.1:0', null, stranger),
     ]) {
       const layer = newMux(port).layer(PROTOCOL_HEADER);
-      const client = new PeerClient({ layer, clock: systemClock, maxFrameBytes: 1000 });
+      const client = new PeerClient({ layer, clock: systemClock });
       const asking = client.call(peers['a'] ?? '', RequestKind.Hello, { process: '' }, GENEROUS_MS);
       await expect(asking).rejects.toThrow('without an answer');
       await client.close();

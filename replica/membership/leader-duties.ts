@@ -37,6 +37,8 @@ const PERMANENT = new Set<RaftErrorCode>([
 ]);
 /** Servers that are added at the same time: the leader opens connections to each of them. */
 export const MAX_ADDING = 8;
+/** The largest entry that opens a session: what it says stays in the state and in every snapshot. */
+const MAX_OPEN_BYTES = 64 * 1024;
 /** Limits in milliseconds. */
 const READ_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 10_000;
@@ -117,6 +119,10 @@ export class LeaderDuties {
   #checkSession(entry: Uint8Array): void {
     const server = openedFor(entry);
     if (server === null) return;
+    if (entry.length > MAX_OPEN_BYTES) {
+      const text = `expected at most ${MAX_OPEN_BYTES} bytes to name the state machines`;
+      throw new RaftError('ERR_COMMAND_TOO_LARGE', `${text} of a replica, got ${entry.length}`);
+    }
     if (serverOf(this.#raft.getConfiguration().configuration(), server) !== undefined) return;
     throw new RaftError('ERR_NOT_MEMBER', `${server} is no member of this cluster`);
   }

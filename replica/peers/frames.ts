@@ -1,3 +1,4 @@
+import { wellFormed } from '../../internal/bytes.ts';
 import { readValue } from '../../internal/msgpack/read-value.ts';
 import type { ValueLimits } from '../../internal/msgpack/value-format.ts';
 import { writeValue } from '../../internal/msgpack/write-value.ts';
@@ -58,6 +59,18 @@ const AFTER_LENGTH = 4;
 /** A body is flat. The largest has about 2,000 commands, and each counts as four parts. */
 const BODY_LIMITS: ValueLimits = { maxDepth: 1, maxParts: 16_384 };
 
+/** The largest request without commands: it has an id and an address of 512 bytes at most. */
+export const MAX_SMALL_REQUEST_BYTES = 4096;
+/** The largest answer: an introduction lists up to 1,000 peers with their ids and addresses. */
+export const MAX_ANSWER_BYTES = 2 * 1024 * 1024;
+const MAX_ERROR_LENGTH = 1000;
+
+/** The beginning of the text of an error, which may quote a whole request. */
+export function shortened(text: string): string {
+  const beginning = wellFormed(text.slice(0, MAX_ERROR_LENGTH));
+  return text.length > MAX_ERROR_LENGTH ? `${beginning}...` : beginning;
+}
+
 /** The bytes of a frame: length of the rest (four bytes), id (four), kind (one), and the body. */
 export function encodeFrame({ id, kind, body }: PeerFrame): Uint8Array {
   const content = writeValue(body, BODY_LIMITS);
@@ -72,14 +85,14 @@ export function encodeFrame({ id, kind, body }: PeerFrame): Uint8Array {
 
 /** Puts frames together from bytes that arrive in pieces. */
 export class FrameReader {
-  readonly #maxBytes: number;
+  readonly #maxBytesOf: (kind: number) => number;
   readonly #buffer = new ReceiveBuffer();
   /** Of the frame whose body is incomplete. */
   #head: Omit<ReceivedFrame, 'body'> | null = null;
 
-  /** @param maxBytes the largest frame that is accepted */
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+  /** @param maxBytesOf the largest frame of a kind that is accepted */
+  constructor(maxBytesOf: (kind: number) => number) {
+    this.#maxBytesOf = maxBytesOf;
   }
 
   /** Bytes of frames that were not taken. */
@@ -100,10 +113,20 @@ export class FrameReader {
       const bodyBytes = this.#head.sizeBytes - HEAD_BYTES;
       if (this.#buffer.length < bodyBytes) return;
       const bytes = this.#buffer.takeBytes(bodyBytes);
+      if (this.#buffer.length < bodyBytes) this.#copyRest();
       const frame = { ...this.#head, body: readValue(bytes, BODY_LIMITS) };
       this.#head = null;
       yield frame;
     }
+  }
+
+  /**
+   * Gives the bytes after a frame memory of their own. Otherwise a peer could send a large frame and
+   * one more byte, and that byte would keep the buffer of the whole frame in memory.
+   */
+  #copyRest(): void {
+    const { length } = this.#buffer;
+    if (length > 0) this.#buffer.push(new Uint8Array(this.#buffer.takeBytes(length)));
   }
 
   #takeHead(): Omit<ReceivedFrame, 'body'> | null {
@@ -111,10 +134,12 @@ export class FrameReader {
     const { buffer, byteOffset } = this.#buffer.takeBytes(HEAD_BYTES);
     const head = new DataView(buffer, byteOffset);
     const sizeBytes = head.getUint32(0) + AFTER_LENGTH;
-    if (sizeBytes > HEAD_BYTES && sizeBytes <= this.#maxBytes) {
-      return { sizeBytes, id: head.getUint32(4), kind: head.getUint8(8) };
+    const kind = head.getUint8(8);
+    const maxBytes = this.#maxBytesOf(kind);
+    if (sizeBytes > HEAD_BYTES && sizeBytes <= maxBytes) {
+      return { sizeBytes, id: head.getUint32(4), kind };
     }
-    const text = `expected a frame of at most ${this.#maxBytes} bytes, got ${sizeBytes}`;
+    const text = `expected a frame of at most ${maxBytes} bytes, got ${sizeBytes}`;
     throw new RaftError('ERR_MALFORMED_MESSAGE', text);
   }
 }

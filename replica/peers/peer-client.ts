@@ -13,10 +13,15 @@ import {
   AnswerKind,
   encodeFrame,
   FrameReader,
+  MAX_ANSWER_BYTES,
   type PeerFrame,
   PROTOCOL_VERSION,
   type RequestKind,
+  shortened,
 } from './frames.ts';
+
+/** How long requests may wait to be written, in milliseconds, before the connection is closed. */
+const MAX_CONGESTED_MS = 10_000;
 
 interface PendingAnswer {
   readonly answer: Deferred<unknown>;
@@ -29,24 +34,20 @@ class PeerConnection implements StreamHandler {
   readonly #address: ServerAddress;
   readonly #stream: StreamConnection;
   readonly #clock: Clock;
-  readonly #frames: FrameReader;
+  readonly #frames = new FrameReader(() => MAX_ANSWER_BYTES);
   readonly #ended: () => void;
   readonly #pending = new Map<number, PendingAnswer>();
   #lastID = 0;
   /** When the other replica last sent something. */
   #heardMs = Number.NEGATIVE_INFINITY;
+  /** Since when requests wait to be written; `null` if none do. */
+  #congestedMs: number | null = null;
   #failure: Error | null = null;
 
-  constructor(
-    address: ServerAddress,
-    stream: StreamConnection,
-    { clock, maxFrameBytes }: PeerClientOptions,
-    ended: () => void,
-  ) {
+  constructor(address: ServerAddress, stream: StreamConnection, clock: Clock, ended: () => void) {
     this.#address = address;
     this.#stream = stream;
     this.#clock = clock;
-    this.#frames = new FrameReader(maxFrameBytes);
     this.#ended = ended;
     stream.start(this);
     stream.write(Uint8Array.of(PROTOCOL_VERSION));
@@ -56,15 +57,26 @@ class PeerConnection implements StreamHandler {
     return this.#stream.closed;
   }
 
+  get isIdle(): boolean {
+    return this.#pending.size === 0;
+  }
+
   call(kind: RequestKind, body: unknown, timeoutMs: number): Promise<unknown> {
+    const nowMs = this.#clock.monotonicMs();
+    // A server that sends but never reads seems alive, while every new request stays in memory here.
+    if (nowMs - (this.#congestedMs ?? nowMs) > MAX_CONGESTED_MS) {
+      const text = `i/o timeout: expected ${this.#address} to read within ${MAX_CONGESTED_MS} ms`;
+      this.destroy(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
+    }
     if (this.#failure !== null) return Promise.reject(this.#failure);
     this.#lastID = (this.#lastID + 1) >>> 0;
     const answer = newDeferred<unknown>();
     const id = this.#lastID;
+    const frame = encodeFrame({ id, kind, body });
     const limit = new DeadlineTimer(this.#clock, () => this.#expired(id, timeoutMs));
     limit.set(timeoutMs);
-    this.#pending.set(id, { answer, limit, sentMs: this.#clock.monotonicMs() });
-    this.#stream.write(encodeFrame({ id, kind, body }));
+    this.#pending.set(id, { answer, limit, sentMs: nowMs });
+    if (!this.#stream.write(frame)) this.#congestedMs ??= nowMs;
     return answer.promise;
   }
 
@@ -94,7 +106,9 @@ class PeerConnection implements StreamHandler {
     this.failed(new Error('connection closed by the peer'));
   }
 
-  drained(): void {}
+  drained(): void {
+    this.#congestedMs = null;
+  }
 
   failed(error: Error): void {
     const hasAnswered = this.#heardMs > Number.NEGATIVE_INFINITY;
@@ -110,8 +124,9 @@ class PeerConnection implements StreamHandler {
     pending.limit.cancel();
     if (kind === AnswerKind.Result) pending.answer.resolve(body);
     else {
-      const { code = 'ERR_REMOTE', message = 'unknown error' } = Object(body);
-      pending.answer.reject(receivedError(String(code), `${this.#address}: ${String(message)}`));
+      const { code, message }: Record<string, unknown> = Object(body);
+      const text = `${this.#address}: ${textOr('unknown error', message)}`;
+      pending.answer.reject(receivedError(textOr('ERR_REMOTE', code), text));
     }
   }
 
@@ -128,22 +143,28 @@ class PeerConnection implements StreamHandler {
   }
 }
 
+function textOr(otherwise: string, value: unknown): string {
+  return typeof value === 'string' ? shortened(value) : otherwise;
+}
+
 /** What a {@link PeerClient} needs. */
 export interface PeerClientOptions {
   /** Connections that begin with the header of the protocol. */
   readonly layer: StreamLayer;
   readonly clock: Clock;
-  /** The largest frame that is accepted. */
-  readonly maxFrameBytes: number;
 }
 
 /** Limit for opening a connection, in milliseconds. */
 const DIAL_TIMEOUT_MS = 3000;
+/** Connections that are kept without a request: other programs can name ever new addresses. */
+export const MAX_IDLE_CONNECTIONS = 64;
 
 /** Asks other replicas, over one connection to each. */
 export class PeerClient {
   readonly #options: PeerClientOptions;
   readonly #connections = new Map<ServerAddress, Promise<PeerConnection>>();
+  /** Those of them that are open, the oldest first. */
+  readonly #established = new Set<PeerConnection>();
   readonly #dialling = new Set<AbortController>();
   #isClosed = false;
 
@@ -198,7 +219,7 @@ export class PeerClient {
     this.#dialling.add(dial);
     try {
       const stream = await this.#options.layer.dial(address, DIAL_TIMEOUT_MS, dial.signal);
-      if (!this.#isClosed) return new PeerConnection(address, stream, this.#options, ended);
+      if (!this.#isClosed) return this.#establish(address, stream, ended);
       stream.destroy();
     } catch (error) {
       if (!this.#isClosed) throw error;
@@ -206,6 +227,17 @@ export class PeerClient {
       this.#dialling.delete(dial);
     }
     throw closed();
+  }
+
+  #establish(address: ServerAddress, stream: StreamConnection, ended: () => void): PeerConnection {
+    const idle = [...this.#established].filter(({ isIdle }) => isIdle);
+    for (const old of idle.slice(0, 1 - MAX_IDLE_CONNECTIONS)) {
+      old.destroy(new RaftError('ERR_CONNECTION_LOST', 'the connection was closed as unused'));
+    }
+    const connection = new PeerConnection(address, stream, this.#options.clock, ended);
+    this.#established.add(connection);
+    void stream.closed.then(() => this.#established.delete(connection));
+    return connection;
   }
 }
 

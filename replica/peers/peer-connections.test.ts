@@ -2,20 +2,14 @@ import net from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, describe, expect, it } from 'vitest';
 import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { meet } from '../../dev/fixtures/transport/strangers.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { receivedError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
 import { DEFAULT_SILENCE_MS } from '../../transport/network/connection-limiter.ts';
 import { newNetworkTransport } from '../../transport/network/new-network-transport.ts';
-import { AcceptQueue } from '../../transport/stream/accept-queue.ts';
 import { newMux } from '../../transport/stream/mux.ts';
-import type {
-  StreamConnection,
-  StreamHandler,
-  StreamLayer,
-} from '../../transport/stream/stream-layer.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { REPLICA_LIMITS as limits } from '../replica-limits.ts';
 import {
@@ -27,38 +21,6 @@ import {
 } from './frames.ts';
 import { PeerClient } from './peer-client.ts';
 import { PeerServer, type RequestHandler } from './peer-server.ts';
-
-/** The far end of a connection. */
-class Stranger implements StreamConnection {
-  readonly localAddress = 'local:1';
-  readonly remoteAddress = 'stranger:1';
-  readonly #closed = newDeferred<void>();
-  readonly closed = this.#closed.promise;
-  handler: StreamHandler | null = null;
-  isOpen = true;
-  isPaused = false;
-  isWritable = true;
-
-  start(handler: StreamHandler): void {
-    this.handler = handler;
-  }
-  write(): boolean {
-    return this.isWritable;
-  }
-  pause(): void {
-    this.isPaused = true;
-  }
-  resume(): void {
-    this.isPaused = false;
-  }
-  end(): void {
-    this.destroy();
-  }
-  destroy(): void {
-    this.isOpen = false;
-    this.#closed.resolve();
-  }
-}
 
 const ends: { close(): unknown }[] = [];
 afterEach(async () => {
@@ -143,7 +105,7 @@ describe('requests between replicas', () => {
 });
 
 describe('what is no request', () => {
-  const frame = encodeFrame({ id: 1, kind: 1, body: 'x'.repeat(2000) });
+  const frame = encodeFrame({ id: 1, kind: RequestKind.Propose, body: 'x'.repeat(2000) });
   it.each([
     ['of another version', [PROTOCOL_HEADER, PROTOCOL_VERSION + 1], 'expected version 1'],
     ['that is too large', [PROTOCOL_HEADER, PROTOCOL_VERSION, ...frame], 'at most 1000 bytes'],
@@ -176,32 +138,6 @@ describe('what is no request', () => {
 describe('a connection of a stranger', () => {
   const greeting = Uint8Array.of(PROTOCOL_VERSION);
   const request = encodeFrame({ id: 1, kind: RequestKind.Hello, body: 'x' });
-
-  /** A server and the far end of its only connection. */
-  async function meet(handle: RequestHandler) {
-    const clock = newVirtualClock();
-    const accepted = new AcceptQueue();
-    const stranger = new Stranger();
-    accepted.push(stranger);
-    const layer: StreamLayer = {
-      accept: () => accepted.next(),
-      addr: () => 'a:1',
-      close: async () => accepted.close(),
-      dial: () => Promise.reject(new Error('nobody')),
-    };
-    ends.push(
-      new PeerServer({
-        ...{ layer, clock, logger: silentLogger, limits, handle },
-        maxFrameBytes: 10_000_000,
-      }),
-    );
-    await turn();
-    const send = async (...parts: readonly Uint8Array[]): Promise<void> => {
-      for (const part of parts) stranger.handler?.received(part);
-      await turn();
-    };
-    return { clock, stranger, send };
-  }
 
   it('is read no further while it does not read its answers', async () => {
     const { stranger, send } = await meet(async () => 'fine');
@@ -270,7 +206,7 @@ describe('a frame', () => {
     const frame = new Uint8Array(9 + 4_000_005).fill(filling);
     new DataView(frame.buffer).setUint32(0, frame.length - 4);
     frame.set(head, 9);
-    const reader = new FrameReader(5_000_000);
+    const reader = new FrameReader(() => 5_000_000);
     reader.push(frame);
     expect(() => [...reader.take()]).toThrow(text);
   });
@@ -279,7 +215,7 @@ describe('a frame', () => {
     const frames = [0, 1, 2].map((id) => ({ id, kind: id, body: { text: 'x'.repeat(id) } }));
     const bytes = Buffer.concat(frames.map(encodeFrame));
     for (let cut = 0; cut <= bytes.length; cut += 1) {
-      const reader = new FrameReader(1000);
+      const reader = new FrameReader(() => 1000);
       reader.push(bytes.subarray(0, cut));
       const read = [...reader.take()];
       reader.push(bytes.subarray(cut));

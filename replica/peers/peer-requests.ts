@@ -1,5 +1,4 @@
 import { type ServerStats, serverStats } from '../../autopilot/index.ts';
-import { wellFormed } from '../../internal/bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -11,8 +10,8 @@ import type { Rejection } from '../commands/session-runner.ts';
 import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
-import type { ReplicaLimits } from '../replica-limits.ts';
-import { RequestKind } from './frames.ts';
+import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
+import { RequestKind, shortened } from './frames.ts';
 import { PeerClient } from './peer-client.ts';
 import { PeerServer } from './peer-server.ts';
 
@@ -23,6 +22,11 @@ const PROPOSE_TIMEOUT_MS = 10_000;
 const ADMIT_TIMEOUT_MS = 60_000;
 /** How often a leader that takes long to answer is asked for a sign of life. */
 const LIFE_INTERVAL_MS = 1000;
+/**
+ * Bytes of the entries of one request, without the last. The leader decodes them all in one turn of
+ * the event loop. A replica adds no command once it has `inFlightBytes`; the rest is for headers.
+ */
+const MAX_BATCH_BYTES = REPLICA_LIMITS.inFlightBytes + 1024 * 1024;
 
 /** A member that is to be removed. */
 interface Removal {
@@ -234,7 +238,7 @@ export class PeerRequests {
     const [cluster, ...entries] = Array.isArray(body) ? body : [];
     this.#checkCluster(cluster);
     const refusal = await duties.propose(entriesOf(entries));
-    return refusal && { place: refusal.place, message: wellFormed(refusal.error.message) };
+    return refusal && { place: refusal.place, message: shortened(refusal.error.message) };
   }
 
   /** Stops this replica. Refuses a request for another server, which had this address before. */
@@ -266,7 +270,9 @@ export class PeerRequests {
 }
 
 function malformed(expected: string, got: unknown): RaftError {
-  return new RaftError('ERR_MALFORMED_MESSAGE', `expected ${expected}, got ${String(got)}`);
+  // `String()` of bytes lists each of them, which takes seconds for a large request.
+  const text = typeof got === 'object' && got !== null ? 'another object' : shortened(String(got));
+  return new RaftError('ERR_MALFORMED_MESSAGE', `expected ${expected}, got ${text}`);
 }
 
 /** True when `value` has what `example` has, each of the same type. */
@@ -297,8 +303,10 @@ function applicantOf(body: unknown): Applicant {
 }
 
 function entriesOf(values: readonly unknown[]): readonly Uint8Array[] {
-  if (values.every((value) => value instanceof Uint8Array)) return values;
-  throw malformed('commands', values);
+  if (!values.every((value) => value instanceof Uint8Array)) throw malformed('commands', values);
+  const sizeBytes = values.slice(0, -1).reduce((sum, { length }) => sum + length, 0);
+  if (sizeBytes <= MAX_BATCH_BYTES) return values;
+  throw malformed(`at most ${MAX_BATCH_BYTES} bytes before the last command`, sizeBytes);
 }
 
 function introductionOf(answer: unknown): Introduction {
@@ -310,5 +318,8 @@ function introductionOf(answer: unknown): Introduction {
 function decodeRejection(answer: unknown): Rejection | null {
   if (answer === null) return null;
   if (!hasShape(answer, { place: 0, message: '' })) throw malformed('a refusal', answer);
-  return { place: answer.place, error: new RaftError('ERR_INVALID_COMMAND', answer.message) };
+  return {
+    place: answer.place,
+    error: new RaftError('ERR_INVALID_COMMAND', shortened(answer.message)),
+  };
 }

@@ -1,4 +1,3 @@
-import { wellFormed } from '../../internal/bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -19,9 +18,15 @@ import {
   AnswerKind,
   encodeFrame,
   FrameReader,
+  MAX_SMALL_REQUEST_BYTES,
   PROTOCOL_VERSION,
   type ReceivedFrame,
+  RequestKind,
+  shortened,
 } from './frames.ts';
+
+/** The memory that each command of a request takes in addition to its bytes, roughly. */
+const COMMAND_OVERHEAD_BYTES = 256;
 
 /** Answers a request; what it throws becomes the error of the caller. */
 export type RequestHandler = (kind: number, body: unknown) => Promise<unknown>;
@@ -32,7 +37,7 @@ export interface PeerServerOptions {
   readonly layer: StreamLayer;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The largest frame that is accepted. */
+  /** The largest request with commands that is accepted. */
   readonly maxFrameBytes: number;
   readonly limits: ReplicaLimits;
   readonly handle: RequestHandler;
@@ -64,7 +69,9 @@ class PeerConversation implements StreamHandler, LimitedConnection {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
-    this.#frames = new FrameReader(options.maxFrameBytes);
+    this.#frames = new FrameReader((kind) =>
+      kind === RequestKind.Propose ? options.maxFrameBytes : MAX_SMALL_REQUEST_BYTES,
+    );
     this.#lastUse = limits.now();
     limits.add(this);
     stream.start(this);
@@ -197,7 +204,8 @@ class PeerConversation implements StreamHandler, LimitedConnection {
   async #answer({ id, kind, body, sizeBytes }: ReceivedFrame): Promise<void> {
     this.#hasRequested = true;
     this.#unanswered += 1;
-    this.#unansweredBytes += sizeBytes;
+    const costBytes = sizeBytes + (Array.isArray(body) ? body.length * COMMAND_OVERHEAD_BYTES : 0);
+    this.#unansweredBytes += costBytes;
     let answer: Uint8Array;
     try {
       const result = await this.#options.handle(kind, body);
@@ -205,20 +213,24 @@ class PeerConversation implements StreamHandler, LimitedConnection {
     } catch (thrown) {
       const error: Error & { readonly code?: unknown } = asError(thrown);
       const { message, code = 'ERR_REMOTE' } = error;
-      const failure = { code: wellFormed(String(code)), message: wellFormed(message) };
+      const failure = { code: shortened(String(code)), message: shortened(message) };
       answer = encodeFrame({ id, kind: AnswerKind.Error, body: failure });
     }
     this.#unanswered -= 1;
-    this.#unansweredBytes -= sizeBytes;
+    this.#unansweredBytes -= costBytes;
     if (this.#isClosed) return;
     if (!this.#stream.write(answer)) this.#isCongested = true;
     this.#regulate();
   }
 
+  /**
+   * The stream closes only when the last answers are sent, which is never if the other side does not
+   * read. So the connection counts against the limits until then.
+   */
   #end(): void {
     this.#isClosed = true;
     this.#stream.end();
-    this.#letGo();
+    void this.#stream.closed.then(() => this.#letGo());
   }
 
   #letGo(): void {

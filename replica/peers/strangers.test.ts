@@ -5,7 +5,7 @@ import {
   SimulatedReplicas,
 } from '../../dev/sim/replica/simulated-replicas.ts';
 import { RaftState } from '../../raft/state.ts';
-import { encodeEntry } from '../commands/entry.ts';
+import { decodeEntry, encodeEntry } from '../commands/entry.ts';
 import { MAX_ADDING } from '../membership/leader-duties.ts';
 import { RequestKind } from './frames.ts';
 
@@ -50,7 +50,40 @@ describe('a program that reaches the port of a replica', () => {
     expect(leader.node?.raft?.lastIndex()).toBe(before);
   });
 
-  it('cannot remove a member that runs', async () => {
+  it('cannot put a large session into the state', async () => {
+    const { replicas, leader, follower } = await running();
+    const session = 'x'.repeat(70_000);
+    const entry = encodeEntry({
+      kind: 'open',
+      server: follower.id,
+      session,
+      replaces: '',
+      machines: [],
+    });
+    const opening = replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, ['', entry]));
+    await expect(opening).rejects.toMatchObject({ code: 'ERR_COMMAND_TOO_LARGE' });
+  });
+
+  it('is refused before a request with millions of parts is decoded or quoted', async () => {
+    const { replicas, leader } = await running();
+    const propose = (...body: unknown[]) =>
+      replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, body));
+    // An entry that is an array of 100,000 empty objects; of more, only the header would differ.
+    const objects = new Uint8Array(100_007).fill(0x80);
+    objects.set([0xc1, 1, 0xdd, 0, 0x01, 0x86, 0xa0]);
+    await expect(propose('', objects)).rejects.toMatchObject({ code: 'ERR_MALFORMED_COMMAND' });
+    expect(() => decodeEntry(objects)).toThrow(
+      expect.objectContaining({
+        cause: expect.objectContaining({ message: expect.stringMatching(/at most \d+ parts/) }),
+      }),
+    );
+    await expect(propose(objects)).rejects.toThrow(/the ID of a cluster, got another object$/);
+    await expect(propose('', ...Array(60).fill(objects))).rejects.toThrow(
+      'before the last command',
+    );
+  });
+
+  it('cannot remove a member that runs by a request to join', async () => {
     const { replicas, leader, follower } = await running();
     const removing = replicas.asStranger(async (ask) => {
       const { process } = Object(await ask(follower.id, RequestKind.Hello, { process: '' }));

@@ -170,7 +170,7 @@ export class SimulatedReplicas<M extends StateMachine> {
   asStranger<T>(act: (ask: Ask) => Promise<T>): Promise<T> {
     const process = new SimProcess(this.scheduler, 'stranger');
     const layer = newMux(this.#openPort('sim:stranger', process)).layer(PROTOCOL_HEADER);
-    const client = new PeerClient({ layer, clock: process, maxFrameBytes: 1_000_000 });
+    const client = new PeerClient({ layer, clock: process });
     const ask: Ask = (to, kind, body) => client.call(this.addressOf(to), kind, body, 20_000);
     return this.#inProcess(process, () => act(ask));
   }
