@@ -1,4 +1,9 @@
-import type { IncomingHttpHeaders, Server } from 'node:http';
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type RequestListener,
+  type Server,
+} from 'node:http';
 import { isIP } from 'node:net';
 import { maxIncomingConnections } from '../transport/network/open-files.ts';
 
@@ -9,11 +14,18 @@ const IDLE_TIMEOUT_MS = 60_000;
 /** So is one whose request takes longer to arrive. */
 const REQUEST_TIMEOUT_MS = 60_000;
 
-/** Limits the connections of a server that has not begun to listen. */
-export function limitConnections(server: Server): void {
+/** An HTTP server that limits its connections, and serves one request at a time on each. */
+export function limitedServer(serve: RequestListener): Server {
+  const timeouts = { requestTimeout: REQUEST_TIMEOUT_MS, keepAliveTimeout: IDLE_TIMEOUT_MS };
+  const server = createServer(timeouts, (request, response) => {
+    // A response has no socket while an earlier one is not sent. A client could send thousands of
+    // requests and read nothing, and all their answers would wait in memory. Browsers, curl and
+    // fetch wait for each answer.
+    if (response.socket === null) request.socket.destroy();
+    else serve(request, response);
+  });
   server.maxConnections = Math.min(MAX_CONNECTIONS, maxIncomingConnections());
-  server.setTimeout(IDLE_TIMEOUT_MS);
-  server.requestTimeout = REQUEST_TIMEOUT_MS;
+  return server.setTimeout(IDLE_TIMEOUT_MS);
 }
 
 /** `host` or `host:port` in the form in which all spellings of it are equal. */

@@ -43,8 +43,11 @@ if (process.argv.includes('--pictures')) {
   await import('./playground-picture.mjs');
   execSync('npm run test:browser -- playground -t lesson', options);
 } else if (!process.argv.includes('--build-only')) {
-  const server = createServer((_request, response) => {
-    response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page);
+  const server = createServer((request, response) => {
+    // One request at a time on a connection: see `limitedServer` in examples/http-guard.ts.
+    if (response.socket === null) request.socket.destroy();
+    else response.writeHead(200, { 'content-type': 'text/html; charset=utf-8' }).end(page);
   });
+  Object.assign(server, { maxConnections: 256, timeout: 60_000 });
   server.listen(PORT, '127.0.0.1', () => console.log(`open http://localhost:${PORT}`));
 }

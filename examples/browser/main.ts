@@ -5,9 +5,10 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { createServer, type IncomingMessage } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
+import { limitedServer } from '../http-guard.ts';
 import { SERVERS } from './ports.ts';
 
 const [port = '8010', directory = 'data/list'] = process.argv.slice(2);
@@ -55,7 +56,7 @@ async function control({ url = '', headers }: IncomingMessage): Promise<number> 
   return 204;
 }
 
-const site = createServer(async (request, response) => {
+const site = limitedServer(async (request, response) => {
   const { method, url = '/' } = request;
   const file = files.get(url);
   if (method === 'POST') response.writeHead(await control(request)).end();

@@ -12,6 +12,7 @@ import { storeApp } from './app.ts';
 
 const records = replicatedMap<string, unknown>();
 const json = { 'content-type': 'application/json' };
+const manyRecords = { k: 0, ...Array(1000).fill(0) };
 let stop = async () => {};
 let app: ReturnType<typeof storeApp>;
 
@@ -35,6 +36,7 @@ describe('the key-value store', () => {
     ['an object that replaces its prototype', 'PUT', '/kv/k', '{"__proto__":{}}', json, 400],
     ['JSON that is incomplete', 'POST', '/kv', '{"a":', json, 400],
     ['records that are no object', 'POST', '/kv', '[1]', json, 400],
+    ['more than 1,000 records', 'POST', '/kv', JSON.stringify(manyRecords), json, 400],
     ['a key with a wrong percent sign', 'PUT', '/kv/%zz', 'x', {}, 400],
     ['a method that it does not have', 'DELETE', '/kv', '', {}, 404],
     ['a value of 100,000 levels', 'PUT', '/kv/k', '['.repeat(1e5) + ']'.repeat(1e5), json, 500],

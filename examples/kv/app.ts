@@ -7,6 +7,8 @@ interface OneKey {
   Params: { key: string };
 }
 
+/** Records of one request: each becomes a command, which takes far more memory than its text. */
+const MAX_RECORDS = 1000;
 /** Length of the parts in which all records are sent. */
 const PART_LENGTH = 65_536;
 
@@ -48,7 +50,7 @@ export function storeApp(
   });
 
   // Many records at once: { "key": value, ... }.
-  const object = { schema: { body: { type: 'object' } } };
+  const object = { schema: { body: { type: 'object', maxProperties: MAX_RECORDS } } };
   app.post<{ Body: Record<string, unknown> }>('/kv', object, async ({ body }) => {
     const writes = Object.entries(body).map((record) => replica.apply({ set: record }));
     await Promise.all(writes);
