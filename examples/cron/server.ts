@@ -31,5 +31,5 @@ schedule(
 );
 
 process.once('SIGTERM', () => replica.close());
-await replica.stopped;
-process.exit();
+const error = await replica.stopped;
+process.exit(error === null ? 0 : 1);

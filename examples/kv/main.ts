@@ -38,5 +38,5 @@ await storeApp(replica, records).listen({ host, port: Number(port) });
 console.log(`${id} answers at http://${http}`);
 
 for (const event of ['SIGINT', 'SIGTERM']) process.once(event, () => replica.close());
-await replica.stopped;
-process.exit();
+const error = await replica.stopped;
+process.exit(error === null ? 0 : 1);

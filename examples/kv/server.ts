@@ -25,5 +25,5 @@ console.log(`${id} answers at http://127.0.0.1:${httpPort}`);
 // "disconnect": the demo has ended, which started this process.
 for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.once(event, () => replica.close());
 if (process.connected === false) await replica.close();
-await replica.stopped;
-process.exit();
+const error = await replica.stopped;
+process.exit(error === null ? 0 : 1);

@@ -36,5 +36,5 @@ app.post('/invoices', async (_request, reply) => {
 
 await app.listen({ port: port + 1000 + ['a', 'b', 'c'].indexOf(id), host: '127.0.0.1' });
 process.once('SIGTERM', () => replica.close());
-await replica.stopped;
-process.exit();
+const error = await replica.stopped;
+process.exit(error === null ? 0 : 1);

@@ -1,0 +1,54 @@
+import { describe, expect, it } from 'vitest';
+import { defaultConfig } from '../../raft/config.ts';
+import { RaftState } from '../../raft/state.ts';
+import { readText } from '../lint/source-tree.ts';
+import { Register } from '../sim/replica/register.ts';
+import { SimulatedReplicas } from '../sim/replica/simulated-replicas.ts';
+
+const page = readText('docs/event-loop.md');
+
+/** Three replicas with the default timeouts. */
+async function running() {
+  const { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, commitTimeout } = defaultConfig();
+  const config = { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, commitTimeout };
+  const ids = ['a', 'b', 'c'];
+  const all = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register(), config });
+  all.start();
+  await all.allReady();
+  const leader = all.replicas.find(({ node }) => node?.raft?.state() === RaftState.Leader);
+  if (leader === undefined) throw new Error('expected a leader');
+  const followers = all.replicas.filter((replica) => replica !== leader);
+  const term = leader.node?.raft?.currentTerm();
+  /** Blocks some replicas for a time, and says whether the leader still leads a second later. */
+  const survives = async (blocked: typeof followers, ms: number): Promise<boolean> => {
+    for (const { process } of blocked) process?.pause();
+    await all.run(ms);
+    for (const { process } of blocked) process?.resume();
+    await all.run(1000);
+    const raft = leader.node?.raft;
+    return raft?.state() === RaftState.Leader && raft.currentTerm() === term;
+  };
+  return { leader, followers, survives };
+}
+
+describe('docs/event-loop.md', () => {
+  it('says how long a leader may be blocked', async () => {
+    expect(page).toContain('| the leader | 0.8 to 3 s');
+    const { leader, survives } = await running();
+    expect(await survives([leader], 790)).toBe(true);
+    expect(await survives([leader], 3100)).toBe(false);
+  });
+
+  it('says how long followers may be blocked', async () => {
+    expect(page).toContain('| both followers | 0.3 to 0.5 s');
+    const { followers, survives } = await running();
+    expect(await survives(followers.slice(1), 5000)).toBe(true);
+    expect(await survives(followers, 290)).toBe(true);
+    expect(await survives(followers, 520)).toBe(false);
+  });
+
+  it('says how often there are snapshots', () => {
+    expect(page).toContain('every two to four minutes, if there are 8,192 new entries');
+    expect(defaultConfig()).toMatchObject({ snapshotInterval: 120_000, snapshotThreshold: 8192 });
+  });
+});

@@ -1,0 +1,124 @@
+import { once } from 'node:events';
+import { rm, writeFile } from 'node:fs/promises';
+import net from 'node:net';
+import { join } from 'node:path';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { replicaPort } from '../../examples/browser/ports.ts';
+import { findPorts } from '../../examples/kv/servers.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { PROTOCOL_HEADER, RequestKind } from '../../replica/peers/frames.ts';
+import { PeerClient } from '../../replica/peers/peer-client.ts';
+import { newMux } from '../../transport/stream/mux.ts';
+import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
+import { GENEROUS_MS } from '../fixtures/real-world.ts';
+import { killChildren } from '../processes/cluster/child-process.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
+import { buildFirst, startProgram } from '../processes/cluster/program.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { userDirectory } from '../processes/service/user-directory.ts';
+import { blocksOf } from './page-service.ts';
+
+/** Below the ports of the other tests that start services. */
+const FIRST_PORT = 3100;
+
+/** A service with the id "a": its script and arguments, and the port of its replica if another. */
+type Service = (port: number, directory: string) => Promise<{ args: string[]; port?: number }>;
+
+const example =
+  (name: string): Service =>
+  async (port, directory) => ({
+    args: [`dist/examples/${name}/server.js`, 'a', String(port), directory],
+    port: name === 'browser' ? replicaPort('a', port) : port,
+  });
+
+/** The first program of a page that starts a replica, on this machine. */
+const page =
+  (path: string, language = 'js', before = ''): Service =>
+  async (port, directory) => {
+    const found = blocksOf(path, language).find((block) => block.includes('startReplica({'));
+    const program = `${before}${found}`
+      .replace(/process\.env\.HOSTNAME|hostname\(\),/, (name) => name.replace(/[^,]+/, "'a'"))
+      .replace(/'cfg-0'|\.cfg(?=:)/g, (name) => (name === '.cfg' ? '.invalid' : 'a'))
+      .replace(/(cfg-0\.invalid|0\.0\.0\.0|\$\{hostname\(\)\}):7000/g, `127.0.0.1:${port}`)
+      .replace(/\b(7001|7408)\b/, String(port))
+      .replace(/\b700([23])\b/g, (_, number) => String(port + Number(number) - 1))
+      .replace(/\b(8000|8001|8408)\b/, String(port + 1000))
+      .replace(/seeds: .*\]/, "bind: '127.0.0.1:0', expect: 3")
+      .replace(/(?<=data: ['`])\/?data/, directory);
+    const script = join(directory, 'server.mjs');
+    await writeFile(script, program);
+    return { args: [script, 'a'] };
+  };
+
+const IMPORTS = `import { replicatedMap, startReplica } from 'quorate/replica';
+const settings = replicatedMap();
+`;
+
+const SERVICES: Record<string, Service> = {
+  'README.md': page('README.md'),
+  'docs/first-replica.md': page('docs/first-replica.md'),
+  'docs/deploy.md': page('docs/deploy.md'),
+  'docs/discovery.md': page('docs/discovery.md', 'js', IMPORTS),
+  'docs/browser.md': page('docs/browser.md', 'ts'),
+  'examples/kv/server.ts': example('kv'),
+  'examples/lock': example('lock'),
+  'examples/cron': example('cron'),
+  'examples/browser': example('browser'),
+  'examples/kv/main.ts': async (port, directory) => {
+    const where = ['--raft', `127.0.0.1:${port}`, '--http', await freeAddress()];
+    return {
+      args: ['dist/examples/kv/main.js', '--id=a', '--bootstrap', `--data=${directory}`, ...where],
+    };
+  },
+};
+
+async function start(service: Service | undefined) {
+  if (service === undefined) throw new Error('expected a service');
+  const directory = userDirectory(['ws']);
+  onTestFinished(() => rm(directory, { recursive: true, force: true }));
+  const first = await findPorts(FIRST_PORT);
+  const { args, port = first } = await service(first, directory);
+  const [script = '', ...more] = args;
+  return { port, program: startProgram(script, more) };
+}
+
+beforeAll(buildFirst);
+afterEach(killChildren);
+
+it.each(Object.keys(SERVICES))('%s ends with code 1 when its replica has stopped', async (name) => {
+  const { port, program } = await start(SERVICES[name]);
+  const layer = newMux(await newTCPStreamLayer('127.0.0.1:0', null)).layer(PROTOCOL_HEADER);
+  const client = new PeerClient({ layer, clock: systemClock });
+  onTestFinished(() => client.close().then(() => layer.close()));
+  const address = `127.0.0.1:${port}`;
+  const ask = (kind: RequestKind, body: unknown) => client.call(address, kind, body, GENEROUS_MS);
+  await waitFor('the replica', () => ask(RequestKind.Hello, { process: '' }));
+  // The replica stops as one that was removed, maybe before it has answered.
+  await ask(RequestKind.Leave, { clusterID: '', id: 'a', address }).catch(() => {});
+  const { code, err } = await program.ended;
+  expect([code, err]).toEqual([1, expect.stringContaining('this replica stops')]);
+  expect(err).not.toMatch(/^Node\.js v/m);
+});
+
+describe.each(['README.md', 'docs/first-replica.md'])('the HTTP server of %s', (name) => {
+  it('closes connections with large, endless or pipelined requests unanswered', async () => {
+    const { port } = await start(SERVICES[name]);
+    for (const request of [
+      'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n',
+      'PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n',
+      'GET / HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(2),
+    ]) {
+      const client = await waitFor('the server', async () => {
+        const socket = net.connect(port + 1000, '127.0.0.1');
+        await once(socket, 'connect');
+        return socket;
+      });
+      client.write(request);
+      const outcome = await new Promise((resolve) => {
+        client.on('data', resolve).on('error', () => {});
+        client.on('close', () => resolve('closed'));
+      });
+      expect(outcome).toBe('closed');
+    }
+  });
+});
