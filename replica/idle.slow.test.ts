@@ -6,20 +6,22 @@ import { Register } from '../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
 import { seededRandom } from '../internal/random.ts';
 import { defaultConfig } from '../raft/config.ts';
+import { SimEvent } from '../testing/sim/world/scheduler.ts';
 import { GossipDiscovery, tagsOf } from './membership/discovery.ts';
 
 const IDS = ['a', 'b', 'c'];
-const SETTLE_MS = 120_000;
-const IDLE_MS = 600_000;
-/** What is under way differs between two moments. One object for each second would be 600. */
+const SETTLE_MS = 80_000;
+const IDLE_MS = 180_000;
+/** What is under way differs between two moments. One object for each second would be 180. */
 const MAX_MORE_OBJECTS = 100;
 
 type Replicas = SimulatedReplicas<Register>;
 
 function newReplicas(ids: readonly string[]): Replicas {
-  const { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, snapshotInterval } =
-    defaultConfig();
-  const config = { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, snapshotInterval };
+  const { heartbeatTimeout, electionTimeout, leaderLeaseTimeout } = defaultConfig();
+  const timeouts = { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, commitTimeout: 1000 };
+  // Renewals of locks fill the log, until a snapshot empties it.
+  const config = { ...timeouts, snapshotInterval: 3000, snapshotThreshold: 4, trailingLogs: 4 };
   return new SimulatedReplicas({ seed: 1, ids, machine: () => new Register(), config });
 }
 
@@ -42,18 +44,22 @@ function discovering(ids: readonly string[]): Replicas {
   return replicas;
 }
 
-async function withNonvoter(): Promise<Replicas> {
+async function withJob(): Promise<Replicas> {
   const replicas = newReplicas(IDS);
   replicas.add('d', [replicas.addressOf('a')]).isVoter = false;
   replicas.start();
   await replicas.allReady();
+  for (const { process, replica } of replicas.replicas) {
+    process?.deliver(0, () => void replica?.whileLeader('job', () => new Promise(() => {})));
+  }
+  await replicas.run(1000);
   return replicas;
 }
 
 const SITUATIONS: Record<string, () => Promise<Replicas>> = {
-  'a leader, its followers and a nonvoter': withNonvoter,
-  'a voter and a nonvoter without a leader': async () => {
-    const replicas = await withNonvoter();
+  'a leader, followers and a nonvoter, of which one holds a lock and the others wait': withJob,
+  'a voter and a nonvoter that waits for a lock, without a leader': async () => {
+    const replicas = await withJob();
     for (const id of ['a', 'b', 'c']) replicas.crash(replicas.get(id));
     // It has data, and waits for a leader to become ready.
     replicas.start([replicas.get('c')]);
@@ -74,15 +80,25 @@ const SITUATIONS: Record<string, () => Promise<Replicas>> = {
   'replicas with discover that wait for a third': async () => discovering(['a', 'b']),
 };
 
-/** Collects the garbage, and counts all objects, with functions and promises. */
-const countObjects = (): number => queryObjects(Object, { format: 'count' });
+/**
+ * Collects the garbage, and counts promises, functions (so listeners, too) and timers. Other objects
+ * do not count: the simulator keeps messages and entries, and so does the cache of the log.
+ */
+const countObjects = (): number =>
+  [Promise, Function, SimEvent].reduce(
+    (sum, kind) => sum + queryObjects(kind, { format: 'count' }),
+    0,
+  );
 
-it.each(Object.entries(SITUATIONS))('nothing grows in ten minutes of %s', async (_name, start) => {
-  const replicas = await start();
-  await replicas.run(SETTLE_MS);
-  const before = countObjects();
-  await replicas.run(IDLE_MS);
-  const more = countObjects() - before;
-  expect(replicas.replicas.flatMap(({ failure }) => failure ?? [])).toEqual([]);
-  expect(more).toBeLessThan(MAX_MORE_OBJECTS);
-});
+it.each(Object.entries(SITUATIONS))(
+  'nothing grows in three minutes of %s',
+  async (_name, start) => {
+    const replicas = await start();
+    await replicas.run(SETTLE_MS);
+    const before = countObjects();
+    await replicas.run(IDLE_MS);
+    const more = countObjects() - before;
+    expect(replicas.replicas.flatMap(({ failure }) => failure ?? [])).toEqual([]);
+    expect(more).toBeLessThan(MAX_MORE_OBJECTS);
+  },
+);

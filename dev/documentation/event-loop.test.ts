@@ -28,7 +28,7 @@ async function running() {
     const raft = leader.node?.raft;
     return raft?.state() === RaftState.Leader && raft.currentTerm() === term;
   };
-  return { leader, followers, survives };
+  return { all, leader, followers, survives };
 }
 
 describe('docs/event-loop.md', () => {
@@ -45,6 +45,30 @@ describe('docs/event-loop.md', () => {
     expect(await survives(followers.slice(1), 5000)).toBe(true);
     expect(await survives(followers, 290)).toBe(true);
     expect(await survives(followers, 520)).toBe(false);
+  });
+
+  it('says how long the holder of a lock may be blocked', async () => {
+    expect(page).toMatch(/a lock \| 3\.3 to 6\.7 s.*aborted.*\n.*a lock \| 6\.7 to 1\d s.*another/);
+    const { all, leader, followers } = await running();
+    const [holder = leader] = followers;
+    const signals: AbortSignal[] = [];
+    for (const { process, replica } of [holder, leader]) {
+      const job = (signal: AbortSignal) => new Promise(() => signals.push(signal));
+      process?.deliver(0, () => void replica?.whileLeader('job', job));
+      await all.run(100);
+    }
+    const block = async (ms: number) => {
+      holder.process?.pause();
+      await all.run(ms);
+      holder.process?.resume();
+      await all.run(100);
+      return signals.map(({ aborted }) => aborted);
+    };
+    // The first block begins just before a renewal is due, the second just after one.
+    await all.run(3100);
+    expect(await block(3200)).toEqual([false]);
+    expect(await block(6700)).toEqual([true]);
+    expect(await block(11_100)).toEqual([true, false]);
   });
 
   it('says how often there are snapshots', () => {
