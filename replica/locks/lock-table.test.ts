@@ -1,5 +1,6 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
+import { fc, runs } from '../../dev/fixtures/fast-check.ts';
 import { logAt } from '../../dev/fixtures/replica/lock-cluster.ts';
 import { ClusterClock, MAX_TICK_MS } from '../time/cluster-clock.ts';
 import type { LockCommand, RecordCommand } from './lock-command.ts';
