@@ -140,6 +140,7 @@ export type RaftErrorCode =
   | 'ERR_TOO_MANY_LOCKS'
   | 'ERR_TOO_MANY_SERVERS'
   | 'ERR_UNKNOWN_MACHINE'
+  | 'ERR_MACHINE_VERSION'
   // Autopilot
   | 'ERR_ADDRESS_IN_USE'
   | 'ERR_QUORUM_AT_RISK'

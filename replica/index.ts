@@ -29,7 +29,7 @@
  * @packageDocumentation
  */
 
-export type { StateMachine } from './commands/replicated-fsm.ts';
+export type { StateMachine } from './commands/state-machine.ts';
 export type {
   AppliedCommand,
   ReplicaEvents,

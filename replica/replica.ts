@@ -40,6 +40,8 @@ export interface ApplyOptions extends TimeoutOptions {
 
 /** Applies commands to one of the state machines of a replica. */
 export interface Applier<M extends StateMachine> {
+  /** See {@link Replica.version}. */
+  readonly version: number;
   /** See {@link Replica.apply}. */
   apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>>;
 }
@@ -96,6 +98,9 @@ export class Replica<
     this.locks = newLockManager(runner.locks, (...until) => runner.syncUntil(...until));
     const names = runner.machineNames;
     const applierOf = (name: string): Applier<StateMachine> => ({
+      get version() {
+        return runner.versionOf(name);
+      },
       apply: (command, options) => this.#apply(name, command, options),
     });
     // The names are those of `Others`, and each applier gives its commands to that state machine.
@@ -264,6 +269,15 @@ export class Replica<
    */
   get ready(): boolean {
     return this.#runner.isReady;
+  }
+
+  /**
+   * The version of the main state machine that is in force, as far as this replica has applied the
+   * log; 0 until it knows one. Send a command that only newer code knows when this has risen. See
+   * {@link StateMachine.version}.
+   */
+  get version(): number {
+    return this.#runner.versionOf('');
   }
 
   /** For a liveness probe: true until the replica has stopped. A restart helps only then. */

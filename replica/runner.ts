@@ -22,12 +22,14 @@ import type { Timeout } from '../raft/timeout.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM, type StateMachine } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
+import { VersionRecord } from './commands/version-record.ts';
+import { validateCode } from './commands/version-table.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { LOCKS } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
 import { ReplicatedMap } from './map/replicated-map.ts';
-import { removeDeadReplicas, removeSilentNonvoters } from './membership/dead-replicas.ts';
+import { removeUnreachable } from './membership/dead-replicas.ts';
 import { Joining } from './membership/joining.ts';
 import { endFormerSessions, LeaderDuties } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
@@ -59,6 +61,7 @@ export class ReplicaRunner {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #fsm: ReplicatedFSM;
+  readonly #record: VersionRecord;
   readonly #session: SessionRunner;
   readonly #peerRequests: PeerRequests;
   readonly #joining: Joining;
@@ -81,6 +84,8 @@ export class ReplicaRunner {
     this.stopped = this.#end.promise;
     const process = randomName(random);
     const closing = this.#closing.signal;
+    const fail = (error: unknown): void => void this.#stop(asError(error));
+    this.#record = new VersionRecord(parts.stable);
     this.locks = new LockRunner({
       server: id,
       clock,
@@ -90,7 +95,6 @@ export class ReplicaRunner {
       apply: (command, timeout) => this.apply(LOCKS, command, timeout),
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
-    const session = new ClientSession(id, Object.keys(machines), random, limits);
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
     this.#peerRequests = new PeerRequests({
       layer,
@@ -104,12 +108,6 @@ export class ReplicaRunner {
       invited: (address) => this.#joining.invite(address),
       removed: () => void this.#stop(removed(id)),
     });
-    this.#session = new SessionRunner({
-      clock,
-      session,
-      maxCommandSize: config.maxCommandSize,
-      propose: (entries) => this.#peerRequests.propose(entries),
-    });
     this.#fsm = new ReplicatedFSM({
       server: id,
       machines,
@@ -117,16 +115,25 @@ export class ReplicaRunner {
       isHeld: (token) => this.locks.table.isHeld(token),
       expired: () => this.events.changed(),
       tellClient: (input) => this.#session.tell(input),
-      applied: (name, command) => this.events.applied(name, command),
+      applied: (name, command, version) => this.events.applied(name, command, version),
       configured: (configuration) => this.#configured(configuration),
       restored: (servers) => {
         this.events.restored();
         this.locks.tell({ kind: 'restored' });
         endFormerSessions(this.#raft, servers);
       },
+      versionsChanged: (inForce) => this.#record.save(inForce).catch(fail),
+      outdated: fail,
+    });
+    this.#session = new SessionRunner({
+      clock,
+      session: new ClientSession(id, this.#fsm, random, limits),
+      maxCommandSize: config.maxCommandSize,
+      propose: (entries) => this.#peerRequests.propose(entries),
     });
     this.#joining = new Joining({
       ...parts,
+      code: this.#fsm.code,
       process,
       hasData,
       clock,
@@ -162,8 +169,7 @@ export class ReplicaRunner {
       await node.#started.promise;
       return node;
     } catch (error) {
-      await node.stopped;
-      throw error;
+      throw (await node.stopped) ?? error;
     }
   }
 
@@ -205,6 +211,11 @@ export class ReplicaRunner {
 
   get waitsFor(): string | null {
     return this.#joining.waitsFor;
+  }
+
+  /** See `Replica.version`. */
+  versionOf(machine: string): number {
+    return this.#fsm.versionOf(machine);
   }
 
   /** Applies a command once, with the state machine of this name; if `token`'s lock is held. */
@@ -302,38 +313,24 @@ export class ReplicaRunner {
 
   async #start(founders: ReadonlyMap<ServerID, ServerAddress> | null): Promise<void> {
     try {
+      const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
+      if (tooOld !== null) throw tooOld;
       const watch = (transport: Transport): void => this.events.watch(transport);
       const raft = await openRaft(this.#parts, this.#fsm, founders, watch);
       this.#raft = raft;
-      this.#peerRequests.use(
-        new LeaderDuties(raft, (address) => this.#peerRequests.identify(address)),
-        raft,
-      );
+      const identify = (address: ServerAddress) => this.#peerRequests.identify(address);
+      this.#peerRequests.use(new LeaderDuties(raft, identify, () => this.#fsm.inForce), raft);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });
       void raft.stopped.then((error) => this.#stop(error));
-      this.#removeDead(raft);
+      removeUnreachable(raft, this.#parts, this.#clock, (at) => this.#peerRequests.statsOf(at));
       writeTicks(raft, this.#fsm, this.#clock, this.#closing.signal);
       this.#started.resolve();
     } catch (error) {
       this.#started.reject(error);
       throw error;
     }
-  }
-
-  /** Removes silent replicas without a vote, and others that are dead, if gossip tells so. */
-  #removeDead(raft: Raft): void {
-    const { discovery, peers } = this.#parts;
-    removeSilentNonvoters(raft, this.#clock, (id) => peers.has(id));
-    if (discovery === null) return;
-    removeDeadReplicas({
-      raft,
-      discovery,
-      logger: this.#logger,
-      clock: this.#clock,
-      statsOf: (address) => this.#peerRequests.statsOf(address),
-    });
   }
 
   #observe({ data }: Observation): undefined {

@@ -146,7 +146,7 @@ export function readItems(
   codec: Codec,
 ): AsyncIterableIterator<unknown> {
   const frames = new FrameReader(reader, codec);
-  const items = frames.list({ isLast: true });
+  const items = frames.list(() => frames.expectEnd());
   items.return = async () => {
     await frames.close();
     return DONE;
@@ -175,21 +175,30 @@ export class FrameReader {
 
   /**
    * The items of the next list; the one before must have been read to its end. Iterating throws
-   * `ERR_MALFORMED_SNAPSHOT`, also if bytes follow the last list.
+   * `ERR_MALFORMED_SNAPSHOT` for bytes that are no list.
+   *
+   * @param atEnd is awaited after the last item
    */
-  list({ isLast }: { readonly isLast: boolean }): AsyncIterableIterator<unknown> {
-    const items = this.#items(isLast);
+  list(atEnd?: () => Promise<void>): AsyncIterableIterator<unknown> {
+    const items = this.#items();
     const next = async (): Promise<IteratorResult<unknown>> => {
       for (;;) {
         // A caller may ask for the next item before it has got this one.
         while (this.#loading !== null) await this.#loading;
         const step = items.next();
-        if (step.done === true || !(step.value instanceof Missing)) return step;
+        if (step.done === true) await atEnd?.();
+        if (!(step.value instanceof Missing)) return step;
         this.#loading = this.#load(step.value.sizeBytes);
       }
     };
     const iterator = { next, [Symbol.asyncIterator]: () => iterator };
     return iterator;
+  }
+
+  /** Rejects with `ERR_MALFORMED_SNAPSHOT` if bytes follow the list that was read last. */
+  async expectEnd(): Promise<void> {
+    if (this.#lacks(1)) await this.#load(1);
+    if (!this.#lacks(1)) throw malformed('bytes follow its end');
   }
 
   /** Releases the stream. */
@@ -198,7 +207,7 @@ export class FrameReader {
   }
 
   /** Yields items, and a {@link Missing} when it cannot go on without more bytes. */
-  *#items(isLast: boolean): Generator<unknown, undefined> {
+  *#items(): Generator<unknown, undefined> {
     if (this.#lacks(1)) yield new Missing(1);
     const format = this.#bytes[this.#at];
     if (format !== FORMAT) throw malformed(`expected format ${FORMAT}, got ${format ?? 'no byte'}`);
@@ -206,15 +215,12 @@ export class FrameReader {
     for (let count = 0; ; count += 1) {
       if (this.#lacks(HEADER_BYTES)) yield new Missing(HEADER_BYTES);
       const length = this.#takeLength(count);
-      if (length === 0) break;
+      if (length === 0) return;
       if (this.#lacks(length)) yield new Missing(length);
       if (this.#lacks(length)) throw malformed(`item ${count} ends early`);
       this.#at += length;
       yield decodeItem(this.#codec, this.#bytes.subarray(this.#at - length, this.#at), count);
     }
-    if (!isLast) return;
-    if (this.#lacks(1)) yield new Missing(1);
-    if (!this.#lacks(1)) throw malformed('bytes follow its end');
   }
 
   #takeLength(count: number): number {

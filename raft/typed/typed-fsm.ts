@@ -66,10 +66,21 @@ export interface TypedStateMachine<Command, Response, Item> {
   parseItem?(value: unknown): Item;
 }
 
-/** Shows invalid bytes in an error message. */
-function excerpt(data: Uint8Array): string {
+/** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` if it cannot be encoded. */
+export function encodeCommand(codec: Codec, command: unknown): Uint8Array {
+  try {
+    return codec.encode(command);
+  } catch (thrown) {
+    throw wrapError('ERR_INVALID_ARGUMENT', 'command must be a value that can be encoded', thrown);
+  }
+}
+
+/** The error for a committed entry that is no command; it shows the first bytes. */
+export function malformedCommand(index: number, data: Uint8Array, thrown: unknown): RaftError {
   const hex = [...data.subarray(0, 16)].map((byte) => byte.toString(16).padStart(2, '0'));
-  return `${data.length} bytes (${hex.join(' ')}${data.length > 16 ? ' ...' : ''})`;
+  const excerpt = `${data.length} bytes (${hex.join(' ')}${data.length > 16 ? ' ...' : ''})`;
+  const failure = `expected a command at index ${index}, got ${excerpt}`;
+  return wrapError('ERR_MALFORMED_COMMAND', failure, thrown);
 }
 
 /** The result of {@link typedFSM}: pass it to `newRaft` and to {@link typed}. */
@@ -104,13 +115,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    * is impossible.
    */
   encode(command: Command): Uint8Array {
-    try {
-      return this.#codec.encode(command);
-    } catch (thrown) {
-      const cause = asError(thrown);
-      const text = `command must be a value that can be encoded: ${cause.message}`;
-      throw new RaftError('ERR_INVALID_ARGUMENT', text, { cause });
-    }
+    return encodeCommand(this.#codec, command);
   }
 
   /** Throws for bytes that are not a command. See `CheckingFSM`. */
@@ -171,8 +176,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
       const value = this.#codec.decode(bytes);
       return machine.parseCommand === undefined ? (value as Command) : machine.parseCommand(value);
     } catch (thrown) {
-      const failure = `expected a command at index ${index}, got ${excerpt(bytes)}`;
-      throw wrapError('ERR_MALFORMED_COMMAND', failure, thrown);
+      throw malformedCommand(index, bytes, thrown);
     }
   }
 }

@@ -59,7 +59,7 @@ export function refuseUsedStream(stream: StreamLayer): void {
  */
 export async function refuseUsedMachine(name: string, machine: StateMachine): Promise<void> {
   if (!used.has(machine)) return;
-  const items = await machine.snapshot();
+  const items = await machine.snapshot(machine.version ?? 1);
   try {
     for await (const _item of items) {
       const advice = 'make a new one, or empty it so that snapshot() has no items';

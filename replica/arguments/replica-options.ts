@@ -6,7 +6,8 @@ import { checkName, checkParts } from '../../raft/arguments.ts';
 import { MAX_SERVERS } from '../../raft/configuration.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { PEM, TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
-import type { StateMachine } from '../commands/replicated-fsm.ts';
+import type { StateMachine } from '../commands/state-machine.ts';
+import { isVersion } from '../commands/version-list.ts';
 import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
 import type { DiscoverOptions } from '../membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from '../options.ts';
@@ -52,6 +53,11 @@ const readMachine: Reader<StateMachine> = (name, value) => {
   checkMethods(name, value, ['apply', 'snapshot', 'restore']);
   const optional = ['parseCommand', 'parseItem'].filter((key) => Object(value)[key] !== undefined);
   checkMethods(name, value, optional);
+  const { version = 1, immutableItems = false } = Object(value);
+  if (!isVersion(version)) throwInvalid(`${name}.version`, 'an integer from 1', version);
+  if (typeof immutableItems !== 'boolean') {
+    throwInvalid(`${name}.immutableItems`, 'true or false', immutableItems);
+  }
   return value as StateMachine;
 };
 

@@ -26,7 +26,7 @@ class Process {
 
   constructor(table = new SessionTable(), seed = 1) {
     this.table = table;
-    this.session = new ClientSession('a', [''], seededRandom(seed));
+    this.session = new ClientSession('a', { code: [], versionOf: () => 1 }, seededRandom(seed));
   }
 
   step(input: SessionInput): void {
@@ -187,7 +187,7 @@ describe('a session', () => {
 
   it('is opened again when a snapshot has swallowed the answer', () => {
     const process = new Process();
-    process.table.open({ kind: 'open', server: 'a', session: 'old', replaces: '', machines: [''] });
+    process.table.open({ kind: 'open', server: 'a', session: 'old', replaces: '', machines: [] });
     process.step({ kind: 'resend' });
     const [refused] = process.take();
     if (refused?.kind !== 'open') throw new Error('expected to open a session');

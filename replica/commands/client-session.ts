@@ -9,6 +9,15 @@ import { randomName } from '../random-name.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
 import type { Nothing, SessionCommand, SessionEntry } from './entry.ts';
 import type { Session } from './session-table.ts';
+import type { VersionList } from './version-list.ts';
+
+/** What a session tells the cluster about the state machines of its process. */
+export interface MachineVersions {
+  /** The versions of the code. */
+  readonly code: VersionList;
+  /** The version in force, as far as this replica has applied the log. */
+  versionOf(machine: string): number;
+}
 
 /** A command of a caller. */
 export interface Command {
@@ -95,7 +104,7 @@ const UNKNOWN: CommandOutcome = { kind: 'unknown' };
  */
 export class ClientSession {
   readonly #server: ServerID;
-  readonly #machines: readonly string[];
+  readonly #machines: MachineVersions;
   readonly #random: Random;
   readonly #limits: ReplicaLimits;
   #id: string;
@@ -116,13 +125,10 @@ export class ClientSession {
   #isBackingOff = false;
   #out: SessionEffect[] = [];
 
-  /**
-   * @param machines the names of the state machines that this process has
-   * @param random names the session
-   */
+  /** @param random names the session */
   constructor(
     server: ServerID,
-    machines: readonly string[],
+    machines: MachineVersions,
     random: Random,
     limits = REPLICA_LIMITS,
   ) {
@@ -221,7 +227,7 @@ export class ClientSession {
         server: this.#server,
         session: this.#id,
         replaces: this.#current,
-        machines: this.#machines,
+        machines: this.#machines.code,
       });
     }
     while (this.#state === 'open' && this.#hasRoom()) {
@@ -259,7 +265,8 @@ export class ClientSession {
     const own = { server: this.#server, session: this.#id, number };
     if (isGivenUp || refusal !== null) return { kind: 'nothing', ...own };
     const { machine, data, token = null } = command;
-    return { kind: 'command', ...own, machine, data, token };
+    const version = this.#machines.versionOf(machine);
+    return { kind: 'command', ...own, machine, version, data, token };
   }
 
   #backOff(): void {

@@ -5,6 +5,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { Tick } from '../time/cluster-clock.ts';
+import { isVersionList, type VersionList } from './version-list.ts';
 
 /**
  * A process that sends commands announces itself. Its session takes the place of the one that the
@@ -17,8 +18,8 @@ export interface OpenSession {
   readonly session: string;
   /** The session that the server has now; '' for none. Otherwise, the entry changes nothing. */
   readonly replaces: string;
-  /** The state machines that the process has. */
-  readonly machines: readonly string[];
+  /** The state machines that the process has, with the versions of its code. */
+  readonly machines: VersionList;
 }
 
 /** A command with its number in the session; numbers start at 1 and have no gaps. */
@@ -29,6 +30,8 @@ export interface SessionCommand {
   readonly number: number;
   /** The name of the state machine. */
   readonly machine: string;
+  /** The version in force that the sender knew; 0 for none. The leader checks under this one. */
+  readonly version: number;
   readonly data: Uint8Array;
   /** The token of a lock that must be held for the command to be applied; `null` for none. */
   readonly token: number | null;
@@ -74,7 +77,7 @@ function fieldsOf(entry: Entry): unknown[] {
   if (entry.kind === 'open') return [OPEN, server, session, entry.replaces, entry.machines];
   const { number } = entry;
   if (entry.kind === 'nothing') return [NOTHING, server, session, number];
-  return [COMMAND, server, session, number, entry.machine, entry.data, entry.token];
+  return [COMMAND, server, session, number, entry.machine, entry.data, entry.token, entry.version];
 }
 
 /** The bytes of an entry. */
@@ -104,18 +107,19 @@ function tickOf([, tick, elapsedMs]: readonly unknown[]): TickEntry | null {
 
 function entryOf(fields: unknown): Entry | null {
   if (!Array.isArray(fields)) return null;
-  const [kind, server, session, third, fourth, data, token]: unknown[] = fields;
+  const [kind, server, session, third, fourth, data, token, version]: unknown[] = fields;
   if (kind === TICK) return tickOf(fields);
   if (!isText(server) || !isText(session)) return null;
   if (kind === OPEN) {
-    if (!isText(third) || !Array.isArray(fourth) || !fourth.every(isText)) return null;
+    if (!isText(third) || !isVersionList(fourth)) return null;
     return { kind: 'open', server, session, replaces: third, machines: fourth };
   }
   if (typeof third !== 'number') return null;
   if (kind === NOTHING) return { kind: 'nothing', server, session, number: third };
   if (kind !== COMMAND || !isText(fourth) || !(data instanceof Uint8Array)) return null;
   if (token !== null && typeof token !== 'number') return null;
-  return { kind: 'command', server, session, number: third, machine: fourth, data, token };
+  if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 0) return null;
+  return { kind: 'command', server, session, number: third, machine: fourth, version, data, token };
 }
 
 /**

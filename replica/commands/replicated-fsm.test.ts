@@ -1,9 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { type Log, LogType } from '../../raft/ports/log.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { persisted } from '../../testing/fake/fake-snapshot.ts';
 import type { SessionInput } from './client-session.ts';
 import { type Entry, encodeEntry } from './entry.ts';
 import { ReplicatedFSM, type StateMachine } from './replicated-fsm.ts';
@@ -21,6 +23,8 @@ function newFSM(machine: StateMachine) {
     expired: () => {},
     configured: () => {},
     restored: () => {},
+    versionsChanged: () => {},
+    outdated: () => {},
   });
   return { fsm, told, logger };
 }
@@ -29,17 +33,10 @@ const logOf = (data: Uint8Array, index = 1): Log => {
   const { LogCommand: type } = LogType;
   return { index, term: 1, type, data, extensions: null, appendedAt: ZERO_TIME };
 };
-const own = { server: 'a', session: 'one', token: null };
+const own = { server: 'a', session: 'one', token: null, version: 1 };
 
 async function snapshotOf(fsm: ReplicatedFSM): Promise<Uint8Array> {
-  const bytes: number[] = [];
-  const write = async (chunk: Uint8Array) => {
-    for (const byte of chunk) bytes.push(byte);
-    return chunk.length;
-  };
-  const snapshot = await fsm.snapshot();
-  await snapshot.persist({ id: () => 'one', write, close: async () => {}, cancel: async () => {} });
-  return Uint8Array.from(bytes);
+  return persisted(await fsm.snapshot());
 }
 
 async function* chunkOf(bytes: Uint8Array) {
@@ -61,14 +58,14 @@ describe('an entry that is no command of a replica', () => {
     ['that is damaged', (bytes: Uint8Array) => bytes.fill(0, 2), 'ERR_MALFORMED_COMMAND'],
   ])('or one %s, stops the replica', (_name, damage, code) => {
     const { fsm } = newFSM(new Register());
-    const entry: Entry = { kind: 'open', ...own, replaces: '', machines: [''] };
+    const entry: Entry = { kind: 'open', ...own, replaces: '', machines: [['', 1]] };
     const log = logOf(damage(encodeEntry(entry)));
     expect(() => fsm.apply(log)).toThrow(expect.objectContaining({ code }));
   });
 
   it('because its state machine is missing here stops the replica', () => {
     const { fsm } = newFSM(new Register());
-    fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: ['x'] })));
+    fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [['x', 1]] })));
     const data = fsm.encode('', 'command');
     const entry: Entry = { kind: 'command', ...own, number: 1, machine: 'x', data };
     const missing = expect.objectContaining({ code: 'ERR_UNKNOWN_MACHINE' });
@@ -80,7 +77,7 @@ describe('the commands of a session', () => {
   function opened() {
     const machine = new Register();
     const { fsm } = newFSM(machine);
-    fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [''] })));
+    fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [['', 1]] })));
     return { fsm, machine };
   }
 
@@ -113,7 +110,7 @@ it('an answer can be anything, as it is in no snapshot and leaves no process', a
     snapshot: () => [],
     async restore() {},
   });
-  fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [''] })));
+  fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [['', 1]] })));
   for (const place of answers.keys()) {
     const data = fsm.encode('', place);
     const entry: Entry = { kind: 'command', ...own, number: place + 1, machine: '', data };
@@ -122,6 +119,58 @@ it('an answer can be anything, as it is in no snapshot and leaves no process', a
   const outcomes = told.flatMap((input) => (input.kind === 'accepted' ? [input.outcome] : []));
   expect(outcomes).toEqual(answers.map((response) => ({ kind: 'applied', response })));
   expect((await snapshotOf(fsm)).length).toBeLessThan(200);
+});
+
+/** Opens the session of this server, and applies its first command. */
+function afterOneCommand(machine: StateMachine) {
+  const made = newFSM(machine);
+  const { fsm } = made;
+  fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [['', 1]] })));
+  const data = fsm.encode('', 'command');
+  fsm.apply(logOf(encodeEntry({ kind: 'command', ...own, number: 1, machine: '', data }), 2));
+  return made;
+}
+
+it('a snapshot does not show what a later command changes in place', async () => {
+  const item = { count: 0 };
+  const restored: unknown[] = [];
+  const { fsm } = afterOneCommand({
+    apply: () => {
+      item.count += 1;
+    },
+    snapshot: () => [item],
+    async restore(items) {
+      for await (const read of items) restored.push(read);
+    },
+  });
+  const snapshot = await fsm.snapshot();
+  item.count += 1;
+  await fsm.restore(chunkOf(await persisted(snapshot)));
+  expect(restored).toEqual([{ count: 1 }]);
+});
+
+it('a machine is emptied by a snapshot from before its first command, and only then', async () => {
+  const empty = await snapshotOf(newFSM(new Register()).fsm);
+  const [used, unused] = [new Register(), new Register()];
+  const restore = vi.spyOn(unused, 'restore');
+  await afterOneCommand(used).fsm.restore(chunkOf(empty));
+  await newFSM(unused).fsm.restore(chunkOf(empty));
+  expect(used.commands).toEqual([]);
+  expect(restore).not.toHaveBeenCalled();
+});
+
+it('a caller gets a copy of the response, and the machine a copy of the entry', () => {
+  const state = { count: 1 };
+  const { told } = afterOneCommand({
+    apply: (_command, log) => log.data?.fill(0) && state,
+    snapshot: () => [],
+    restore() {},
+  });
+  state.count = 2;
+  expect(told.at(-1)).toMatchObject({
+    entry: { data: msgpackCodec.encode('command') },
+    outcome: { response: { count: 1 } },
+  });
 });
 
 const returnError: () => void = () => new Error('not mine');
@@ -138,7 +187,7 @@ it.each<[string, StateMachine['restore'], RegExp]>([
     /snapshot/,
   ],
 ])('a restore fails if a state machine %s', async (_name, restore, reason) => {
-  const { fsm } = newFSM({ apply: () => {}, snapshot: () => [1, 2, 3], restore });
+  const fsm = afterOneCommand({ apply: () => {}, snapshot: () => [1, 2, 3], restore }).fsm;
   const withoutItsEnd = (await snapshotOf(fsm)).subarray(0, -5);
   await expect(fsm.restore(chunkOf(withoutItsEnd))).rejects.toThrow(reason);
 });

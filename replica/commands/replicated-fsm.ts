@@ -1,27 +1,23 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import type { Configuration, ServerID } from '../../raft/configuration.ts';
+import { type Configuration, type ServerID, votersOf } from '../../raft/configuration.ts';
 import { wrapError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
-import { framesOf } from '../../raft/typed/item-frames.ts';
-import { restoreItems, type SnapshotItems } from '../../raft/typed/snapshot-items.ts';
-import { TypedFSM, type TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
+import { copyLog, copyValue } from '../../raft/typed/copy-value.ts';
+import { encodeCommand, malformedCommand } from '../../raft/typed/typed-fsm.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import {
-  type ClockItem,
-  ClusterClock,
-  isTimed,
-  type Tick,
-  type TimedMachine,
-} from '../time/cluster-clock.ts';
-import type { CommandOutcome, SessionInput } from './client-session.ts';
+import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
+import type { CommandOutcome, MachineVersions, SessionInput } from './client-session.ts';
 import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
-import { type Session, SessionTable } from './session-table.ts';
+import { SessionTable } from './session-table.ts';
+import { captureSnapshot, restoreMachine, SnapshotReader } from './snapshot-format.ts';
+import { commandOf, type StateMachine, versionsOf } from './state-machine.ts';
+import { type VersionList, versionIn } from './version-list.ts';
+import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
 
-/** Any state machine; what its commands are is known only to itself and its callers. */
-export type StateMachine = TypedStateMachine<unknown, unknown, unknown>;
+export type { StateMachine };
 
 /** What a {@link ReplicatedFSM} needs. */
 export interface ReplicatedFSMOptions {
@@ -32,7 +28,7 @@ export interface ReplicatedFSMOptions {
   /** True while the lock with this token is held. */
   readonly isHeld: (token: number) => boolean;
   /** A state machine has applied a command. The next one waits for the promise, if there is one. */
-  readonly applied: (machine: string, command: Log) => Promise<void> | undefined;
+  readonly applied: (machine: string, command: Log, version: number) => Promise<void> | undefined;
   /** A tick has removed data that users can read. */
   readonly expired: () => void;
   /** Learns what happens to the session of this server. */
@@ -41,41 +37,32 @@ export interface ReplicatedFSMOptions {
   readonly configured: (configuration: Configuration) => void;
   /** Learns which servers have a session in a state that was restored. */
   readonly restored: (servers: readonly ServerID[]) => void;
+  /** The versions in force have changed; the list has the machines that have had a command. */
+  readonly versionsChanged: (inForce: VersionList) => void;
+  /** The code of this process is too old for the state: the replica must stop. */
+  readonly outdated: (error: RaftError) => void;
 }
-
-/** The first item of a snapshot. */
-interface SnapshotHeader {
-  readonly sessions: readonly [ServerID, Session][];
-  readonly time: ClockItem;
-  /** The state machines whose items follow, in this order. */
-  readonly machines: readonly string[];
-}
-
-/** An item of a state machine, with the place of its name in the header. */
-type SnapshotItem = readonly [place: number, item: unknown];
-
-const format = framesOf(msgpackCodec);
 
 /**
  * Applies each command of a session once, and keeps several state machines beside each other. It is
  * the state machine that a replica gives to Raft.
  */
-export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
+export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVersions {
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
+  readonly code: VersionList;
   readonly #timed: readonly TimedMachine[];
   readonly #options: ReplicatedFSMOptions;
-  readonly #machines: ReadonlyMap<string, TypedFSM<unknown, unknown>>;
+  readonly #machines: ReadonlyMap<string, StateMachine>;
   readonly #sessions = new SessionTable();
+  readonly #versions = new VersionTable(this.#sessions);
+  /** The machines that have got a command or items in this process. */
+  readonly #withState = new Set<string>();
 
   constructor(options: ReplicatedFSMOptions) {
     this.#options = options;
-    this.#machines = new Map(
-      Object.entries(options.machines).map(([name, machine]) => [
-        name,
-        new TypedFSM(machine, msgpackCodec),
-      ]),
-    );
+    this.code = versionsOf(options.machines);
+    this.#machines = new Map(Object.entries(options.machines));
     this.#timed = Object.values<object>(options.machines).filter(isTimed);
     for (const machine of this.#timed) machine.useTime(this.time);
   }
@@ -85,25 +72,44 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     return this.#timed.some((machine) => machine.hasDeadlines);
   }
 
+  /** The machines that have had a command, with their versions in force. */
+  get inForce(): VersionList {
+    return this.#versions.used;
+  }
+
+  versionOf(machine: string): number {
+    return this.#versions.of(machine);
+  }
+
   /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` for one that its machine cannot take. */
   encode(name: string, command: unknown): Uint8Array {
     const machine = this.#machineOf(name);
-    const data = machine.encode(command);
+    const data = encodeCommand(msgpackCodec, command);
+    const own = versionIn(this.code, name);
+    // The version in force may still rise to that of this code: until then the leader decides.
+    if (machine.parseCommand === undefined || (own > 1 && this.versionOf(name) < own)) return data;
     try {
-      if (this.#given(name).parseCommand !== undefined) machine.checkCommand(data);
+      commandOf(machine, data, own);
     } catch (thrown) {
       throw wrapError('ERR_INVALID_ARGUMENT', 'the state machine refuses the command', thrown);
     }
     return data;
   }
 
+  /** Checks under the version that the sender knew: this leader may still be replaying its log. */
   checkCommand(data: Uint8Array | null): void {
     if (!isMarked(data)) {
       const text = 'expected a command of replica.apply(), got one of raft.apply()';
       throw new RaftError('ERR_INVALID_ARGUMENT', text);
     }
     const entry = decodeEntry(data);
-    if (entry.kind === 'command') this.#machineOf(entry.machine).checkCommand(entry.data);
+    if (entry.kind !== 'command') return;
+    const machine = this.#machineOf(entry.machine);
+    const version = entry.version === 0 ? versionIn(this.code, entry.machine) : entry.version;
+    if (version > versionIn(this.code, entry.machine)) {
+      throw new RaftError('ERR_MACHINE_VERSION', `the leader does not have version ${version} yet`);
+    }
+    commandOf(machine, entry.data, version);
   }
 
   apply(log: Log): MaybePromise<void> {
@@ -116,6 +122,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     const isOwn = entry.server === this.#options.server;
     if (entry.kind === 'open') {
       this.#sessions.open(entry);
+      this.#raiseVersions();
       if (isOwn) this.#tellSession(entry.session);
     } else if (!this.#sessions.accept(entry)) {
       if (isOwn) this.#tellSession(null);
@@ -126,41 +133,37 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
 
   storeConfiguration(_index: number, configuration: Configuration): void {
     this.#sessions.retainMembers(configuration);
+    this.#versions.setVoters(votersOf(configuration).map(({ id }) => id));
+    this.#raiseVersions();
     this.#tellSession(null);
     this.#options.configured(configuration);
   }
 
-  async snapshot(): Promise<FSMSnapshot> {
-    const names = [...this.#machines.keys()];
-    const [sessions, time] = [this.#sessions.entries(), this.time.snapshot()];
-    const header: SnapshotHeader = { sessions, time, machines: names };
-    const parts: SnapshotItems<unknown>[] = [];
-    const release = (): void => {
-      for (const part of parts.splice(0)) part.release?.();
-    };
-    try {
-      for (const name of names) parts.push(await this.#given(name).snapshot());
-    } catch (error) {
-      release();
-      throw error;
-    }
-    return { persist: (sink) => format.write(sink, itemsOf(header, [...parts])), release };
+  /** Leaves out the machines that have had no command, so code without them can restore it. */
+  snapshot(): Promise<FSMSnapshot> {
+    const { voters, used: machines } = this.#versions;
+    const time = this.time.snapshot();
+    const header = { sessions: this.#sessions.entries(), voters, time, machines };
+    return captureSnapshot(header, (name) => this.#machineOf(name));
   }
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    const items = new ItemReader(format.read(reader));
-    const { sessions, time, machines } = await items.header();
-    const unknown = machines.find((name) => !this.#machines.has(name));
-    if (unknown !== undefined) throw missingMachine(unknown);
-    const others = [...this.#machines.keys()].filter((name) => !machines.includes(name));
-    for (const [place, name] of [...machines, ...others].entries()) {
-      const machine = this.#given(name);
-      const parse = (item: unknown) => (machine.parseItem ? machine.parseItem(item) : item);
-      await restoreItems(items.of(place), parse, (parsed) => machine.restore(parsed));
-      await items.skip(place);
+    const snapshot = new SnapshotReader(reader);
+    const { sessions, voters, time, machines } = await snapshot.header();
+    this.#follow(machines);
+    for (const [name, version] of machines) {
+      this.#withState.add(name);
+      await snapshot.restore(this.#machineOf(name), version);
+    }
+    await snapshot.expectEnd();
+    // After a failed restore the node returns to an older snapshot, which may lack a machine.
+    for (const name of this.#withState) {
+      if (versionIn(machines, name) > 0) continue;
+      await restoreMachine(this.#machineOf(name), noItems(), versionIn(this.code, name));
     }
     this.time.restore(time);
     this.#sessions.replace(sessions);
+    this.#versions.replace(voters, machines);
     this.#tellSession(null);
     // An entry that was to open a session may be among those that the snapshot replaces.
     this.#options.tellClient({ kind: 'resend' });
@@ -170,33 +173,74 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
   #tick(tick: Tick, log: Log): void {
     const fromMs = this.time.timeMs;
     if (!this.time.apply(tick)) return;
-    for (const machine of this.#timed) if (machine.expire(fromMs, log)) this.#options.expired();
+    for (const [name, machine] of this.#machines) {
+      // A machine without a command is in no snapshot, so a tick must not change it.
+      if (!isTimed(machine) || !this.#versions.isUsed(name)) continue;
+      if (machine.expire(fromMs, log)) this.#options.expired();
+    }
+  }
+
+  #raiseVersions(): void {
+    const raised = this.#versions.raise();
+    if (raised.length === 0) return;
+    this.#follow(this.inForce);
+    for (const [machine, version] of raised) {
+      this.#options.logger.info(
+        { machine, version },
+        'a new version of a state machine is in force',
+      );
+    }
+  }
+
+  /** Reports new versions in force. Throws if this code is too old to apply anything under them. */
+  #follow(inForce: VersionList): void {
+    this.#options.versionsChanged(inForce);
+    const error = validateCode(this.#options.server, this.code, inForce);
+    if (error === null) return;
+    this.#options.outdated(error);
+    throw error;
   }
 
   /** Why a command that has its turn is not applied; `null` if it is. */
   #validate({ machine, token }: SessionCommand): RaftError | null {
-    const behind = this.#sessions.serverWithout(machine);
-    if (behind !== null) {
-      const text = `${behind} does not have the state machine ${JSON.stringify(machine)} yet`;
+    if (this.versionOf(machine) === 0) {
+      const behind = this.#versions.oldest(machine)?.server;
+      const text = `${behind} does not have ${nameOfMachine(machine)} yet`;
       return new RaftError('ERR_UNKNOWN_MACHINE', `${text}: update or remove it`);
     }
     if (token === null || this.#options.isHeld(token)) return null;
     return new RaftError('ERR_LOCK_LOST', `the lock with the token ${token} is no longer held`);
   }
 
-  #applyCommand(entry: SessionCommand, log: Log): MaybePromise<void> {
+  #applyCommand(entry: SessionCommand, entryLog: Log): MaybePromise<void> {
     const { machine: name, data } = entry;
-    const error = this.#validate(entry);
-    if (error !== null) return this.#accepted(entry, { kind: 'not-applied', error });
-    const command = { ...log, data };
-    const applied = (response: unknown): MaybePromise<void> => {
+    const refusal = this.#validate(entry);
+    if (refusal !== null) return this.#accepted(entry, { kind: 'not-applied', error: refusal });
+    if (!this.#versions.isUsed(name)) {
+      this.#versions.use(name);
+      this.#follow(this.inForce);
+    }
+    const [machine, version] = [this.#machineOf(name), this.versionOf(name)];
+    let command: unknown;
+    try {
+      command = commandOf(machine, data, version);
+    } catch (thrown) {
+      // The leader accepted it under the same version, so the two have different code.
+      if (version === entry.version) throw malformedCommand(entryLog.index, data, thrown);
+      const failure = `version ${version} came into force, and refuses the command`;
+      const error = wrapError('ERR_INVALID_COMMAND', failure, thrown);
+      return this.#accepted(entry, { kind: 'not-applied', error });
+    }
+    const log = { ...entryLog, data };
+    const applied = (result: unknown): MaybePromise<void> => {
+      const response = entry.server === this.#options.server ? copyValue(result) : undefined;
       const tell = (): void => this.#accepted(entry, { kind: 'applied', response });
-      const stored = this.#options.applied(name, command);
+      const stored = this.#options.applied(name, log, version);
       return stored === undefined ? tell() : stored.then(tell);
     };
-    const response = this.#machineOf(name).apply(command);
-    if (isPromiseLike(response)) return Promise.resolve(response).then(applied);
-    return applied(response);
+    this.#withState.add(name);
+    const result = machine.apply(command, copyLog(log), version);
+    return isPromiseLike(result) ? Promise.resolve(result).then(applied) : applied(result);
   }
 
   #accepted(entry: SessionCommand | Nothing, outcome: CommandOutcome): void {
@@ -209,77 +253,12 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore {
     this.#options.tellClient({ kind: 'session', session: session && { ...session }, opened });
   }
 
-  #machineOf(name: string): TypedFSM<unknown, unknown> {
+  #machineOf(name: string): StateMachine {
     const machine = this.#machines.get(name);
-    if (machine === undefined) throw missingMachine(name);
-    return machine;
-  }
-
-  #given(name: string): StateMachine {
-    const machine = this.#options.machines[name];
-    if (machine === undefined) throw missingMachine(name);
-    return machine;
+    if (machine !== undefined) return machine;
+    const text = `${this.#options.server} does not have ${nameOfMachine(name)} yet`;
+    throw new RaftError('ERR_UNKNOWN_MACHINE', `${text}: update or remove it`);
   }
 }
 
-function missingMachine(name: string): RaftError {
-  const text = `expected the state machine ${JSON.stringify(name)}, which other replicas have`;
-  return new RaftError('ERR_UNKNOWN_MACHINE', `${text}: start this one with the same machines`);
-}
-
-async function* itemsOf(
-  header: SnapshotHeader,
-  parts: readonly SnapshotItems<unknown>[],
-): AsyncGenerator<SnapshotHeader | SnapshotItem, void> {
-  yield header;
-  for (const [place, part] of parts.entries()) {
-    for await (const item of part) yield [place, item];
-  }
-}
-
-/** Gives the items of a snapshot to the state machines that wrote them, one after the other. */
-class ItemReader {
-  readonly #items: AsyncIterator<unknown>;
-  #next: SnapshotItem | null = null;
-
-  constructor(items: AsyncIterable<unknown>) {
-    this.#items = items[Symbol.asyncIterator]();
-  }
-
-  async header(): Promise<SnapshotHeader> {
-    const { value } = await this.#items.next();
-    const { sessions, time, machines }: Partial<SnapshotHeader> = Object(value);
-    if (!Array.isArray(sessions) || !Array.isArray(machines) || !time) throw malformedSnapshot();
-    await this.#advance();
-    return { sessions, time, machines };
-  }
-
-  /** The items of the state machine at `place`. */
-  async *of(place: number): AsyncGenerator<unknown, undefined> {
-    while (this.#next?.[0] === place) {
-      yield this.#next[1];
-      await this.#advance();
-    }
-  }
-
-  /** Passes over what a state machine did not read. */
-  async skip(place: number): Promise<void> {
-    while (this.#next?.[0] === place) await this.#advance();
-  }
-
-  async #advance(): Promise<void> {
-    const next = await this.#items.next();
-    if (next.done === true) this.#next = null;
-    else if (isItem(next.value)) this.#next = next.value;
-    else throw malformedSnapshot();
-  }
-}
-
-function isItem(value: unknown): value is SnapshotItem {
-  return Array.isArray(value) && value.length === 2 && typeof value[0] === 'number';
-}
-
-function malformedSnapshot(): RaftError {
-  const text = 'expected a snapshot of a replica, got one of another state machine';
-  return new RaftError('ERR_MALFORMED_SNAPSHOT', text);
-}
+async function* noItems(): AsyncGenerator<never> {}

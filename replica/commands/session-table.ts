@@ -1,5 +1,6 @@
 import { type Configuration, type ServerID, serverOf } from '../../raft/configuration.ts';
 import type { Nothing, OpenSession, SessionCommand } from './entry.ts';
+import type { VersionList } from './version-list.ts';
 
 /** The session of one server, as every replica knows it. */
 export interface Session {
@@ -7,8 +8,8 @@ export interface Session {
   readonly id: string;
   /** The number of the next command. */
   readonly next: number;
-  /** The state machines that the process has. */
-  readonly machines: readonly string[];
+  /** The state machines that the process has, with the versions of its code. */
+  readonly machines: VersionList;
 }
 
 /**
@@ -39,14 +40,6 @@ export class SessionTable {
     if (session?.id !== id || session.next !== number) return false;
     session.next += 1;
     return true;
-  }
-
-  /** A server whose process does not have this state machine; `null` when all have it. */
-  serverWithout(machine: string): ServerID | null {
-    for (const [server, { machines }] of this.#sessions) {
-      if (!machines.includes(machine)) return server;
-    }
-    return null;
   }
 
   /** Ends the sessions of servers that are no members. */

@@ -126,6 +126,23 @@ describe('the events of a replica', () => {
   });
 });
 
+it('each listener gets its own copy of an event', async () => {
+  const replicas = await running(['a']);
+  const a = replicas.get('a');
+  const machine = a.machine ?? new Register();
+  Object.assign(machine, { parseCommand: (value: unknown) => value });
+  a.node?.events.on('apply', ({ command }) => Object.assign(Object(command), { key: 'changed' }));
+  a.node?.events.on('join', (server) => Object.assign(server, { id: 'changed' }));
+  const events = record(a, 'apply', 'join');
+  await replicas.call(a, (node) => node.apply('', { key: 'k' }, 1000));
+  replicas.start([replicas.add('b', [a.address])]);
+  await replicas.allReady();
+  expect(events).toMatchObject([
+    ['apply', { command: { key: 'k' } }],
+    ['join', { id: 'b' }],
+  ]);
+});
+
 describe('the event "updated"', () => {
   it('comes once for commands that are applied together', async () => {
     const replicas = await running(['a']);
@@ -216,7 +233,7 @@ describe('the event "apply"', () => {
     const apply = async (index: number): Promise<void> => {
       const data = msgpackCodec.encode(index);
       const entry = { index, term: 1, type: LogType.LogCommand, data, extensions: null };
-      const stored = events.applied('', { ...entry, appendedAt: systemClock.wallTime() });
+      const stored = events.applied('', { ...entry, appendedAt: systemClock.wallTime() }, 1);
       if (stored === undefined) throw new Error('expected a promise');
       waits.push(new WeakRef(stored));
       await stored;

@@ -3,6 +3,7 @@ import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Server } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
+import { copyValue } from '../../raft/typed/copy-value.ts';
 import type { SnapshotStream } from './snapshot-stream.ts';
 
 /** A command that the state machines of a replica have applied. */
@@ -110,17 +111,25 @@ export class ReplicaEventHub {
   }
 
   /**
-   * Calls the listeners, and returns what they return. An error of a listener is only logged, also
-   * that of a promise.
+   * Calls the listeners, each with its own copy of the event, and returns what they return. An
+   * error of a listener is only logged, also that of a promise.
    */
   emit<T extends keyof ReplicaEvents>(type: T, event: ReplicaEvents[T]): readonly unknown[] {
+    return this.emitEach(type, () => copyValue(event));
+  }
+
+  /** The same, with an event that is made anew for each listener. */
+  emitEach<T extends keyof ReplicaEvents>(
+    type: T,
+    make: () => ReplicaEvents[T],
+  ): readonly unknown[] {
     const listeners: Set<ReplicaListener<T>> = this.#listeners[type];
     const failed = (thrown: unknown): void => {
       this.#logger.error({ event: type, error: asError(thrown) }, 'a listener has thrown');
     };
     return Array.from(listeners, (listener) => {
       try {
-        const result: unknown = listener(event);
+        const result: unknown = listener(make());
         return isPromiseLike(result) ? Promise.resolve(result).catch(failed) : result;
       } catch (thrown) {
         return failed(thrown);

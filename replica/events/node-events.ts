@@ -11,8 +11,7 @@ import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import type { StateMachine } from '../commands/replicated-fsm.ts';
+import { commandOf, type StateMachine } from '../commands/state-machine.ts';
 import { LOCKS } from '../locks/lock-command.ts';
 import { repeat } from '../repeat.ts';
 import {
@@ -121,15 +120,14 @@ export class NodeEvents {
    * When the replica closes, it stops waiting for a listener that may still be storing a command.
    * Listeners get no later command, or they could store it without the one before.
    */
-  applied(name: string, { index, data }: Log): Promise<void> | undefined {
+  applied(name: string, { index, data }: Log, version: number): Promise<void> | undefined {
     if (name === LOCKS) return undefined;
     this.changed();
     const machine = this.#machines[name];
     if (!this.#hub.has('apply') || data === null || machine === undefined) return undefined;
     if (this.#closing.aborted) return undefined;
-    const value = msgpackCodec.decode(data);
-    const command = machine.parseCommand?.(value) ?? value;
-    const stored = this.#store({ index, machine: name, command });
+    const event = () => ({ index, machine: name, command: commandOf(machine, data, version) });
+    const stored = this.#store(index, event);
     // No Promise.race with a promise for the closing: that promise would keep every race, and so
     // every command, in memory until the replica closes.
     return new Promise((resolve) => {
@@ -141,14 +139,14 @@ export class NodeEvents {
     });
   }
 
-  async #store(applied: ReplicaEvents['apply']): Promise<void> {
+  async #store(index: number, event: () => ReplicaEvents['apply']): Promise<void> {
     try {
-      await this.#raft?.untilDurable(applied.index);
+      await this.#raft?.untilDurable(index);
     } catch {
       return; // The node stops, and applies the command again when it is started.
     }
     if (this.#closing.aborted) return;
-    await Promise.all(this.#hub.emit('apply', applied).filter(isPromiseLike));
+    await Promise.all(this.#hub.emitEach('apply', event).filter(isPromiseLike));
   }
 
   /**

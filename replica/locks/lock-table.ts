@@ -49,6 +49,7 @@ type LockItem =
  */
 export class LockTable implements TypedStateMachine<LockCommand, boolean, LockItem>, TimedMachine {
   readonly [TIMED] = true;
+  readonly immutableItems = true;
   readonly jobs = new DoneJobs();
   /** Called after an entry, with each request that it has granted or removed. */
   onChange: (id: string) => void = () => {};

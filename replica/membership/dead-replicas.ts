@@ -14,6 +14,7 @@ import {
 } from '../../raft/configuration.ts';
 import type { Observation } from '../../raft/observation.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { RunnerParts } from '../runner-parts.ts';
 import type { Discovery } from './discovered-founding.ts';
 
 /** Silence after which a member is removed. A restart takes less, and so removes nobody. */
@@ -23,7 +24,7 @@ const DEAD_AFTER_MS = 60_000;
 const KEEPS_VOTES: Promoter = { calculatePromotionsAndDemotions: () => ({}) };
 
 /** What {@link removeDeadReplicas} needs. */
-export interface DeadReplicasOptions {
+interface DeadReplicasOptions {
   readonly raft: Raft;
   readonly discovery: Discovery;
   readonly logger: Logger;
@@ -32,11 +33,22 @@ export interface DeadReplicasOptions {
   readonly statsOf: (address: ServerAddress) => Promise<ServerStats>;
 }
 
+/** Removes silent replicas without a vote, and others that are dead, if gossip tells so. */
+export function removeUnreachable(
+  raft: Raft,
+  { peers, discovery, logger }: Pick<RunnerParts, 'peers' | 'discovery' | 'logger'>,
+  clock: Clock,
+  statsOf: DeadReplicasOptions['statsOf'],
+): void {
+  removeSilentNonvoters(raft, clock, (id) => peers.has(id));
+  if (discovery !== null) removeDeadReplicas({ raft, discovery, logger, clock, statsOf });
+}
+
 /**
  * While this replica leads, removes dead voters, as long as three voters remain. So in a cluster of
  * three, a dead voter stays until its replacement has joined. Ends when the node stops.
  */
-export function removeDeadReplicas(options: DeadReplicasOptions): void {
+function removeDeadReplicas(options: DeadReplicasOptions): void {
   const { raft, discovery, logger, clock, statsOf } = options;
   const knownServers = (): ReadonlyMap<ServerID, AutopilotServer> => {
     const known = new Map<ServerID, AutopilotServer>();
@@ -66,11 +78,7 @@ export function removeDeadReplicas(options: DeadReplicasOptions): void {
  *
  * @param keeps true for a server that is never removed
  */
-export function removeSilentNonvoters(
-  raft: Raft,
-  clock: Clock,
-  keeps: (id: ServerID) => boolean,
-): void {
+function removeSilentNonvoters(raft: Raft, clock: Clock, keeps: (id: ServerID) => boolean): void {
   const removing = new Set<ServerID>();
   const observe = ({ data }: Observation): undefined => {
     if (data.kind !== 'FailedHeartbeatObservation' || removing.has(data.peerID)) return;

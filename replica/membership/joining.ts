@@ -1,10 +1,11 @@
 import type { Logger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { type ServerAddress, type ServerID, votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { StableStore } from '../../raft/ports/stable.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { VersionList } from '../commands/version-list.ts';
 import { repeat } from '../repeat.ts';
 import { DiscoveredFounding, type Discovery } from './discovered-founding.ts';
 import { Founding, type FoundingStep, type IdentityAnswer, type Introduction } from './founding.ts';
@@ -20,6 +21,9 @@ export interface Asker {
   /** The random name of its process. */
   readonly process: string;
 }
+
+/** The leader refuses the code of this replica, and would do so at every attempt. */
+const TOO_OLD = new Set<RaftErrorCode>(['ERR_MACHINE_VERSION', 'ERR_UNKNOWN_MACHINE']);
 
 /** What a {@link Joining} needs. */
 export interface JoiningOptions {
@@ -49,6 +53,8 @@ export interface JoiningOptions {
   readonly identify: (address: ServerAddress) => Promise<Introduction>;
   /** Asks the leader at an address to make this replica a member. */
   readonly apply: (leader: ServerAddress, applicant: Applicant) => Promise<void>;
+  /** The state machines of this replica, with the versions of its code. */
+  readonly code: VersionList;
 }
 
 /** Brings a replica into its cluster: founds it, joins it, or comes back after a lost disk. */
@@ -163,10 +169,11 @@ export class Joining {
       if (next.kind === 'wait') throw this.#waits(next.reason);
       // Only one attempt: if it fails, the next round asks all peers again. They may have lost
       // their data meanwhile, and then no leader will come, and a cluster must be founded.
-      if (next.kind === 'replace') await this.#askLeader(false);
+      const refusal = next.kind === 'replace' ? await this.#askLeader(false) : null;
       this.#founders = emptyProcesses(answers);
-      return next;
+      return refusal ?? next;
     });
+    if (step instanceof RaftError) throw step;
     await this.#take(step, discovered?.peers ?? peers);
   }
 
@@ -192,7 +199,7 @@ export class Joining {
 
   /** Asks the leader once. Returns the error for which this replica must stop, or `null`. */
   async #askLeader(isRunning: boolean): Promise<RaftError | null> {
-    const { id, process, isVoter } = this.#options;
+    const { id, process, isVoter, code } = this.#options;
     const leader = await this.#findLeader();
     try {
       await this.#options.apply(leader, {
@@ -201,12 +208,14 @@ export class Joining {
         isRunning,
         isVoter,
         process,
+        code,
       });
       return null;
     } catch (error) {
       // While this replica was away, another process joined with the same id. If this one went on
       // with its old data, two processes would vote under one id.
       if (isRunning && error instanceof RaftError && error.code === 'ERR_ID_IN_USE') return error;
+      if (error instanceof RaftError && TOO_OLD.has(error.code)) return error;
       throw this.#waits(`the leader has not admitted it: ${asError(error).message}`);
     }
   }

@@ -12,6 +12,8 @@ import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { openedFor } from '../commands/entry.ts';
 import type { Rejection } from '../commands/session-runner.ts';
+import type { VersionList } from '../commands/version-list.ts';
+import { validateCode } from '../commands/version-table.ts';
 import type { Introduction } from './founding.ts';
 
 /** A server that wants to be a member. */
@@ -27,6 +29,8 @@ export interface Applicant {
   readonly isVoter: boolean;
   /** The random name of its process. */
   readonly process: string;
+  /** Its state machines, with the versions of its code. */
+  readonly code: VersionList;
 }
 
 /** Commands that no leader would take, so trying again is of no use. */
@@ -47,11 +51,20 @@ const CHANGE_TIMEOUT_MS = 10_000;
 export class LeaderDuties {
   readonly #raft: Raft;
   readonly #identify: (address: ServerAddress) => Promise<Introduction>;
+  readonly #inForce: () => VersionList;
   /** Servers that are being added; a second request waits for the same. */
   readonly #adding = new Map<ServerID, IndexFuture>();
 
-  /** @param identify asks the replica at an address who it is */
-  constructor(raft: Raft, identify: (address: ServerAddress) => Promise<Introduction>) {
+  /**
+   * @param identify asks the replica at an address who it is
+   * @param inForce the versions of the state machines that have had a command
+   */
+  constructor(
+    raft: Raft,
+    identify: (address: ServerAddress) => Promise<Introduction>,
+    inForce: () => VersionList,
+  ) {
+    this.#inForce = inForce;
     this.#raft = raft;
     this.#identify = identify;
   }
@@ -87,6 +100,9 @@ export class LeaderDuties {
     const known = serverOf(this.#raft.getConfiguration().configuration(), id);
     const hasVote = known?.suffrage === ServerSuffrage.Voter;
     if (isRunning && known?.address === address && hasVote === isVoter) return;
+    // It would get its vote and then stop, and the majority would be one voter short.
+    const tooOld = validateCode(id, applicant.code, this.#inForce());
+    if (tooOld !== null) throw tooOld;
     if (known !== undefined) await this.#expectSilence(known, applicant);
     if (isRunning) await this.#freeAddress(applicant);
     if (isRunning && hasVote && !isVoter) await this.#raft.demoteVoter(id, 0, CHANGE_TIMEOUT_MS);

@@ -61,6 +61,8 @@ const BODY_LIMITS: ValueLimits = { maxDepth: 1, maxParts: 16_384 };
 
 /** The largest request without commands: it has an id and an address of 512 bytes at most. */
 export const MAX_SMALL_REQUEST_BYTES = 4096;
+/** A request to join also lists state machines, as the entry that opens a session does. */
+export const MAX_JOIN_BYTES = MAX_SMALL_REQUEST_BYTES + 64 * 1024;
 /** The largest answer: an introduction lists up to 1,000 peers with their ids and addresses. */
 export const MAX_ANSWER_BYTES = 2 * 1024 * 1024;
 const MAX_ERROR_LENGTH = 1000;

@@ -7,6 +7,7 @@ import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
+import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
@@ -105,8 +106,9 @@ export class PeerRequests {
   /** Asks the leader at an address to admit a server. */
   async admit(leader: ServerAddress, applicant: Applicant): Promise<void> {
     const duties = this.#dutiesAt(leader);
-    if (duties !== null) await duties.admit(applicant);
-    else await this.#askLeader(leader, RequestKind.Join, applicant, ADMIT_TIMEOUT_MS);
+    if (duties !== null) return await duties.admit(applicant);
+    const body = { ...applicant, code: encodeVersions(applicant.code) };
+    await this.#askLeader(leader, RequestKind.Join, body, ADMIT_TIMEOUT_MS);
   }
 
   /** Asks the replica at an address to join this cluster, and who it is. */
@@ -298,7 +300,8 @@ function removalOf(body: unknown): Removal {
 
 function applicantOf(body: unknown): Applicant {
   const example = { id: '', address: '', isRunning: true, isVoter: true, process: '' };
-  if (hasShape(body, example)) return body;
+  const code = decodeVersions(Object(body).code);
+  if (hasShape(body, example) && code !== null) return { ...body, code };
   throw malformed('a server', body);
 }
 

@@ -18,6 +18,7 @@ import {
   AnswerKind,
   encodeFrame,
   FrameReader,
+  MAX_JOIN_BYTES,
   MAX_SMALL_REQUEST_BYTES,
   PROTOCOL_VERSION,
   type ReceivedFrame,
@@ -69,9 +70,10 @@ class PeerConversation implements StreamHandler, LimitedConnection {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
-    this.#frames = new FrameReader((kind) =>
-      kind === RequestKind.Propose ? options.maxFrameBytes : MAX_SMALL_REQUEST_BYTES,
-    );
+    this.#frames = new FrameReader((kind) => {
+      if (kind === RequestKind.Propose) return options.maxFrameBytes;
+      return kind === RequestKind.Join ? MAX_JOIN_BYTES : MAX_SMALL_REQUEST_BYTES;
+    });
     this.#lastUse = limits.now();
     limits.add(this);
     stream.start(this);

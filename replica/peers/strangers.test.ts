@@ -6,9 +6,11 @@ import {
 } from '../../dev/sim/replica/simulated-replicas.ts';
 import { RaftState } from '../../raft/state.ts';
 import { decodeEntry, encodeEntry } from '../commands/entry.ts';
+import { encodeVersions } from '../commands/version-list.ts';
 import { MAX_ADDING } from '../membership/leader-duties.ts';
 import { RequestKind } from './frames.ts';
 
+const code = encodeVersions([]);
 const IDS = ['a', 'b', 'c'];
 
 async function running() {
@@ -88,7 +90,14 @@ describe('a program that reaches the port of a replica', () => {
     const removing = replicas.asStranger(async (ask) => {
       const { process } = Object(await ask(follower.id, RequestKind.Hello, { process: '' }));
       const address = replicas.addressOf(follower.id);
-      const applicant = { id: follower.id, address, isRunning: false, isVoter: true, process };
+      const applicant = {
+        id: follower.id,
+        address,
+        isRunning: false,
+        isVoter: true,
+        process,
+        code,
+      };
       await ask(leader.id, RequestKind.Join, applicant);
     });
     await expect(removing).rejects.toMatchObject({ code: 'ERR_ID_IN_USE' });
@@ -98,7 +107,7 @@ describe('a program that reaches the port of a replica', () => {
   it('can remove a member that is down, which joins again when it starts', async () => {
     const { replicas, leader, follower } = await running();
     replicas.crash(follower);
-    const down = { isRunning: false, isVoter: true, process: '' };
+    const down = { isRunning: false, isVoter: true, process: '', code };
     const applicant = { id: follower.id, address: 'x', ...down };
     await replicas.asStranger((ask) => ask(leader.id, RequestKind.Join, applicant));
     expect(membersOf(leader)).toHaveLength(2);
@@ -109,7 +118,7 @@ describe('a program that reaches the port of a replica', () => {
 
   it('cannot keep a server from joining by a bad request for it', async () => {
     const { replicas, leader } = await running();
-    const starting = { isRunning: true, isVoter: true, process: '' };
+    const starting = { isRunning: true, isVoter: true, process: '', code };
     const applicant = { id: 'd', address: 'x'.repeat(1000), ...starting };
     const joining = replicas.asStranger((ask) => ask(leader.id, RequestKind.Join, applicant));
     await expect(joining).rejects.toThrow('address');
@@ -122,7 +131,7 @@ describe('a program that reaches the port of a replica', () => {
     const { replicas, leader } = await running();
     const applicants = Array.from({ length: MAX_ADDING + 1 }, (_, i) => ({
       ...{ id: `x${i}`, address: `sim:x${i}` },
-      ...{ isRunning: true, isVoter: true, process: '' },
+      ...{ isRunning: true, isVoter: true, process: '', code },
     }));
     const results = await replicas.asStranger((ask) =>
       Promise.allSettled(applicants.map((each) => ask(leader.id, RequestKind.Join, each))),

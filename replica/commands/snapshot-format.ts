@@ -1,0 +1,102 @@
+import { RaftError } from '../../internal/raft-error.ts';
+import type { ServerID } from '../../raft/configuration.ts';
+import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
+import { FrameReader, framesOf } from '../../raft/typed/item-frames.ts';
+import { captureItems, restoreItems } from '../../raft/typed/snapshot-items.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import type { ClockItem } from '../time/cluster-clock.ts';
+import type { Session } from './session-table.ts';
+import type { StateMachine } from './state-machine.ts';
+import { isVersionList, type VersionList } from './version-list.ts';
+
+/** The replicated state that belongs to no state machine. */
+export interface SnapshotHeader {
+  readonly sessions: readonly [ServerID, Session][];
+  readonly voters: readonly ServerID[];
+  readonly time: ClockItem;
+  /** The state machines whose items follow, in this order, with their versions in force. */
+  readonly machines: VersionList;
+}
+
+const format = framesOf(msgpackCodec);
+
+/**
+ * Takes the snapshot of a replica: one list of items with the header, then one list for each state
+ * machine that the header names.
+ */
+export async function captureSnapshot(
+  header: SnapshotHeader,
+  machineOf: (name: string) => StateMachine,
+): Promise<FSMSnapshot> {
+  const parts = [await captureItems([header], format, false)];
+  const release = (): void => {
+    for (const part of parts.splice(0)) part.release();
+  };
+  try {
+    for (const [name, version] of header.machines) {
+      const machine = machineOf(name);
+      const items = await machine.snapshot(version);
+      parts.push(await captureItems(items, format, machine.immutableItems === true));
+    }
+  } catch (error) {
+    release();
+    throw error;
+  }
+  return {
+    async persist(sink) {
+      for (const part of parts) await part.persist(sink);
+    },
+    release,
+  };
+}
+
+/** Reads what {@link captureSnapshot} wrote. Rejects with `ERR_MALFORMED_SNAPSHOT` for the rest. */
+export class SnapshotReader {
+  readonly #frames: FrameReader;
+
+  constructor(reader: AsyncIterable<Uint8Array>) {
+    this.#frames = new FrameReader(reader, msgpackCodec);
+  }
+
+  /** The first step. */
+  async header(): Promise<SnapshotHeader> {
+    const items = this.#frames.list();
+    const { value } = await items.next();
+    if (isHeader(value) && (await items.next()).done === true) return value;
+    const text = 'expected a snapshot of a replica, got one of another state machine';
+    throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
+  }
+
+  /** Gives the next list of items to its state machine. */
+  async restore(machine: StateMachine, version: number): Promise<void> {
+    const items = this.#frames.list();
+    await restoreMachine(machine, items, version);
+    // Skips the items that the machine did not read.
+    for await (const _ of items);
+  }
+
+  /** The last step. */
+  expectEnd(): Promise<void> {
+    return this.#frames.expectEnd();
+  }
+}
+
+/** Replaces the state of a machine by decoded items. */
+export function restoreMachine(
+  machine: StateMachine,
+  values: AsyncIterable<unknown>,
+  version: number,
+): Promise<void> {
+  return restoreItems(
+    values,
+    (value) => (machine.parseItem ? machine.parseItem(value, version) : value),
+    (items) => machine.restore(items, version),
+  );
+}
+
+function isHeader(value: unknown): value is SnapshotHeader {
+  const { sessions, voters, time, machines }: Partial<SnapshotHeader> = Object(value);
+  const isSession = (pair: unknown): boolean => isVersionList(Object(pair)[1]?.machines);
+  const hasSessions = Array.isArray(sessions) && sessions.every(isSession);
+  return hasSessions && Array.isArray(voters) && Boolean(time) && isVersionList(machines);
+}

@@ -1,0 +1,67 @@
+import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import type { VersionList } from './version-list.ts';
+
+/**
+ * Your data, and how a command changes it. All replicas apply the same commands in the same order.
+ * Until its first command, a state machine is in no snapshot.
+ */
+export interface StateMachine {
+  /**
+   * The version of this code, an integer from 1. Raise it when a command, its effect or the form of
+   * an item changes. The methods get the version *in force*, which rises when all voters have the
+   * newer code; until then the new code must behave as the old one. See `docs/changing-code.md`.
+   * Default: 1.
+   */
+  readonly version?: number;
+  /**
+   * Applies one command. It must depend on nothing but its arguments and the state. Return errors:
+   * if it throws, all replicas stop. The caller gets a deep copy of the result. A copy of an error
+   * or another instance has its class and its properties, but no `#private` fields.
+   *
+   * @param log a copy of the entry, with its index and the time at which the leader appended it
+   * @param version the version in force at this entry
+   */
+  apply(command: unknown, log: Log, version: number): unknown;
+  /**
+   * The current state, item by item. All items are encoded into memory before the next command is
+   * applied, so a generator must not wait for a command.
+   *
+   * @param version the version in force; code of that version must be able to restore the items
+   */
+  snapshot(version: number): MaybePromise<SnapshotItems<unknown>>;
+  /**
+   * Optional, for a large state: `true` declares that no later command changes what `snapshot`
+   * returns, neither the list nor anything inside an item. Commands then go on while the items are
+   * encoded. If the declaration is wrong, commands count twice after a restore. Default: false.
+   */
+  readonly immutableItems?: boolean;
+  /**
+   * Replaces the whole state by the items of a snapshot.
+   *
+   * @param version the version that `snapshot` got
+   */
+  restore(items: AsyncIterable<unknown>, version: number): MaybePromise<void>;
+  /**
+   * Optional: validates a decoded value and returns it as a command; throws if it is invalid. It
+   * runs before a command is appended, and the caller gets the error; every replica calls it again
+   * before `apply`. It must depend only on its arguments.
+   *
+   * @param version the version in force
+   */
+  parseCommand?(value: unknown, version: number): unknown;
+  /** Optional: the same for the items of a snapshot, with the version that `snapshot` got. */
+  parseItem?(value: unknown, version: number): unknown;
+}
+
+/** Decodes and parses a command. Throws if it is none in this version. */
+export function commandOf(machine: StateMachine, data: Uint8Array, version: number): unknown {
+  const value = msgpackCodec.decode(data);
+  return machine.parseCommand ? machine.parseCommand(value, version) : value;
+}
+
+/** The versions of the code of these state machines. */
+export function versionsOf(machines: Readonly<Record<string, StateMachine>>): VersionList {
+  return Object.entries(machines).map(([name, { version = 1 }]) => [name, version]);
+}

@@ -1,0 +1,110 @@
+import { RaftError } from '../../internal/raft-error.ts';
+import type { ServerID } from '../../raft/configuration.ts';
+import type { SessionTable } from './session-table.ts';
+import { type VersionList, versionIn } from './version-list.ts';
+
+/**
+ * Decides which version of each state machine is in force. It is a part of the replicated state:
+ * every replica decides the same, whatever its own code is.
+ *
+ * A process announces its code when it opens its session; a machine that it lacks has version 0.
+ * Until a machine's first command, its version is the lowest that a voter has announced. From then
+ * on state depends on it, so it never falls.
+ */
+export class VersionTable {
+  readonly #sessions: Pick<SessionTable, 'get' | 'entries'>;
+  #voters: readonly ServerID[] = [];
+  /** The machines that have had a command. */
+  #used = new Map<string, number>();
+
+  constructor(sessions: Pick<SessionTable, 'get' | 'entries'>) {
+    this.#sessions = sessions;
+  }
+
+  /** The voters of the last configuration that was applied. */
+  get voters(): readonly ServerID[] {
+    return this.#voters;
+  }
+
+  /** The machines that have had a command, with their versions in force. */
+  get used(): VersionList {
+    return [...this.#used];
+  }
+
+  /** The version in force; 0 if the machine can take no command yet. */
+  of(machine: string): number {
+    return this.#used.get(machine) ?? this.oldest(machine)?.version ?? 0;
+  }
+
+  /**
+   * The voter that has announced the lowest version of a machine. A voter without a session does
+   * not count: a founder that fails before it opens one would block the first command for ever.
+   */
+  oldest(machine: string): { readonly server: ServerID; readonly version: number } | undefined {
+    const all = this.#sessions.entries();
+    const voters = all.filter(([server]) => this.#voters.includes(server));
+    // The command of a nonvoter may reach the log before any voter has opened its session.
+    return (voters.length > 0 ? voters : all)
+      .map(([server, { machines }]) => ({ server, version: versionIn(machines, machine) }))
+      .sort((a, b) => a.version - b.version)[0];
+  }
+
+  /** True if a machine has had a command. */
+  isUsed(machine: string): boolean {
+    return this.#used.has(machine);
+  }
+
+  /** A machine gets its first command. */
+  use(machine: string): void {
+    this.#used.set(machine, this.of(machine));
+  }
+
+  /** A configuration was applied. */
+  setVoters(voters: readonly ServerID[]): void {
+    this.#voters = voters;
+  }
+
+  /** Raises each version for which every voter has announced newer code, and returns those. */
+  raise(): VersionList {
+    if (this.#voters.some((voter) => this.#sessions.get(voter) === undefined)) return [];
+    const raised: [string, number][] = [];
+    for (const [machine, inForce] of this.#used) {
+      const version = this.oldest(machine)?.version ?? 0;
+      if (version <= inForce) continue;
+      this.#used.set(machine, version);
+      raised.push([machine, version]);
+    }
+    return raised;
+  }
+
+  /** Replaces the table by that of a snapshot. */
+  replace(voters: readonly ServerID[], used: VersionList): void {
+    this.#voters = voters;
+    this.#used = new Map(used);
+  }
+}
+
+/** How errors and the log name a state machine. */
+export function nameOfMachine(machine: string): string {
+  return machine === '' ? 'the main state machine' : `the state machine ${JSON.stringify(machine)}`;
+}
+
+/** Why a server with this code cannot follow the versions in force; `null` if it can. */
+export function validateCode(
+  server: ServerID,
+  code: VersionList,
+  inForce: VersionList,
+): RaftError | null {
+  for (const [machine, version] of inForce) {
+    const own = versionIn(code, machine);
+    if (own >= version) continue;
+    const name = nameOfMachine(machine);
+    if (own === 0) {
+      const text = `${server} lacks ${name}, which the cluster uses`;
+      return new RaftError('ERR_UNKNOWN_MACHINE', `${text}: start it with that machine`);
+    }
+    const text = `${server} has version ${own} of ${name}, but version ${version} is in force`;
+    return new RaftError('ERR_MACHINE_VERSION', `${text}: start it with newer code`);
+  }
+  return null;
+}
