@@ -63,7 +63,7 @@ describe('docs/first-replica.md', () => {
 
   it('shows what happens, also when a process is killed', async () => {
     const atNight = (text: string) =>
-      text.replace('new Date()', "new Date('2026-12-17T03:05:00Z')").replace('60_000', '100');
+      text.replace('new Date()', "new Date('2026-12-17T03:05:00Z')").replace('60_000)', '100)');
     expect(atNight(program)).toMatch(/T03:05:00Z[\s\S]*, 100\);/);
     await using service = await HTTPService.start(ofPage(atNight(program), adapt));
     const [, before = '', after = ''] = blocksOf('docs/first-replica.md', 'console');
