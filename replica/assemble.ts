@@ -26,7 +26,8 @@ import {
   readStream,
 } from './arguments/replica-options.ts';
 import type { StateMachine } from './commands/replicated-fsm.ts';
-import { ReplicatedMap } from './map/replicated-map.ts';
+import { MapMachine } from './map/map-machine.ts';
+import type { Machine } from './map/replicated-map.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
@@ -129,7 +130,8 @@ async function claimMachines(
   const all = { ...machines, '': machine };
   claim.take(Object.entries(all).map(([name, one]) => [optionOf(name), one]));
   for (const [name, one] of Object.entries(all)) {
-    if (!(one instanceof ReplicatedMap)) await refuseUsedMachine(name, one);
+    if (one instanceof MapMachine) one.clear();
+    else await refuseUsedMachine(name, one);
   }
   return all;
 }
@@ -152,8 +154,8 @@ function loggerOf({ logger, config }: AnyOptions): PartLogger {
  * has, and closes everything when a step fails.
  */
 export async function assembleReplica<
-  M extends StateMachine,
-  Others extends Record<string, StateMachine> = Record<never, StateMachine>,
+  M extends Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
 >(given: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
   checkObject('options', 'ReplicaOptions', given);
   const claim = new Claim();

@@ -6,7 +6,7 @@
 import { isCommitTracking } from '../raft/ports/log.ts';
 import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { Machine } from './map/replicated-map.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';
 
@@ -33,8 +33,8 @@ const browser: Platform = {
  * is true, as browsers may delete data.
  */
 export function startReplica<
-  M extends StateMachine,
-  Others extends Record<string, StateMachine> = Record<never, StateMachine>,
+  M extends Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
 >(options: ReplicaOptions<M, Others>): Promise<Replica<M, Others>> {
   return assembleReplica(options, browser);
 }

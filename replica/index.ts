@@ -47,8 +47,22 @@ export type {
   LockRequestOptions,
   OnceOptions,
 } from './locks/lock-options.ts';
-export type { MapChange, WatchOptions } from './map/map-history.ts';
-export { type MapCommand, ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
+export type {
+  MapCheck,
+  MapCommand,
+  MapTransaction,
+  MapWrite,
+  TransactionResult,
+} from './map/map-command.ts';
+export type { MapKey } from './map/map-key.ts';
+export {
+  type ListOptions,
+  type Machine,
+  type MapEntry,
+  ReplicatedMap,
+  replicatedMap,
+} from './map/replicated-map.ts';
+export type { MapChange, WatchOptions } from './map/watch.ts';
 export type { DiscoverOptions } from './membership/discovery.ts';
 export type { ReplicaOptions, ReplicaStore } from './options.ts';
 export {
@@ -58,5 +72,7 @@ export {
   Replica,
   type ReplicaStatus,
   type ResponseOf,
+  type TransactionOf,
+  type TransactionResultOf,
 } from './replica.ts';
 export { startReplica } from './start-in-node.ts';

@@ -5,8 +5,8 @@ import type { SnapshotStore } from '../raft/ports/snapshot.ts';
 import type { StableStore } from '../raft/ports/stable.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
+import type { Machine } from './map/replicated-map.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 
 /**
@@ -22,8 +22,8 @@ export interface ReplicaStore extends LogStore, StableStore {
 
 /** How to start a `Replica`. */
 export interface ReplicaOptions<
-  M extends StateMachine,
-  Others extends Record<string, StateMachine> = Record<never, StateMachine>,
+  M extends Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
 > {
   /** The name of this replica, which no other one has. It never changes. */
   readonly id: string | undefined;

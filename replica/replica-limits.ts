@@ -30,7 +30,7 @@ export interface ReplicaLimits {
   readonly unanswered: number;
   /** The same, in bytes; one request may have more. */
   readonly unansweredBytes: number;
-  /** Bytes of commands that a map keeps for its watches; each change counts a little more. */
+  /** Bytes of keys and values that a map keeps for its watches; each change counts a little more. */
   readonly historyBytes: number;
 }
 

@@ -22,12 +22,28 @@ import {
   type OnceOptions,
   tokenOf,
 } from './locks/lock-options.ts';
+import type { MapCommand, MapTransaction, TransactionResult } from './map/map-command.ts';
+import type { Machine, ReplicatedMap } from './map/replicated-map.ts';
 import type { ReplicaRunner } from './runner.ts';
 
-/** The commands of a state machine. */
-export type CommandOf<M extends StateMachine> = Parameters<M['apply']>[0];
+/** The commands of a state machine; of a map, those for one key. */
+export type CommandOf<M extends Machine> = M extends StateMachine
+  ? Parameters<M['apply']>[0]
+  : M extends ReplicatedMap<infer K, infer V>
+    ? MapCommand<K, V>
+    : never;
 /** The result of a command. An `Error` that `apply` returns is thrown to the caller. */
-export type ResponseOf<M extends StateMachine> = Exclude<Awaited<ReturnType<M['apply']>>, Error>;
+export type ResponseOf<M extends Machine> = M extends StateMachine
+  ? Exclude<Awaited<ReturnType<M['apply']>>, Error>
+  : M extends ReplicatedMap<infer _K, infer V>
+    ? V | undefined
+    : never;
+/** The transactions of a map. Other state machines have none. */
+export type TransactionOf<M extends Machine> =
+  M extends ReplicatedMap<infer K, infer V> ? MapTransaction<K, V> : never;
+/** The result of a transaction of a map. */
+export type TransactionResultOf<M extends Machine> =
+  M extends ReplicatedMap<infer K, infer _V> ? TransactionResult<K> : never;
 
 /** Options of {@link Replica.apply}. */
 export interface ApplyOptions extends TimeoutOptions {
@@ -39,11 +55,16 @@ export interface ApplyOptions extends TimeoutOptions {
 }
 
 /** Applies commands to one of the state machines of a replica. */
-export interface Applier<M extends StateMachine> {
+export interface Applier<M extends Machine> {
   /** See {@link Replica.version}. */
   readonly version: number;
   /** See {@link Replica.apply}. */
   apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>>;
+  /** The same for a transaction of a map. */
+  apply(
+    command: TransactionOf<M>,
+    options?: number | ApplyOptions,
+  ): Promise<TransactionResultOf<M>>;
 }
 
 /** What {@link Replica.status} shows. */
@@ -77,8 +98,8 @@ export interface ReplicaStatus {
  * method works on every replica, whichever leads.
  */
 export class Replica<
-  M extends StateMachine = StateMachine,
-  Others extends Record<string, StateMachine> = Record<never, StateMachine>,
+  M extends Machine = Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
 > implements Applier<M>
 {
   /** Its name. */
@@ -97,11 +118,12 @@ export class Replica<
     this.id = runner.id;
     this.locks = newLockManager(runner.locks, (...until) => runner.syncUntil(...until));
     const names = runner.machineNames;
-    const applierOf = (name: string): Applier<StateMachine> => ({
+    const applierOf = (name: string) => ({
       get version() {
         return runner.versionOf(name);
       },
-      apply: (command, options) => this.#apply(name, command, options),
+      apply: (command: unknown, options?: number | ApplyOptions) =>
+        this.#apply(name, command, options),
     });
     // The names are those of `Others`, and each applier gives its commands to that state machine.
     this.machines = Object.fromEntries(names.map((name) => [name, applierOf(name)])) as {
@@ -126,9 +148,14 @@ export class Replica<
    *   will be; after `ERR_OUTCOME_UNKNOWN` it may have been applied, or may be in a moment.
    *   If `lock` is no longer held, the cause of `ERR_NOT_APPLIED` is `ERR_LOCK_LOST`
    */
-  apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>> {
-    // The state machine named '' is `M`.
-    return this.#apply('', command, options) as Promise<ResponseOf<M>>;
+  apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>>;
+  /** The same for a transaction of a map. If a check fails, it resolves with `ok: false`. */
+  apply(
+    command: TransactionOf<M>,
+    options?: number | ApplyOptions,
+  ): Promise<TransactionResultOf<M>>;
+  apply(command: unknown, options?: number | ApplyOptions): Promise<unknown> {
+    return this.#apply('', command, options);
   }
 
   async #apply(name: string, command: unknown, options?: number | ApplyOptions): Promise<unknown> {

@@ -28,7 +28,7 @@ import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { LOCKS } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
-import { ReplicatedMap } from './map/replicated-map.ts';
+import { MapMachine } from './map/map-machine.ts';
 import { removeUnreachable } from './membership/dead-replicas.ts';
 import { Joining } from './membership/joining.ts';
 import { endFormerSessions, LeaderDuties } from './membership/leader-duties.ts';
@@ -285,9 +285,9 @@ export class ReplicaRunner {
 
   /** Tells a map its limits, and when its watches end. */
   #host(machine: StateMachine): void {
-    if (!(machine instanceof ReplicatedMap)) return;
-    machine.useLimits(this.#parts.limits);
-    onAbort(this.#closing.signal, () => machine.closed());
+    if (!(machine instanceof MapMachine)) return;
+    machine.history.maxBytes = this.#parts.limits.historyBytes;
+    onAbort(this.#closing.signal, () => machine.history.close());
   }
 
   async #enter(): Promise<void> {

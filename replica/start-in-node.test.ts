@@ -153,7 +153,7 @@ describe('startReplica', () => {
     expect(await replica.machines.map.apply({ set: ['x', 1] })).toBeUndefined();
     const bad = JSON.parse('{"put":1}');
     await expect(replica.machines.map.apply(bad)).rejects.toThrow(
-      /refuses the command: expected \{ set: \[key, value\] \} or \{ delete: key \}/,
+      /refuses the command: command has no key "put"/,
     );
   });
 });

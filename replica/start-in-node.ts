@@ -6,7 +6,7 @@ import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { Machine } from './map/replicated-map.ts';
 import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';
@@ -72,8 +72,8 @@ const node: Platform = {
  * ```
  */
 export function startReplica<
-  M extends StateMachine,
-  Others extends Record<string, StateMachine> = Record<never, StateMachine>,
+  M extends Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
 >(options: ReplicaOptions<M, Others>): Promise<Replica<M, Others>> {
   return assembleReplica(options, node);
 }

@@ -9,6 +9,7 @@ import type { PEM, TLSOptions } from '../../transport/stream/tls-stream-layer.ts
 import type { StateMachine } from '../commands/state-machine.ts';
 import { isVersion } from '../commands/version-list.ts';
 import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
+import { machineOf } from '../map/replicated-map.ts';
 import type { DiscoverOptions } from '../membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from '../options.ts';
 import { readConfig } from './raft-config.ts';
@@ -49,7 +50,8 @@ const readMachineName: Reader<string> = (name, value) => {
   return text;
 };
 
-const readMachine: Reader<StateMachine> = (name, value) => {
+const readMachine: Reader<StateMachine> = (name, given) => {
+  const value = machineOf(given);
   checkMethods(name, value, ['apply', 'snapshot', 'restore']);
   const optional = ['parseCommand', 'parseItem'].filter((key) => Object(value)[key] !== undefined);
   checkMethods(name, value, optional);

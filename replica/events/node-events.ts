@@ -11,8 +11,10 @@ import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { commandOf, type StateMachine } from '../commands/state-machine.ts';
 import { LOCKS } from '../locks/lock-command.ts';
+import { MapMachine } from '../map/map-machine.ts';
 import { repeat } from '../repeat.ts';
 import {
   ReplicaEventHub,
@@ -126,7 +128,10 @@ export class NodeEvents {
     const machine = this.#machines[name];
     if (!this.#hub.has('apply') || data === null || machine === undefined) return undefined;
     if (this.#closing.aborted) return undefined;
-    const event = () => ({ index, machine: name, command: commandOf(machine, data, version) });
+    // What a map makes of a command is internal: listeners get the command as it was given.
+    const decode = () =>
+      machine instanceof MapMachine ? msgpackCodec.decode(data) : commandOf(machine, data, version);
+    const event = () => ({ index, machine: name, command: decode() });
     const stored = this.#store(index, event);
     // No Promise.race with a promise for the closing: that promise would keep every race, and so
     // every command, in memory until the replica closes.

@@ -1,160 +1,127 @@
-import { onAbort } from '../../internal/abort.ts';
-import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
+import { type MapKey, textOf } from './map-key.ts';
+import { PrefixTree } from './prefix-tree.ts';
 
-/** What `watch` of a `ReplicatedMap` gives. */
-export type MapChange<K, V> = (
-  | {
-      /** The key has a new value. */
-      readonly kind: 'set';
-      /** The key. */
-      readonly key: K;
-      /** Its value now. */
-      readonly value: V;
-    }
-  | {
-      /** The key was deleted, or its time was over. */
-      readonly kind: 'delete';
-      /** The key. */
-      readonly key: K;
-    }
-  | {
-      /** Everything begins anew: forget what you knew. */
-      readonly kind: 'reset';
-      /** All entries as they are now. */
-      readonly entries: ReadonlyMap<K, V>;
-    }
-) & {
-  /** Where it belongs in the history of the map; pass it as `after` to go on from there. */
-  readonly position: string;
-};
-
-/** How to watch a `ReplicatedMap`. */
-export interface WatchOptions {
-  /**
-   * The `position` of the last change that is known: only later ones follow. It may come from
-   * another replica, or from an earlier process; then call `replica.sync()` first.
-   */
-  readonly after?: string;
-  /** Ends the watch. */
-  readonly signal?: AbortSignal;
-}
-
-/** What a change counts beside the bytes of its command. */
+/** What a change counts beside its key and value. */
 const CHANGE_BYTES = 128;
 
-interface Kept<K, V> {
-  readonly change: Exclude<MapChange<K, V>, { kind: 'reset' }>;
-  readonly bytes: number;
+/** A change that a map has made. */
+export interface Change {
+  readonly key: MapKey;
+  /** The encoded value; `undefined` if the key was deleted. */
+  readonly bytes: Uint8Array | undefined;
+  readonly revision: number;
+  /** The index of its log entry. */
+  readonly index: number;
+  /** Which of the changes of that entry it is, from 0. */
+  readonly place: number;
+}
+
+/** Follows the changes of the keys with one prefix. */
+export interface Subscriber {
+  readonly prefix: string;
+  /** The change with this number has the prefix. */
+  changed(number: number): void;
+  /** A snapshot has replaced the map. */
+  replaced(): void;
+  /** The replica has closed. */
+  end(): void;
 }
 
 /**
- * The newest changes of a map, which all watches share: a slow one needs no memory of its own. One
- * that needs a change which is no longer there gets the whole map instead.
+ * Names a change. A cluster that went on from a backup may have an entry with the same index, but
+ * the revision differs, as it comes from the entry's time.
  */
-export class MapHistory<K, V> {
+export function positionOf({ index, place, revision }: Change): string {
+  return `${index}.${place}.${revision}`;
+}
+
+function sizeOf({ key, bytes }: Change): number {
+  return CHANGE_BYTES + textOf(key).length + (bytes?.length ?? 0);
+}
+
+/** The newest changes of a map, numbered from 0. Watches share them, and keep only numbers. */
+export class MapHistory {
   /** See `ReplicaLimits.historyBytes`. */
   maxBytes: number = REPLICA_LIMITS.historyBytes;
-  readonly #entries: () => Iterable<[K, V]>;
-  readonly #kept = new RingBuffer<Kept<K, V>>();
+  readonly #kept = new RingBuffer<Change>();
   #keptBytes = 0;
-  /** The number of the oldest change that is kept; they are counted from 0. */
+  /** The number of the oldest change that is kept. */
   #first = 0;
-  /** The position before it. */
-  #start: string;
-  /** Resolves for all watches that wait. */
-  #news: Deferred<void> | null = null;
-  #closings = 0;
-
-  /** @param entries the map as it is now */
-  constructor(position: string, entries: () => Iterable<[K, V]>) {
-    this.#start = position;
-    this.#entries = entries;
-  }
+  /** The change before it, or the position of a snapshot. */
+  #before: Change | string = '';
+  readonly #subscribers = new Set<Subscriber>();
+  readonly #byPrefix = new PrefixTree<Subscriber>();
+  #isClosed = false;
 
   /** The position of the newest change. */
   get position(): string {
-    return this.#kept.at(this.#kept.length - 1)?.change.position ?? this.#start;
+    return this.#positionAt(this.#kept.length - 1);
   }
 
-  /** Adds a change, which the map has made. */
-  add(change: Kept<K, V>['change'], commandBytes: number): void {
-    const bytes = commandBytes + CHANGE_BYTES;
-    this.#kept.push({ change, bytes });
-    this.#keptBytes += bytes;
+  /** The change with this number; `undefined` if it is no longer kept. */
+  at(number: number): Change | undefined {
+    return this.#kept.at(number - this.#first);
+  }
+
+  /** The numbers of the changes with `prefix` after a position; `null` if it is unknown. */
+  numbersAfter(position: string, prefix: string): number[] | null {
+    const index = Number.parseInt(position, 10);
+    const numbers: number[] = [];
+    for (let at = this.#kept.length - 1; at >= 0; at -= 1) {
+      const change = this.#kept.at(at);
+      if (change?.index === index && positionOf(change) === position) return numbers.reverse();
+      if (change && textOf(change.key).startsWith(prefix)) numbers.push(this.#first + at);
+    }
+    return position === this.#positionAt(-1) ? numbers.reverse() : null;
+  }
+
+  add(change: Change): void {
+    const number = this.#first + this.#kept.length;
+    this.#kept.push(change);
+    this.#keptBytes += sizeOf(change);
     while (this.#keptBytes > this.maxBytes) this.#forget(); // Limit: changes kept for watches
-    this.#tell();
+    this.#byPrefix.forEachMatch(textOf(change.key), (subscriber) => subscriber.changed(number));
   }
 
-  /** A snapshot has replaced the map: nobody knows which changes lie between. */
+  /** A snapshot has replaced the map, so the changes up to its position are not known. */
   reset(position: string): void {
     while (this.#kept.length > 0) this.#forget();
-    this.#first += 1;
-    this.#start = position;
-    this.#tell();
+    this.#before = position;
+    for (const subscriber of this.#subscribers) subscriber.replaced();
   }
 
-  /** Ends all watches. */
+  subscribe(subscriber: Subscriber): void {
+    this.#subscribers.add(subscriber);
+    this.#byPrefix.add(subscriber.prefix, subscriber);
+    if (this.#isClosed) subscriber.end();
+  }
+
+  unsubscribe(subscriber: Subscriber): void {
+    if (this.#subscribers.delete(subscriber)) this.#byPrefix.delete(subscriber.prefix, subscriber);
+  }
+
+  /** Ends all subscriptions, also later ones, until {@link MapHistory.reopen}. */
   close(): void {
-    this.#closings += 1;
-    this.#tell();
+    this.#isClosed = true;
+    for (const subscriber of this.#subscribers) subscriber.end();
   }
 
-  /** See `ReplicatedMap.watch`. */
-  async *watch(prefix: string, options: WatchOptions): AsyncGenerator<MapChange<K, V>, undefined> {
-    const { after, signal } = options;
-    const closings = this.#closings;
-    let next = after === undefined ? -1 : this.#numberAfter(after);
-    while (signal?.aborted !== true && closings === this.#closings) {
-      const kept = this.#kept.at(next - this.#first);
-      if (next < this.#first) {
-        next = this.#first + this.#kept.length;
-        yield { kind: 'reset', entries: this.#startingWith(prefix), position: this.position };
-      } else if (kept === undefined) await this.#untilNews(signal);
-      else {
-        next += 1;
-        if (String(kept.change.key).startsWith(prefix)) yield kept.change;
-      }
-    }
+  reopen(): void {
+    this.#isClosed = false;
   }
 
-  /** The number of the change after a position; -1 if that is not known here. */
-  #numberAfter(position: string): number {
-    for (let place = this.#kept.length - 1; place >= 0; place -= 1) {
-      if (this.#kept.at(place)?.change.position === position) return this.#first + place + 1;
-    }
-    return position === this.#start ? this.#first : -1;
-  }
-
-  #startingWith(prefix: string): ReadonlyMap<K, V> {
-    const found = new Map<K, V>();
-    for (const [key, value] of this.#entries()) {
-      if (String(key).startsWith(prefix)) found.set(key, value);
-    }
-    return found;
+  #positionAt(at: number): string {
+    const change = this.#kept.at(at) ?? this.#before;
+    return typeof change === 'string' ? change : positionOf(change);
   }
 
   #forget(): void {
     const oldest = this.#kept.shift();
     if (oldest === undefined) return;
-    this.#keptBytes -= oldest.bytes;
+    this.#keptBytes -= sizeOf(oldest);
     this.#first += 1;
-    this.#start = oldest.change.position;
-  }
-
-  #tell(): void {
-    this.#news?.resolve();
-    this.#news = null;
-  }
-
-  async #untilNews(signal: AbortSignal | undefined): Promise<void> {
-    this.#news ??= newDeferred();
-    const { promise } = this.#news;
-    if (signal === undefined) return promise;
-    const aborted = newDeferred<void>();
-    const stop = onAbort(signal, aborted.resolve);
-    await Promise.race([promise, aborted.promise]);
-    stop();
+    this.#before = oldest;
   }
 }

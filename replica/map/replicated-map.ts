@@ -1,219 +1,154 @@
-import { bytesEqual } from '../../internal/bytes.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import type { Log } from '../../raft/ports/log.ts';
-import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
-import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
-import { newCowMap } from '../../snapshot/cow-map.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import type { ReplicaLimits } from '../replica-limits.ts';
-import { ClusterClock, TIMED } from '../time/cluster-clock.ts';
-import { Deadlines } from './deadlines.ts';
-import { type MapChange, MapHistory, type WatchOptions } from './map-history.ts';
+import { checkString, readOptions, throwInvalid } from '../../internal/checks.ts';
+import type { StateMachine } from '../commands/state-machine.ts';
+import { compareKeys, type MapKey } from './map-key.ts';
+import { MapMachine } from './map-machine.ts';
+import { type MapChange, type WatchOptions, watchMap } from './watch.ts';
 
-/** A change of a {@link ReplicatedMap}. Both return the value that the key had. */
-export type MapCommand<K, V> =
-  | {
-      /** Gives the key this value. */
-      readonly set: readonly [key: K, value: V];
-      /**
-       * Removes the key after this time, in milliseconds above 0. It stays for at least that long,
-       * and about a second longer; without a leader, time stands still. Default: it stays for ever.
-       */
-      readonly ttl?: number;
-      /**
-       * Only if this is the value so far, `undefined` for none: compare-and-set. Otherwise, nothing
-       * changes, and `apply` rejects with `ERR_OTHER_VALUE`.
-       */
-      readonly expected?: V | undefined;
-    }
-  | {
-      /** Removes this key. */
-      readonly delete: K;
-      /** As with `set`. */
-      readonly expected?: V | undefined;
-    };
+/** What `list` of a {@link ReplicatedMap} gives. It can be used as a check of a transaction. */
+export interface MapEntry<K, V> {
+  /** The key. */
+  readonly key: K;
+  /** A copy of its value. */
+  readonly value: V;
+  /** See {@link ReplicatedMap.revision}. */
+  readonly revision: number;
+}
 
-/** An item of a snapshot: what belongs to the whole map, an entry, or when one ends. */
-type MapItem<K, V> =
-  | { readonly position: string }
-  | [K, V]
-  | { readonly key: K; readonly endsMs: number };
+/** Which entries of a {@link ReplicatedMap} to list. */
+export interface ListOptions {
+  /** The beginning of the keys. A key that is a number has none. Default: all keys. */
+  readonly prefix?: string | undefined;
+}
+
+/** What `startReplica` takes as a machine: your own state machine, or a {@link ReplicatedMap}. */
+export type Machine = StateMachine | ReplicatedMap<MapKey, unknown>;
+
+/** The state machine behind each map, out of the reach of its users. */
+const machines = new WeakMap<object, MapMachine>();
 
 /**
- * A `Map` that every replica has. Read it as any other map; change it by commands:
- * `replica.apply({ set: [key, value] })`, `replica.apply({ delete: key })`. Do not change its
- * values in place. Made by {@link replicatedMap}.
+ * A map that every replica has. Read it here; change it by commands, such as
+ * `replica.apply({ set: [key, value] })`. Every read gives a copy of the value, which you may
+ * change. Reads are local: call `replica.sync()` first for the newest state. Made by
+ * {@link replicatedMap}.
  */
-export class ReplicatedMap<K extends string | number, V>
-  implements TypedStateMachine<MapCommand<K, V>, unknown, MapItem<K, V>>
-{
-  /** @internal */
-  readonly [TIMED] = true;
-  #time = new ClusterClock();
-  #entries = newCowMap<K, V>();
-  #deadlines = new Deadlines<K>();
-  readonly #history = new MapHistory<K, V>('', () => this.#entries);
+export class ReplicatedMap<K extends MapKey, V> {
+  // The machine does not know `K` and `V`. The types of the commands ensure the casts below.
+  readonly #machine = new MapMachine();
+
+  /** Prefer {@link replicatedMap}. */
+  constructor() {
+    machines.set(this, this.#machine);
+  }
 
   /** How many entries the map has. */
   get size(): number {
-    return this.#entries.size;
+    return this.#machine.store.size;
   }
 
-  /** @internal */
-  get hasDeadlines(): boolean {
-    return this.#deadlines.size > 0;
-  }
-
-  /** The value of a key, or `undefined`. */
+  /** A copy of the value of a key, or `undefined`. */
   get(key: K): V | undefined {
-    return this.#entries.get(key);
+    return this.#machine.store.read(key) as V | undefined;
   }
 
   /** True when the map has the key. */
   has(key: K): boolean {
-    return this.#entries.has(key);
+    return this.#machine.store.get(key) !== undefined;
+  }
+
+  /**
+   * The revision of a key, or 0 if it is absent. It is the same on all replicas, and rises whenever
+   * the key is set, also after a deletion. A transaction can check that it has not changed.
+   */
+  revision(key: K): number {
+    return this.#machine.store.get(key)?.revision ?? 0;
   }
 
   /** The keys, in the order of their insertion. */
   keys(): IterableIterator<K> {
-    return this.#entries.keys();
+    return this.#machine.store.keys() as IterableIterator<K>;
   }
 
-  /** The values, in the order in which their keys were inserted. */
-  values(): IterableIterator<V> {
-    return this.#entries.values();
+  /** Copies of the values, in the order in which their keys were inserted. */
+  *values(): IterableIterator<V> {
+    for (const [, value] of this.entries()) yield value;
   }
 
-  /** Keys and values, in the order of their insertion. */
+  /** Keys and copies of their values, in the order of their insertion. */
+  *entries(): IterableIterator<[K, V]> {
+    const { store } = this.#machine;
+    for (const key of store.keys()) yield [key, store.read(key)] as [K, V];
+  }
+
+  /** The same as {@link ReplicatedMap.entries}. */
   [Symbol.iterator](): IterableIterator<[K, V]> {
-    return this.#entries.entries();
+    return this.entries();
+  }
+
+  /**
+   * The entries whose keys begin with a prefix, ordered by key: numbers first, then strings as `<`
+   * compares them. The first call with a prefix sorts the keys; later ones cost what they return.
+   * Throws `ERR_INVALID_ARGUMENT` for wrong options.
+   */
+  list(options: ListOptions = {}): MapEntry<K, V>[] {
+    const { prefix = '' } = readOptions('options', options, ['prefix']);
+    if (typeof prefix !== 'string') return throwInvalid('prefix', 'a string', prefix);
+    const keys = this.#machine.store.startingWith(prefix).sort(compareKeys) as K[];
+    return keys.map((key) => ({ key, value: this.get(key) as V, revision: this.revision(key) }));
   }
 
   /**
    * Gives every change of the keys that begin with `prefix`, in order, as this replica makes them.
-   * The first item is a `reset` with all of them, unless you go on from a position. Nothing is left
-   * out in silence: when changes are no longer known, there is a `reset` in their place. That
-   * happens after a backup was restored, and to a process that was paused for a minute or reads too
-   * slowly. Ends when the replica closes.
+   * The first item is a `reset` with all of them, unless you go on from a position. When changes
+   * are no longer known, there is another `reset` in their place: after this replica has received a
+   * snapshot, or if you read too slowly. Ends when the replica closes. Throws
+   * `ERR_INVALID_ARGUMENT` for wrong arguments.
    *
-   * @param prefix the beginning of the keys; by default, all keys
+   * @param prefix as in {@link ListOptions}
    */
   watch(prefix = '', options: WatchOptions = {}): AsyncGenerator<MapChange<K, V>, undefined> {
-    return this.#history.watch(prefix, options);
-  }
-
-  /** Called by the replica: makes a change, and returns the value that the key had. */
-  apply(command: MapCommand<K, V>, log: Log): V | undefined | RaftError {
-    const bytes = log.data?.length ?? 0;
-    const key = 'set' in command ? command.set[0] : command.delete;
-    const before = this.#entries.get(key);
-    if ('expected' in command && !isSame(before, command.expected)) {
-      const text = `expected another value of ${JSON.stringify(key)}: read it again`;
-      return new RaftError('ERR_OTHER_VALUE', text);
+    checkString('prefix', prefix);
+    const { after, signal } = readOptions('options', options, ['after', 'signal']);
+    if (after !== undefined && typeof after !== 'string') {
+      return throwInvalid('after', 'the position of a change', after);
     }
-    const position = positionOf(log, 0);
-    this.#deadlines.delete(key);
-    if ('set' in command) {
-      const { set, ttl } = command;
-      const [, value] = set;
-      this.#entries.set(key, value);
-      if (ttl !== undefined) this.#deadlines.set(key, this.#time.endOf(ttl));
-      this.#history.add({ kind: 'set', key, value, position }, bytes);
-    } else if (this.#entries.delete(key)) {
-      this.#history.add({ kind: 'delete', key, position }, bytes);
+    if (signal !== undefined && !(signal instanceof AbortSignal)) {
+      return throwInvalid('signal', 'an AbortSignal', signal);
     }
-    return before;
+    const changes = watchMap(this.#machine, prefix, { after, signal });
+    return changes as AsyncGenerator<MapChange<K, V>, undefined>;
   }
-
-  /** Called by the replica: refuses what is no change, before it is written. */
-  parseCommand(value: unknown): MapCommand<K, V> {
-    const fields: { readonly [name: string]: unknown } = Object(value);
-    const { set, delete: deleted, ttl } = fields;
-    const key: unknown = Array.isArray(set) && set.length === 2 ? set[0] : deleted;
-    const isKey = typeof key === 'string' || typeof key === 'number';
-    const isTime = ttl === undefined || (typeof ttl === 'number' && ttl > 0 && set !== undefined);
-    if (isKey && isTime && (set === undefined) !== (deleted === undefined)) {
-      return value as MapCommand<K, V>;
-    }
-    const text = `expected { set: [key, value] } or { delete: key }, got ${JSON.stringify(value)}`;
-    throw new TypeError(text);
-  }
-
-  /** Called by the replica: the state as it is now. */
-  snapshot(): SnapshotItems<MapItem<K, V>> {
-    const whole = { position: this.#history.position };
-    const entries = this.#entries.snapshot();
-    const deadlines = this.#deadlines.snapshot();
-    return {
-      *[Symbol.iterator]() {
-        yield whole;
-        yield* entries;
-        for (const [key, endsMs] of deadlines) yield { key, endsMs };
-      },
-      release() {
-        entries.release();
-        deadlines.release();
-      },
-    };
-  }
-
-  /** Called by the replica: replaces the state, all of it at once. */
-  async restore(items: AsyncIterable<MapItem<K, V>>): Promise<void> {
-    const entries = newCowMap<K, V>();
-    const deadlines = new Deadlines<K>();
-    let whole: Extract<MapItem<K, V>, { position: string }> = {
-      position: '',
-    };
-    for await (const item of items) {
-      if (Array.isArray(item)) entries.set(...item);
-      else if ('endsMs' in item) deadlines.set(item.key, item.endsMs);
-      else whole = item;
-    }
-    this.#entries = entries;
-    this.#deadlines = deadlines;
-    this.#history.reset(whole.position);
-  }
-
-  /** @internal */
-  useTime(time: ClusterClock): void {
-    this.#time = time;
-  }
-
-  /** @internal */
-  expire(fromMs: number, log: Log): boolean {
-    const keys = this.#deadlines.take(fromMs, this.#time.timeMs);
-    for (const [place, key] of keys.entries()) {
-      this.#entries.delete(key);
-      this.#history.add({ kind: 'delete', key, position: positionOf(log, place) }, 0);
-    }
-    return keys.length > 0;
-  }
-
-  /** @internal */
-  useLimits({ historyBytes }: ReplicaLimits): void {
-    this.#history.maxBytes = historyBytes;
-  }
-
-  /** @internal The replica has closed. */
-  closed(): void {
-    this.#history.close();
-  }
-}
-
-/** An empty {@link ReplicatedMap}; its keys are strings or numbers, its values are data. */
-export function replicatedMap<K extends string | number, V>(): ReplicatedMap<K, V> {
-  return new ReplicatedMap();
 }
 
 /**
- * Names one of the changes that an entry makes. Another cluster that went on from a backup may have
- * an entry of this index, too, but not of the same time.
+ * An empty {@link ReplicatedMap}, to give to `startReplica` as `machine` or in `machines`. Its keys
+ * are strings or finite numbers, its values are data. It belongs to one replica at a time.
+ *
+ * @example
+ * ```ts
+ * import { replicatedMap, startReplica } from 'quorate/replica';
+ *
+ * const names = replicatedMap<string, number>();
+ * const peers = { a: '127.0.0.1:7431' };
+ * const replica = await startReplica({ id: 'a', peers, data: 'data/names', machine: names });
+ * const { ok } = await replica.apply({
+ *   checks: [{ key: 'anna', revision: 0 }],
+ *   changes: [{ set: ['anna', 7] }],
+ * });
+ * console.log(ok, names.get('anna'));
+ * await replica.close();
+ * ```
+ * ```text
+ * true 7
+ * ```
  */
-function positionOf({ index, appendedAt }: Log, place: number): string {
-  return `${index}.${place}.${appendedAt.getTime()}`;
+export function replicatedMap<K extends MapKey, V>(): ReplicatedMap<K, V> {
+  return new ReplicatedMap();
 }
 
-function isSame(a: unknown, b: unknown): boolean {
-  if (a === b || a === undefined || b === undefined) return a === b;
-  return bytesEqual(msgpackCodec.encode(a), msgpackCodec.encode(b));
+/** The state machine behind a map. Any other value is returned as it is. */
+export function machineOf(map: ReplicatedMap<MapKey, unknown>): MapMachine;
+export function machineOf(value: unknown): unknown;
+export function machineOf(value: unknown): unknown {
+  return machines.get(Object(value)) ?? value;
 }

@@ -1,8 +1,9 @@
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { codeOf } from '../../../raft/errors.ts';
-import type { MapChange } from '../../../replica/map/map-history.ts';
-import { type MapCommand, ReplicatedMap } from '../../../replica/map/replicated-map.ts';
+import type { MapCommand } from '../../../replica/map/map-command.ts';
+import { machineOf, ReplicatedMap } from '../../../replica/map/replicated-map.ts';
+import type { MapChange } from '../../../replica/map/watch.ts';
 import type { KeyValueInput } from '../../../testing/check/index.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import { ClientHistory, type OpenOperation } from '../client-history.ts';
@@ -171,12 +172,12 @@ export const ALL_ENDED_MS = MAX_TTL_MS + MAX_LATE_MS;
 
 /** True when a replica has no value left that has an end. */
 export function haveValuesEnded({ machines }: RunningReplica): boolean {
-  return !mapOf(machines).hasDeadlines;
+  return !machineOf(mapOf(machines)).hasDeadlines;
 }
 
 function mapOf(machines: RunningReplica['machines']): ReplicatedMap<string, string> {
   const { [MAP]: map } = machines;
-  if (map instanceof ReplicatedMap) return map;
+  if (map instanceof ReplicatedMap) return map as ReplicatedMap<string, string>;
   throw new Error('expected a map');
 }
 

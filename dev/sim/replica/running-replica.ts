@@ -2,7 +2,7 @@ import { randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { Raft } from '../../../raft/raft.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
-import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { Machine } from '../../../replica/map/replicated-map.ts';
 import type { Discovery } from '../../../replica/membership/discovered-founding.ts';
 import type { ReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
@@ -25,7 +25,7 @@ export type OpenDiscovery = Discovery & { close(): Promise<void> };
 /** How a process starts its replica. */
 export interface ReplicaStart {
   /** As for `startReplica`. The node gives the id, and its profile the rest of `config`. */
-  readonly options: Omit<ReplicaOptions<StateMachine, Record<string, StateMachine>>, 'id'>;
+  readonly options: Omit<ReplicaOptions<Machine, Record<string, Machine>>, 'id'>;
   readonly limits: ReplicaLimits;
   /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
   readonly discovery: OpenDiscovery | null;
@@ -39,7 +39,7 @@ export class RunningReplica implements Running, StartedReplica {
   /** What is inside the replica, for tests of its parts. */
   readonly node: ReplicaRunner;
   /** Its state machines by name. */
-  readonly machines: Readonly<Record<string, StateMachine>>;
+  readonly machines: Readonly<Record<string, Machine>>;
   stopCause: Error | null = null;
   /** True from the call of {@link RunningReplica.close} on. */
   isClosing = false;

@@ -1,7 +1,7 @@
 import type { Random } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import type { Log } from '../../../raft/ports/log.ts';
-import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { Machine } from '../../../replica/map/replicated-map.ts';
 import type { ReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
@@ -36,7 +36,7 @@ export interface StartedReplica {
 
 /** The options of `startReplica` that are the application's own. */
 export type ApplicationOptions = Pick<
-  ReplicaOptions<StateMachine, Record<string, StateMachine>>,
+  ReplicaOptions<Machine, Record<string, Machine>>,
   'machine' | 'machines' | 'on'
 >;
 

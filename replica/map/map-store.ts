@@ -1,0 +1,78 @@
+import { type CowMapSnapshot, newCowMap } from '../../snapshot/cow-map.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { Deadlines } from './deadlines.ts';
+import type { MapKey } from './map-key.ts';
+import { SortedKeys } from './sorted-keys.ts';
+
+/** What a map keeps for a key. It never changes: a write replaces it. */
+export interface Stored {
+  /** The encoded value, in memory of its own. */
+  readonly bytes: Uint8Array;
+  readonly revision: number;
+  /** When the key ends, by the `ClusterClock`; `null` if it stays for ever. */
+  readonly endsMs: number | null;
+}
+
+/** The entries of a map in memory, with their indexes by prefix and by deadline. */
+export class MapStore {
+  readonly #entries = newCowMap<MapKey, Stored>();
+  readonly #deadlines = new Deadlines();
+  /** Made by the first search for a prefix: without one, starts and writes sort nothing. */
+  #sorted: SortedKeys | null = null;
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get hasDeadlines(): boolean {
+    return !this.#deadlines.isEmpty;
+  }
+
+  get(key: MapKey): Stored | undefined {
+    return this.#entries.get(key);
+  }
+
+  /** Decodes the value of a key, so that it shares nothing with the store or another reader. */
+  read(key: MapKey): unknown {
+    const stored = this.#entries.get(key);
+    return stored && msgpackCodec.decode(stored.bytes);
+  }
+
+  /** In the order of their insertion. */
+  keys(): IterableIterator<MapKey> {
+    return this.#entries.keys();
+  }
+
+  /** The keys with this prefix: sorted, but for the empty prefix in the order of insertion. */
+  startingWith(prefix: string): MapKey[] {
+    if (prefix === '') return [...this.keys()];
+    this.#sorted ??= new SortedKeys(this.keys());
+    return this.#sorted.startingWith(prefix);
+  }
+
+  /** See {@link Deadlines.endingIn}. */
+  endingIn(fromMs: number, toMs: number): MapKey[] {
+    return this.#deadlines.endingIn(fromMs, toMs);
+  }
+
+  set(key: MapKey, stored: Stored): void {
+    const before = this.#entries.get(key);
+    if (before === undefined) this.#sorted?.add(key);
+    else if (before.endsMs !== null) this.#deadlines.delete(key, before.endsMs);
+    if (stored.endsMs !== null) this.#deadlines.add(key, stored.endsMs);
+    this.#entries.set(key, stored);
+  }
+
+  /** False if there was no such key. */
+  delete(key: MapKey): boolean {
+    const before = this.#entries.get(key);
+    if (before === undefined) return false;
+    if (before.endsMs !== null) this.#deadlines.delete(key, before.endsMs);
+    this.#sorted?.delete(key);
+    return this.#entries.delete(key);
+  }
+
+  snapshot(): CowMapSnapshot<MapKey, Stored> {
+    return this.#entries.snapshot();
+  }
+}

@@ -1,0 +1,69 @@
+import { compareKeys, type MapKey } from './map-key.ts';
+
+/** A run that grows beyond twice this length is split, so an insertion moves few keys. */
+const RUN_LENGTH = 256;
+
+/** The first place below `length` that is not before what is sought; `length` if there is none. */
+function search(length: number, isBefore: (place: number) => boolean): number {
+  let low = 0;
+  let high = length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isBefore(middle)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** A set of strings in order, which finds those with a prefix by binary search. */
+export class SortedKeys {
+  /** Each run is sorted, is not empty, and comes before the next one. */
+  readonly #runs: string[][] = [];
+
+  /** @param keys numbers among them are left out, here and in all methods: they have no prefix */
+  constructor(keys: Iterable<MapKey>) {
+    const sorted = [...keys].filter((key) => typeof key === 'string').sort();
+    for (let start = 0; start < sorted.length; start += RUN_LENGTH) {
+      this.#runs.push(sorted.slice(start, start + RUN_LENGTH));
+    }
+  }
+
+  /** Adds a key that is not in the set. */
+  add(key: MapKey): void {
+    if (typeof key !== 'string') return;
+    const { number, run, place } = this.#find(key);
+    if (run.length === 0) this.#runs.push(run);
+    run.splice(place, 0, key);
+    if (run.length > 2 * RUN_LENGTH) this.#runs.splice(number + 1, 0, run.splice(RUN_LENGTH));
+  }
+
+  /** Removes a key that is in the set. */
+  delete(key: MapKey): void {
+    if (typeof key !== 'string') return;
+    const { number, run, place } = this.#find(key);
+    run.splice(place, 1);
+    if (run.length === 0) this.#runs.splice(number, 1);
+  }
+
+  /** The keys that begin with `prefix`, in order. */
+  startingWith(prefix: string): string[] {
+    const found: string[] = [];
+    for (let { number, place } = this.#find(prefix); number < this.#runs.length; number += 1) {
+      for (const key of this.#runs[number]?.slice(place) ?? []) {
+        if (!key.startsWith(prefix)) return found;
+        found.push(key);
+      }
+      place = 0;
+    }
+    return found;
+  }
+
+  /** Where a key is, or would be inserted. */
+  #find(key: string): { number: number; run: string[]; place: number } {
+    const runs = this.#runs;
+    const isBefore = (other = ''): boolean => compareKeys(other, key) < 0;
+    const number = search(Math.max(runs.length - 1, 0), (at) => isBefore(runs[at]?.at(-1)));
+    const run = runs[number] ?? [];
+    return { number, run, place: search(run.length, (at) => isBefore(run[at])) };
+  }
+}
