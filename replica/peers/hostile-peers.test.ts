@@ -15,7 +15,7 @@ describe('a hostile client', () => {
     const { stranger, send } = await meet(async () => null);
     await send(greeting, request(RequestKind.Propose, 'x'.repeat(5000)));
     expect(stranger.isOpen).toBe(true);
-    await send(request(RequestKind.Invite, 'x'.repeat(5000)).subarray(0, 9));
+    await send(request(RequestKind.Invite, 'x'.repeat(5000)));
     expect(stranger.isOpen).toBe(false);
   });
 
