@@ -6,7 +6,7 @@ import type { Endpoint } from './address.ts';
 import type { GossipConfig } from './config.ts';
 import type { Effects } from './effect.ts';
 import type { Now } from './input.ts';
-import { type Member, newMember } from './members/member.ts';
+import { fitIncarnation, type Member, newMember } from './members/member.ts';
 import { MemberList } from './members/member-list.ts';
 import { Health } from './probing/health.ts';
 import { BroadcastQueue } from './spreading/broadcast-queue.ts';
@@ -109,7 +109,9 @@ export function newGossipNode(
   random: Random,
   { name, ...description }: SelfDescription,
 ): GossipNode {
-  const self = newMember({ node: name, ...description }, 0);
+  // It comes from the time of day, which may be before 1970 or after 2106.
+  const incarnation = fitIncarnation(description.incarnation);
+  const self = newMember({ node: name, ...description, incarnation }, 0);
   const members = new MemberList(random);
   members.add(self);
   return {

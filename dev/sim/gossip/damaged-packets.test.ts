@@ -1,8 +1,10 @@
 import { expect, it } from 'vitest';
 import type { WireOptions } from '../../../gossip/messages.ts';
 import { GossipError } from '../../../gossip/wire/errors.ts';
-import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
+import { decodePacket, encodePacket, type PacketMessage } from '../../../gossip/wire/packet.ts';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import { GossipCluster } from './gossip-cluster.ts';
+import { disagreement } from './rules.ts';
 import { ScriptedCluster } from './scripted-cluster.ts';
 
 const PACKETS = 100_000;
@@ -59,3 +61,23 @@ it('damaged packets crash no member and fill no memory', async () => {
     expect(sizes[i], `${sizes}`).toBeLessThanOrEqual(limit);
   });
 });
+
+it.each([1960, 2200])(
+  'a member that starts in the year %i sends readable packets',
+  async (year) => {
+    const sim = new GossipCluster(1, ({ id: name }, process) => {
+      if (name === 'odd') process.jump(Date.UTC(year) - process.wallTime().getTime());
+      return { name, seeds: ['members'] };
+    });
+    const sent: (readonly PacketMessage[])[] = [];
+    sim.sockets.onPacket = (_from, _to, messages) => sent.push(messages);
+    for (const name of ['usual', 'odd']) sim.machines.add(name).start();
+    await sim.run(5000);
+    expect(sim.members).toHaveLength(2);
+    expect(disagreement(sim.members)).toBeNull();
+    const packets = sent.flatMap((messages) => encodePacket(messages, wire));
+    expect(packets.flatMap((packet) => decodePacket(packet, wire))).toHaveLength(
+      sent.flat().length,
+    );
+  },
+);

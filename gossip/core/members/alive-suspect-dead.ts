@@ -7,14 +7,12 @@ import type { Now } from '../input.ts';
 import type { GossipNode } from '../node.ts';
 import { confirm, newSuspicion, suspicionEndsMs } from '../probing/suspicion.ts';
 import { formatVersions, versionsFit } from '../versions.ts';
-import { aliveMessage, isGone, type Member, newMember } from './member.ts';
+import { aliveMessage, fitIncarnation, isGone, type Member, newMember } from './member.ts';
 
 /** Most members of a cluster; more can only be forged. */
 const MAX_MEMBERS = 10_000;
 /** Most members that are remembered after they have gone. */
 const MAX_FORMER = 1000;
-/** Incarnations have 32 bits. */
-const MAX_INCARNATION = 2 ** 32 - 1;
 
 type LogEffect = Extract<Effects[number], { readonly kind: 'log' }>;
 
@@ -41,8 +39,7 @@ export function announceSelf({ news, self }: GossipNode): void {
  * the last one: others accept it when they have forgotten this member.
  */
 export function raiseIncarnation({ self }: GossipNode, knownIncarnation = 0): void {
-  const next = Math.max(self.incarnation, knownIncarnation) + 1;
-  self.incarnation = next > MAX_INCARNATION ? 1 : next;
+  self.incarnation = fitIncarnation(Math.max(self.incarnation, knownIncarnation) + 1);
 }
 
 /** Overrules what others say of this member, with a higher incarnation than theirs. */

@@ -25,6 +25,11 @@ export interface Member {
   intentTime: number;
 }
 
+/** Incarnations have 32 bits; in place of a number that does not fit, they begin again at 1. */
+export function fitIncarnation(wanted: number): number {
+  return wanted >= 0 && wanted < 2 ** 32 ? wanted : 1;
+}
+
 /** True for a member that failed or left. */
 export function isGone({ status }: Pick<Member, 'status'>): boolean {
   return status === 'dead' || status === 'left';
