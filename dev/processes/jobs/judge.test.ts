@@ -1,0 +1,95 @@
+import { describe, expect, it } from 'vitest';
+import type { LockMode } from '../../../replica/index.ts';
+import type { Line, Note } from './journal.ts';
+import { judge } from './judge.ts';
+
+/** The run with token N is in process N. */
+function line(token: number, atMs: number, note: Note): Line {
+  return { ...note, process: String(token), atMs };
+}
+
+function began(token: number, atMs: number, lock = 'account', mode: LockMode = 'exclusive'): Line {
+  return line(token, atMs, { kind: 'began', token, lock, mode, ttlMs: 1200 });
+}
+
+function ended(token: number, atMs: number, isWhole = true): Line {
+  return line(token, atMs, { kind: 'ended', token, isWhole });
+}
+
+function aborted(token: number, atMs: number, code: string): Line {
+  return line(token, atMs, { kind: 'aborted', token, code });
+}
+
+function wrote(token: number, sinceMs: number, atMs: number, count: number | null): Line {
+  return line(token, atMs, { kind: 'wrote', token, sinceMs, count });
+}
+
+function paused(token: number, sinceMs: number, atMs: number): Line {
+  return line(token, atMs, { kind: 'paused', sinceMs });
+}
+
+function resolved(lock: string, atMs: number, token: number | null = null): Line {
+  return line(token ?? 9, atMs, { kind: 'resolved', lock, token });
+}
+
+/** The first words of each verdict. */
+function verdicts(...lines: Line[]): string[] {
+  const journal = lines.toSorted((a, b) => a.atMs - b.atMs);
+  return judge(journal).map((text) => text.slice(0, text.indexOf(':')));
+}
+
+describe('the judge of a journal', () => {
+  const overlap = [began(1, 0), began(2, 2000), ended(1, 3000)];
+
+  it('finds two holders of one lock, unless both share it or the first was killed', () => {
+    expect(verdicts(...overlap)).toEqual(['overlap']);
+    const reader = [began(1, 0, 'table', 'shared'), ended(1, 3000)];
+    expect(verdicts(...reader, began(2, 2000, 'table'))).toEqual(['overlap']);
+    expect(verdicts(...reader, began(2, 2000, 'table', 'shared'))).toEqual([]);
+    expect(verdicts(began(1, 0), began(2, 2000))).toEqual([]);
+  });
+
+  it('excuses a holder that was told in time, or was paused just then', () => {
+    expect(verdicts(...overlap, aborted(1, 1900, 'ERR_LOCK_LOST'))).toEqual([]);
+    expect(verdicts(...overlap, aborted(1, 2100, 'ERR_LOCK_LOST'))).toEqual(['overlap']);
+    expect(verdicts(...overlap, paused(1, 1500, 2500))).toEqual([]);
+    const others = [paused(1, 0, 700), paused(1, 1900, 2050), paused(1, 2100, 2900)];
+    expect(verdicts(...overlap, ...others, paused(2, 1000, 2000))).toEqual(['overlap']);
+  });
+
+  it('excuses a holder that closes only if the cluster was slow to answer it', () => {
+    const closing = [...overlap, aborted(1, 500, 'ERR_RAFT_SHUTDOWN')];
+    expect(verdicts(...closing, wrote(1, 1800, 1810, 1))).toEqual(['overlap']);
+    expect(verdicts(...closing, wrote(1, 1000, 2500, null))).toEqual([]);
+  });
+
+  it('finds a close that leaves a job behind before its timeout', () => {
+    const closed = (atMs: number): Line => line(1, atMs, { kind: 'closed', sinceMs: 0 });
+    expect(verdicts(began(1, 0), closed(500))).toEqual(['left running']);
+    expect(verdicts(began(1, 0), closed(10_000))).toEqual([]);
+  });
+
+  it('finds tokens that go back or come twice', () => {
+    expect(verdicts(began(2, 0), ended(2, 1), began(1, 2))).toEqual(['tokens went back']);
+    expect(verdicts(began(1, 0), began(1, 1, 'table'))).toEqual(['one token twice']);
+  });
+
+  it('finds a write of a former holder, whatever has held it up', () => {
+    const lost = [...overlap, paused(1, 100, 2500)];
+    expect(verdicts(...lost, wrote(1, 2600, 2700, 1))).toEqual(['fence']);
+    expect(verdicts(...lost, wrote(1, 50, 2600, 2), wrote(2, 2100, 2200, 1))).toEqual(['fence']);
+    expect(verdicts(...lost, wrote(1, 50, 2600, 1), wrote(2, 2100, 2200, 2))).toEqual([]);
+  });
+
+  it('finds a job of once that resolved without its end, or was begun again', () => {
+    const [first, second] = [began(1, 0, 'again/0'), began(2, 20, 'again/0')];
+    const cutShort = [first, ended(1, 10, false)];
+    expect(verdicts(...cutShort, resolved('again/0', 15))).toEqual(['not done']);
+    expect(verdicts(first, resolved('again/0', 5), ended(1, 10))).toEqual(['not done']);
+    const twice = [first, ended(1, 10), second, ended(2, 30)];
+    expect(verdicts(...twice, resolved('again/0', 40, 1))).toEqual(['not done']);
+    expect(verdicts(...twice, resolved('again/0', 40, 2))).toEqual([]);
+    expect(verdicts(began(1, 0, 'leave/0'), resolved('leave/0', 5))).toEqual([]);
+    expect(verdicts(began(1, 0, 'leave/0'), began(2, 9, 'leave/0'))).toEqual(['begun again']);
+  });
+});

@@ -1,0 +1,126 @@
+import { DEFAULT_TIMEOUT_MS } from '../../../replica/replica-limits.ts';
+import { type Line, linesOf } from './journal.ts';
+
+/** One run of a job, from its `began` on. */
+type Run = Extract<Line, { kind: 'began' }> & {
+  /** When it ended; for a process that was killed, the time of its last line. */
+  readonly endMs: number;
+  readonly ended: Extract<Line, { kind: 'ended' }> | undefined;
+  readonly aborted: Extract<Line, { kind: 'aborted' }> | undefined;
+  readonly writes: readonly Extract<Line, { kind: 'wrote' }>[];
+  /** All lines of its process. */
+  readonly lines: readonly Line[];
+};
+
+function runsOf(journal: readonly Line[]): Run[] {
+  return linesOf(journal, 'began').map((began) => {
+    const lines = journal.filter((line) => line.process === began.process);
+    const own = lines.filter((line) => 'token' in line && line.token === began.token);
+    const [[ended], [aborted]] = [linesOf(own, 'ended'), linesOf(own, 'aborted')];
+    const endMs = (ended ?? lines.at(-1) ?? began).atMs;
+    return { ...began, endMs, ended, aborted, writes: linesOf(own, 'wrote'), lines };
+  });
+}
+
+function nameOf({ lock, token, process }: Run): string {
+  return `${lock} with token ${token} in ${process}`;
+}
+
+/**
+ * True if the process of a run was paused, or waited for a write, in the ttl before `atMs`. A signal
+ * is due a third of the ttl before the lock can be granted again. The process may look at its clock
+ * once in that time, so one of its pauses has at least a sixth.
+ */
+function wasHeldUp({ lines, ttlMs }: Run, by: 'paused' | 'wrote', atMs: number): boolean {
+  return linesOf(lines, by).some(({ sinceMs, atMs: untilMs }) => {
+    return untilMs - sinceMs >= ttlMs / 6 && sinceMs <= atMs && untilMs >= atMs - ttlMs;
+  });
+}
+
+/** True if another job may begin at `atMs`, although this one has not ended. */
+function mayHaveLost(run: Run, atMs: number): boolean {
+  if (wasHeldUp(run, 'paused', atMs)) return true;
+  if (run.aborted === undefined || run.aborted.atMs > atMs) return false;
+  // A signal that `close()` has aborted cannot report a lost lock any more. But a renewal takes the
+  // same way as a write: if it was late, so was a write.
+  return run.aborted.code === 'ERR_LOCK_LOST' || wasHeldUp(run, 'wrote', atMs);
+}
+
+function countsOf(writes: Run['writes']): number[] {
+  return writes.flatMap(({ count }) => count ?? []);
+}
+
+/** Judges two runs that exclude each other. `earlier` has the lower token. */
+function* judgePair(earlier: Run, later: Run): Generator<string> {
+  const [first, second] = [nameOf(earlier), nameOf(later)];
+  if (later.atMs < earlier.endMs && !mayHaveLost(earlier, later.atMs)) {
+    yield later.atMs < earlier.atMs
+      ? `tokens went back: ${first} began after ${second}`
+      : `overlap: ${second} began while ${first} ran`;
+  }
+  const sentLate = earlier.writes.filter(({ sinceMs }) => sinceMs > later.atMs);
+  const isMixed = Math.max(...countsOf(earlier.writes)) >= Math.min(...countsOf(later.writes));
+  if (isMixed || countsOf(sentLate).length > 0) yield `fence: ${first} wrote after ${second} began`;
+}
+
+function* judgeLocks(runs: readonly Run[]): Generator<string> {
+  const byToken = runs.toSorted((a, b) => a.token - b.token);
+  for (const [at, earlier] of byToken.entries()) {
+    for (const later of byToken.slice(at + 1)) {
+      if (later.token === earlier.token) yield `one token twice: ${nameOf(later)}`;
+      const areShared = earlier.mode === 'shared' && later.mode === 'shared';
+      if (later.lock === earlier.lock && !areShared) yield* judgePair(earlier, later);
+    }
+  }
+}
+
+function* judgeOnce(journal: readonly Line[], runs: readonly Run[]): Generator<string> {
+  const leaves = (lock: string): boolean => lock.startsWith('leave/');
+  for (const run of runs) {
+    const isRepeated = runs.some(({ lock, token }) => lock === run.lock && token < run.token);
+    if (leaves(run.lock) && isRepeated) yield `begun again: ${nameOf(run)}`;
+  }
+  for (const { lock, token, process, atMs } of linesOf(journal, 'resolved')) {
+    // With 'leave', a job counts as done for the others from before it begins.
+    if (leaves(lock) && token === null) continue;
+    const [last] = runs.filter((run) => run.lock === lock).sort((a, b) => b.token - a.token);
+    const isDone = last?.ended?.isWhole === true && last.endMs <= atMs;
+    if (!isDone || (token !== null && token !== last.token)) {
+      yield `not done: ${lock} resolved in ${process}, but its last run had not come to its end`;
+    }
+  }
+}
+
+function* judgeClosing(runs: readonly Run[]): Generator<string> {
+  for (const run of runs) {
+    const [closed] = linesOf(run.lines, 'closed');
+    if (closed === undefined || run.ended !== undefined) continue;
+    // Timers count from the start of a turn of the event loop, so they may seem to fire early.
+    const hasWaited = closed.atMs - closed.sinceMs >= 0.9 * DEFAULT_TIMEOUT_MS;
+    if (!hasWaited) yield `left running: close() did not wait for ${nameOf(run)}`;
+  }
+}
+
+/**
+ * Says what went wrong in a journal, one line for each. A busy machine changes no verdict: each
+ * process notes its own pauses, whatever caused them.
+ */
+export function judge(journal: readonly Line[]): string[] {
+  const runs = runsOf(journal);
+  return [...judgeLocks(runs), ...judgeOnce(journal, runs), ...judgeClosing(runs)];
+}
+
+/** Says in one line how much a journal has put to the test. */
+export function summaryOf(journal: readonly Line[]): string {
+  const runs = runsOf(journal);
+  const abortedBy = (code: string) => runs.filter(({ aborted }) => aborted?.code === code).length;
+  const writes = linesOf(journal, 'wrote');
+  const confirmed = countsOf(writes).length;
+  return [
+    `${runs.length} jobs`,
+    `${runs.filter(({ ended }) => ended === undefined).length} killed`,
+    `${abortedBy('ERR_LOCK_LOST')} told of a lost lock`,
+    `${abortedBy('ERR_RAFT_SHUTDOWN')} told of a close`,
+    `${confirmed} writes confirmed and ${writes.length - confirmed} not`,
+  ].join(', ');
+}
