@@ -3,6 +3,7 @@ import process from 'node:process';
 /** Each is loaded when it is asked for: some need large packages. */
 const COMMANDS = new Map<string, () => Promise<{ run(args: string[]): void | Promise<void> }>>([
   ['publish', () => import('./report/publish.ts')],
+  ['replicas', () => import('./replicas/main.ts')],
   ['profile', () => import('./profile/main.ts')],
   ['micro', () => import('./micro/write-parts.ts')],
   ['crc64', () => import('./micro/crc64.ts')],
@@ -10,6 +11,7 @@ const COMMANDS = new Map<string, () => Promise<{ run(args: string[]): void | Pro
 
 const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft
 npm run bench -- publish [FILE]     puts the newest results, or those of FILE, into the pages
+npm run bench -- replicas [OPTIONS] locks and the map; --beside DIR adds another built checkout
 npm run bench -- profile [OPTIONS]  what the processors do during each row; needs perf and root
 npm run bench -- micro              what the parts of a write cost
 npm run bench -- crc64              how fast the checksum of a snapshot is

@@ -18,7 +18,8 @@ export interface Plan extends Effort {
   readonly json: string | null;
 }
 
-function positive(name: string, text: string): number {
+/** Reads the value of an option. @throws Error unless it is a number above 0 */
+export function positive(name: string, text: string): number {
   const value = Number(text);
   if (value > 0 && Number.isFinite(value)) return value;
   throw new Error(`--${name}: expected a number above 0, got ${text}`);

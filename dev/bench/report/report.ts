@@ -13,7 +13,8 @@ import {
 
 const MIB = 2 ** 20;
 
-function shown(value: number): string {
+/** A number with as many digits as a measurement has. */
+export function shown(value: number): string {
   if (Number.isNaN(value)) return '–';
   return value.toLocaleString('en', { maximumSignificantDigits: value < 1000 ? 3 : 5 });
 }
@@ -22,11 +23,13 @@ function rangeOf({ low, high }: Interval): string {
   return `${shown(low)} to ${shown(high)}`;
 }
 
-function tableRow(cells: readonly string[]): string {
+/** A line of a table in Markdown. */
+export function tableRow(cells: readonly string[]): string {
   return `| ${cells.join(' | ')} |`;
 }
 
-function tableHead(cells: readonly string[]): string[] {
+/** The first two lines of such a table. */
+export function tableHead(cells: readonly string[]): string[] {
   return [tableRow(cells), `|${'---|'.repeat(cells.length)}`];
 }
 
