@@ -59,6 +59,9 @@ export function drawReplicaProfile(random: Random, fixed: Partial<Profile>): Pro
     trailingLogs: oneOf(random, [0, 2, 10]),
     chunkBytes: oneOf(random, [65_536, 65_536, 1000]),
     maxCommandBytes: 4096,
+    // The model limits the time that a call may take without faults: the log must keep up.
+    maxAppendEntries: oneOf(random, [64, 8]),
+    diskSpeed: { minSyncMs: 0.1, maxSyncMs: oneOf(random, [0.5, 4]) },
     mixedConfigs: false,
     ...fixed,
   });

@@ -1,3 +1,6 @@
+import { codeOf } from '../../../raft/errors.ts';
+import type { Invariant } from '../../../testing/sim/checker/invariant-checker.ts';
+import { stopsOnlyForCause } from '../../../testing/sim/invariants/stopping/stops-only-for-cause.ts';
 import { safetyRules } from '../raft/timing-rules.ts';
 
 /** The rules of safety that cannot judge replicas, by the reason. */
@@ -27,5 +30,21 @@ const NOT_FOR_REPLICAS: Readonly<Record<string, readonly string[]>> = {
 
 const leftOut = new Set(Object.values(NOT_FOR_REPLICAS).flat());
 
+/** Clients also close replicas, and start them with older code. The workload judges those stops. */
+const replicaStopsOnlyForCause: Invariant = {
+  ...stopsOnlyForCause,
+  watch(...given) {
+    const watcher = stopsOnlyForCause.watch(...given);
+    return {
+      retired(node, cause) {
+        if (cause !== null && codeOf(cause) !== 'ERR_MACHINE_VERSION')
+          watcher.retired?.(node, cause);
+      },
+    };
+  },
+};
+
 /** The rules of Raft that hold after every event of a run with replicas: all others, new ones too. */
-export const replicaRules = safetyRules.filter(({ name }) => !leftOut.has(name));
+export const replicaRules = safetyRules
+  .filter(({ name }) => !leftOut.has(name))
+  .map((rule) => (rule === stopsOnlyForCause ? replicaStopsOnlyForCause : rule));

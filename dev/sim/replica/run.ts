@@ -5,7 +5,7 @@ import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { newWorld, randomsOf, type TracedWorld } from '../../../testing/sim/world/world.ts';
-import { newWorkload } from './clients.ts';
+import { Workload } from './clients/workload.ts';
 import { watchCommitted } from './committed-log.ts';
 import { drawFaults, faultsOfReplicas, replaceDisk, serves, setAbsurdTime } from './faults.ts';
 import { drawReplicaProfile } from './profiles.ts';
@@ -47,7 +47,7 @@ class ReplicaRun {
     for (const id of ids) this.#cluster.add(id);
     this.#limits = drawReplicaLimits(seed);
     const committed = watchCommitted(checker);
-    this.#workload = newWorkload({
+    this.#workload = new Workload({
       seed,
       random: randomFor('workload'),
       scheduler,

@@ -1,0 +1,77 @@
+import type { ReplicaListener, ReplicaListeners } from '../../../../replica/events/listeners.ts';
+import type { Replica } from '../../../../replica/replica.ts';
+import { type Application, errorWith } from './client.ts';
+import { type Heard, type LastEvent, NEVER } from './model/history.ts';
+import { scribble, textOf } from './values.ts';
+
+/** The listeners of one process. They take time, change what they get, and throw. */
+export class Listeners {
+  readonly #application: Application;
+  #role = '';
+  #state: string;
+
+  constructor(application: Application) {
+    this.#application = application;
+    this.#state = this.#stateNow();
+  }
+
+  /** For the option `on`. A listener of `apply` slows its replica down, so few have one. */
+  given(): ReplicaListeners {
+    const { run } = this.#application;
+    return {
+      ...(run.chance(0.25) && { apply: this.#newApplyListener() }),
+      updated: () => {
+        this.#state = this.#stateNow();
+        if (run.chance(0.05)) throw errorWith('ERR_LISTENER');
+      },
+      stateChanged: (role) => {
+        this.#role = role;
+        const isElection = role === 'Candidate' || role === 'Leader';
+        if (isElection && run.isWindingDown) run.disturbedAt = run.now();
+      },
+    };
+  }
+
+  /** Adds a listener of `apply` for a while. */
+  listen(replica: Replica): void {
+    const { run, process } = this.#application;
+    process.deliver(run.between(0, 1000), replica.on('apply', this.#newApplyListener()));
+  }
+
+  /** What the listeners were last told, beside what is true now. */
+  lastEvents(replica: Replica): LastEvent[] {
+    const { life } = this.#application;
+    return [
+      { life, type: 'updated', told: this.#state, actual: this.#stateNow() },
+      { life, type: 'stateChanged', told: this.#role, actual: replica.status().role },
+    ];
+  }
+
+  #stateNow(): string {
+    const { journal, map } = this.#application;
+    const revisions = Array.from(map.keys(), (key) => map.revision(key));
+    return `${journal.state.lines.length} lines, revisions [${revisions.sort()}]`;
+  }
+
+  #newApplyListener(): ReplicaListener<'apply'> {
+    const { run, process, journal } = this.#application;
+    const calls: Heard[] = [];
+    run.history.listeners.push(calls);
+    let restores: number | null = null;
+    return async (event) => {
+      const mayFollowGap = restores !== journal.restores;
+      // Only the journal tells of a snapshot, and it is in none before its first command.
+      restores = journal.state.lines.length === 0 ? null : journal.restores;
+      const { index, command } = event;
+      const calledAt = run.now();
+      const heard = { index, command: textOf(command), calledAt, mayFollowGap, endedAt: NEVER };
+      calls.push(heard);
+      scribble(event);
+      if (!run.isWindingDown && run.chance(0.1)) {
+        await process.sleep(run.between(0, run.oneOf([20, 20, 900])));
+      }
+      heard.endedAt = run.now();
+      if (run.chance(0.05)) throw errorWith('ERR_LISTENER');
+    };
+  }
+}

@@ -1,0 +1,127 @@
+import type { Lock } from '../../../../replica/locks/lock.ts';
+import { type Client, DEFAULT_TIMEOUT_MS, errorWith } from './client.ts';
+import { NEVER, type Turn } from './model/history.ts';
+import { query } from './reads.ts';
+import { writeEither } from './writes.ts';
+
+const DEFAULT_TTL_MS = 10_000;
+const DEFAULT_KEEP_MS = 30 * 24 * 3_600_000;
+/** Clients move on to the next job of `once` after this time. */
+const NEXT_JOB_MS = 700;
+
+type Wish = Pick<Turn, 'kind' | 'name'> &
+  Partial<Pick<Turn, 'mode' | 'ifAvailable' | 'keepMs' | 'leaves' | 'isRepeat'>>;
+
+function beginTurn(client: Client, wish: Wish, ttl: number | undefined): Turn {
+  const turn: Turn = client.begin({
+    mode: 'exclusive',
+    ifAvailable: false,
+    keepMs: DEFAULT_KEEP_MS,
+    leaves: false,
+    isRepeat: false,
+    ...wish,
+    ttlMs: ttl ?? DEFAULT_TTL_MS,
+    timeoutMs: wish.ifAvailable === true ? DEFAULT_TIMEOUT_MS : NEVER,
+    startedAt: NEVER,
+    token: 0,
+    signalledAt: NEVER,
+    endedAt: NEVER,
+    hasThrown: false,
+  });
+  client.run.history.turns.push(turn);
+  client.trace(`${turn.id} wants ${turn.name}, ${turn.mode}, ttl ${turn.ttlMs}`);
+  return turn;
+}
+
+/** `locks.request()`, or `lock()` and `release()`. */
+export function request(client: Client, name = client.run.oneOf(client.run.names)): void {
+  const { run, replica } = client;
+  const kind = run.chance(0.25) ? 'lock' : 'request';
+  const mode = run.oneOf([undefined, 'exclusive', 'shared'] as const);
+  const ifAvailable = kind === 'request' && run.chance(0.2);
+  const ttl = run.oneOf(run.ttls);
+  const turn = beginTurn(client, { kind, name, mode: mode ?? 'exclusive', ifAvailable }, ttl);
+  const signal = !ifAvailable && run.chance(0.25) ? client.signalFor(turn, 1500) : undefined;
+  const options = { mode, ttl, signal };
+  const job = (lock: Lock | null) => lock && work(client, turn, lock.signal, lock);
+  const hold = async (): Promise<string | null> => {
+    if (kind === 'request') return replica.locks.request(name, { ...options, ifAvailable }, job);
+    const lock = await replica.lock(name, options);
+    try {
+      return await job(lock);
+    } finally {
+      await Promise.race([lock.release(), ...(run.chance(0.2) ? [lock.release()] : [])]);
+    }
+  };
+  void client.settle(
+    turn,
+    hold().then((result) => result ?? 'undefined'),
+  );
+  // Its answer tells the model that the request has its place.
+  if (run.chance(0.3)) query(client);
+}
+
+export function whileLeader(client: Client): void {
+  const { run, replica } = client;
+  const name = run.oneOf(run.names);
+  const ttl = run.oneOf(run.ttls);
+  const wish = { kind: 'whileLeader', name: `-leader/${name}` } as const;
+  let turn = beginTurn(client, wish, ttl);
+  const job = async (signal: AbortSignal, token: number): Promise<string> => {
+    try {
+      return await work(client, turn, signal, token);
+    } finally {
+      // The call asks for the lock again, so it goes on as a new turn.
+      if (signal.aborted) {
+        client.open.delete(turn);
+        run.history.calls.splice(run.history.calls.indexOf(turn), 1);
+        turn = beginTurn(client, { ...wish, isRepeat: true }, ttl);
+      }
+    }
+  };
+  void client.settle(() => turn, replica.whileLeader(name, job, { ttl }).then(String));
+}
+
+export function once(client: Client): void {
+  const { run, replica } = client;
+  const newest = Math.floor(run.world.scheduler.nowMs / NEXT_JOB_MS);
+  const name = `${run.chance(0.7) ? newest : run.between(0, newest)}`;
+  const keep = run.oneOf([undefined, undefined, 0, 700, 2500]);
+  const interrupted = run.oneOf([undefined, 'again', 'leave'] as const);
+  const ttl = run.oneOf(run.ttls);
+  const kept = { keepMs: keep ?? DEFAULT_KEEP_MS, leaves: interrupted === 'leave' };
+  const turn = beginTurn(client, { kind: 'once', name: `-once/${name}`, ...kept }, ttl);
+  const job = (signal: AbortSignal, token: number) => work(client, turn, signal, token);
+  void client.settle(turn, replica.once(name, job, { ttl, keep, interrupted }).then(String));
+}
+
+/** A job. It takes time, writes under its lock, may ignore its signal, and may throw. */
+async function work(client: Client, turn: Turn, signal: AbortSignal, lock: Lock | number) {
+  const { run, process } = client;
+  turn.startedAt = client.now();
+  turn.token = typeof lock === 'number' ? lock : lock.token;
+  client.trace(`${turn.id} starts with token ${turn.token}`);
+  const asked = new Promise<void>((resolve) => {
+    const note = (): void => {
+      turn.signalledAt = client.now();
+      if (turn.endedAt === NEVER) client.trace(`the signal of ${turn.id} is aborted`);
+      resolve();
+    };
+    if (signal.aborted) note();
+    else signal.addEventListener('abort', note);
+  });
+  const isActive = turn.startedAt < run.activeUntil;
+  const isLong = isActive && run.chance(0.12);
+  if (isLong && run.chance(0.3)) process.deliver(run.between(0, 100), () => client.closeIfFree());
+  if (isActive && run.chance(0.2)) writeEither(client, lock);
+  if (isLong || run.chance(0.8)) {
+    const done = process.sleep(isLong ? run.between(600, 2400) : run.between(0, isActive ? 80 : 5));
+    await (run.chance(0.5) ? done : Promise.race([done, asked]));
+  }
+  if (isActive && run.chance(signal.aborted ? 0.8 : 0.2)) writeEither(client, lock);
+  turn.hasThrown = run.chance(0.15);
+  turn.endedAt = client.now();
+  client.trace(`${turn.id} ends${turn.hasThrown ? ' with an error' : ''}`);
+  if (turn.hasThrown) throw errorWith('ERR_JOB');
+  return turn.id;
+}

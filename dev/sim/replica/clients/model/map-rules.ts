@@ -1,0 +1,201 @@
+import {
+  type Change,
+  type Entry,
+  type History,
+  type Key,
+  LATE_MS,
+  type MapRequest,
+  ms,
+  NEVER,
+  type Step,
+  type Watch,
+  type Write,
+} from './history.ts';
+import { ANSWERED, appliedWrites } from './write-rules.ts';
+
+/** Numbers ascending, then strings. */
+export function byKey({ key: a }: { key: Key }, { key: b }: { key: Key }): number {
+  if (typeof a !== typeof b) return typeof a === 'number' ? -1 : 1;
+  return a < b ? -1 : Number(a > b);
+}
+
+function hasPrefix(key: Key, prefix: string): boolean {
+  return prefix === '' || (typeof key === 'string' && key.startsWith(prefix));
+}
+
+/** The entries under a prefix, in the order of their keys. */
+export function matching<T extends { key: Key }>(entries: readonly T[], prefix: string): T[] {
+  return entries.filter(({ key }) => hasPrefix(key, prefix)).sort(byKey);
+}
+
+function find(entries: readonly Entry[], key: Key): Entry | undefined {
+  return entries.find((entry) => entry.key === key);
+}
+
+function failedKeys({ checks }: MapRequest, entries: readonly Entry[]): Key[] {
+  const failed = checks.filter(({ key, value, revision }) => {
+    const found = find(entries, key);
+    if (value !== undefined && value !== (found?.value ?? null)) return true;
+    return revision !== undefined && revision !== (found?.revision ?? 0);
+  });
+  return failed.map(({ key }) => key);
+}
+
+/** What one entry of the log has to do to the map. */
+interface Transition {
+  readonly step: Step;
+  readonly before: readonly Entry[];
+  /** `null` unless the entry applies a command of the map. */
+  readonly command: { write: Write; request: MapRequest; failed: readonly Key[] } | null;
+  readonly changes: readonly Change[];
+}
+
+/** An entry without a command may remove keys; {@link valueLasts} judges whether it was time. */
+function transitionsOf(history: History): Transition[] {
+  const writes = new Map(appliedWrites(history).map(({ step, write }) => [step, write]));
+  return history.steps.map((step, place) => {
+    const before = history.steps[place - 1]?.entries ?? [];
+    const write = writes.get(step);
+    if (write === undefined || !('changes' in write.request)) {
+      const gone = matching(before, '').filter(({ key }) => !write && !find(step.entries, key));
+      const changes = gone.map(({ key }) => ({ key, value: null, revision: null }));
+      return { step, before, command: null, changes };
+    }
+    const { request } = write;
+    const failed = failedKeys(request, before);
+    const changes = (failed.length > 0 ? [] : request.changes)
+      .filter(({ key, value }) => value !== null || find(before, key))
+      .map(({ key, value }) => ({ key, value, revision: revisionAt(step, request) }));
+    return { step, before, command: { write, request, failed }, changes };
+  });
+}
+
+/** The revision of the first key that a command sets. */
+function revisionAt({ entries }: Step, { changes }: MapRequest): number | null {
+  const first = changes.find(({ value }) => value !== null);
+  return first === undefined ? null : (find(entries, first.key)?.revision ?? 0);
+}
+
+function changed(entries: readonly Entry[], changes: readonly Change[]): Entry[] {
+  const kept = entries.filter(({ key }) => !changes.some((change) => change.key === key));
+  const added = changes.flatMap(({ key, value, revision }) => {
+    return value === null ? [] : [{ key, value, revision: revision ?? 0 }];
+  });
+  return [...kept, ...added].sort(byKey);
+}
+
+export function* allOrNothing(history: History): Iterable<string> {
+  for (const { step, before, changes } of transitionsOf(history)) {
+    const [got, expected] = [step.entries, changed(before, changes)].map((e) => JSON.stringify(e));
+    if (got !== expected) yield `entry ${step.index} leaves the map as ${got}, not ${expected}`;
+  }
+}
+
+export function* mapAnswer(history: History): Iterable<string> {
+  for (const { step, before, command } of transitionsOf(history)) {
+    if (command === null || !ANSWERED.includes(command.write.outcome)) continue;
+    const { write, request, failed } = command;
+    const got = write.outcome === 'ok' ? write.result : write.outcome;
+    let expected: string;
+    if (!request.isTransaction) {
+      const former = find(before, request.changes[0]?.key ?? '')?.value ?? 'undefined';
+      expected = failed.length > 0 ? 'ERR_OTHER_VALUE' : former;
+    } else if (failed.length > 0) expected = `failed ${JSON.stringify(failed)}`;
+    else expected = `revision ${revisionAt(step, request) ?? toldRevision(write)}`;
+    if (got !== expected) yield `${write.id} was answered with "${got}", not "${expected}"`;
+  }
+}
+
+function toldRevision({ result }: Write): number | null {
+  return result.startsWith('revision ') ? Number(result.slice('revision '.length)) : null;
+}
+
+export function* revisionsRise(history: History): Iterable<string> {
+  let last = 0;
+  for (const { step, command, changes } of transitionsOf(history)) {
+    const revision = changes[0]?.revision ?? (command && toldRevision(command.write));
+    if (revision === null) continue;
+    if (revision <= last) yield `entry ${step.index} has revision ${revision}, after ${last}`;
+    last = revision;
+  }
+}
+
+/** Each value that was set, with the steps that brought it and that let it expire. */
+function valuesOf(history: History) {
+  const transitions = transitionsOf(history);
+  return transitions.flatMap(({ step, command }) => {
+    if (command === null || command.failed.length > 0) return [];
+    return command.request.changes.flatMap(({ key, value, ttl = Number.POSITIVE_INFINITY }) => {
+      if (value === null) return [];
+      const end = transitions.find((later) => {
+        return later.step.index > step.index && later.changes.some((change) => change.key === key);
+      });
+      const { calledAt } = command.write;
+      const goneAt = end?.step.seenAt ?? history.endAt;
+      const hasExpired = end?.command === null;
+      return [{ value, ttl, calledAt, setAt: step.seenAt, goneAt, hasExpired }];
+    });
+  });
+}
+
+export function* valueLasts(history: History): Iterable<string> {
+  for (const { value, ttl, calledAt, goneAt, hasExpired } of valuesOf(history)) {
+    if (!hasExpired || goneAt >= calledAt + ttl) continue;
+    yield `${value} was given at ${ms(calledAt)} with ttl ${ttl}, and expired by ${ms(goneAt)}`;
+  }
+}
+
+export function* valueExpires(history: History): Iterable<string> {
+  for (const { value, ttl, setAt, goneAt } of valuesOf(history)) {
+    if (goneAt <= Math.max(setAt, history.calmAt) + ttl + LATE_MS) continue;
+    yield `${value} was set at ${ms(setAt)} with ttl ${ttl}, and stayed until ${ms(goneAt)}`;
+  }
+}
+
+export function* watchComplete(history: History): Iterable<string> {
+  const all = transitionsOf(history).flatMap(({ changes }) => changes);
+  for (const watch of history.watches) {
+    const changes = all.filter(({ key }) => hasPrefix(key, watch.prefix));
+    const problem = follow(watch, changes, Math.min(watch.abortedAt, watch.life.endedAt));
+    if (problem !== null) yield `${watch.id} of "${watch.prefix}" ${problem}`;
+  }
+}
+
+/** Several places in the changes can have the state of a reset, so it follows all of them. */
+function follow({ items }: Watch, changes: readonly Change[], endedAt: number): string | null {
+  const textOf = (entries: readonly Omit<Entry, 'revision'>[]): string => {
+    return JSON.stringify(matching(entries, '').map(({ key, value }) => [key, value]));
+  };
+  let entries: Entry[] = [];
+  const states = [textOf(entries)];
+  for (const change of changes) {
+    entries = changed(entries, [change]);
+    states.push(textOf(entries));
+  }
+  let places: number[] = [];
+  for (const [number, item] of items.entries()) {
+    if ('entries' in item) {
+      const state = textOf(item.entries);
+      places = states.flatMap((text, place) => (text === state ? [place] : []));
+    } else places = places.filter((place) => isSame(changes[place], item)).map((at) => at + 1);
+    if (places.length === 0) return `gave ${JSON.stringify(item)} as item ${number}`;
+  }
+  if (endedAt < NEVER || places.includes(changes.length)) return null;
+  return `has given ${places.at(-1) ?? 'none'} of ${changes.length} changes`;
+}
+
+function isSame(expected: Change | undefined, got: Change): boolean {
+  if (expected?.key !== got.key || expected.value !== got.value) return false;
+  return (expected.revision ?? got.revision) === got.revision;
+}
+
+export function* watchResets({ watches }: History): Iterable<string> {
+  for (const { id, items } of watches) {
+    const place = items.findIndex((item) => {
+      if (!('entries' in item) || item.hasReason) return false;
+      // A process may be killed when its map has restored a snapshot, and its journal has not.
+      return !item.life.hasRestored && item.life.endedAt === NEVER;
+    });
+    if (place !== -1) yield `${id} gave a reset as item ${place}, but nothing was forgotten`;
+  }
+}

@@ -1,0 +1,32 @@
+import { readFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { DATA_CASES } from './data-cases.ts';
+import { LOCK_CASES } from './lock-cases.ts';
+import { MadeUpHistory } from './made-up-history.ts';
+import { judge, PROMISES } from './promises.ts';
+
+const cases = [...DATA_CASES, ...LOCK_CASES];
+const names = Object.keys(PROMISES).sort();
+
+describe('the model of the replicas', () => {
+  it('checks exactly what the page of guarantees promises', () => {
+    const page = readFileSync(
+      new URL('../../../../../docs/guarantees.md', import.meta.url),
+      'utf8',
+    );
+    const promised = Array.from(page.matchAll(/^\| \*([a-z-]+)\* \|/gm), ([, name]) => name);
+    expect(promised.sort()).toEqual(names);
+  });
+
+  it('has a case for each promise', () => {
+    expect([...new Set(cases.map(({ promise }) => promise))].sort()).toEqual(names);
+  });
+
+  it.each(cases)('names $promise when $what', ({ promise, fill }) => {
+    const [good, bad] = [new MadeUpHistory(), new MadeUpHistory()];
+    fill(good, false);
+    fill(bad, true);
+    expect(judge(good)).toEqual([]);
+    expect(judge(bad).map((problem) => problem.split(':')[0])).toContain(promise);
+  });
+});

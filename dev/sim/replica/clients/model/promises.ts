@@ -1,0 +1,56 @@
+import { badArguments, callsSettle, closeWaits, knownErrors } from './call-rules.ts';
+import type { History, Rule } from './history.ts';
+import { jobResult, onceIsDone, onceOnly } from './job-rules.ts';
+import * as locks from './lock-rules.ts';
+import * as map from './map-rules.ts';
+import * as reads from './read-rules.ts';
+import * as writes from './write-rules.ts';
+
+/** The promises of `docs/guarantees.md`, which says what each of them means. */
+export const PROMISES = {
+  'exactly-once': writes.exactlyOnce,
+  'not-applied': writes.notApplied,
+  'call-order': writes.callOrder,
+  'own-answer': writes.ownAnswer,
+  'real-state': reads.realState,
+  'own-writes': reads.ownWrites,
+  linearizable: reads.linearizable,
+  'equal-replicas': reads.equalReplicas,
+  'all-or-nothing': map.allOrNothing,
+  'map-answer': map.mapAnswer,
+  'revisions-rise': map.revisionsRise,
+  'value-lasts': map.valueLasts,
+  'value-expires': map.valueExpires,
+  'watch-complete': map.watchComplete,
+  'watch-resets': map.watchResets,
+  exclusion: locks.exclusion,
+  'lock-is-kept': locks.lockIsKept,
+  'tokens-rise': locks.tokensRise,
+  fencing: locks.fencing,
+  'first-come': locks.firstCome,
+  'passes-on': locks.passesOn,
+  'if-available': locks.ifAvailable,
+  'query-is-current': locks.queryIsCurrent,
+  'few-entries': locks.fewEntries,
+  'idle-log': locks.idleLog,
+  'job-result': jobResult,
+  'once-is-done': onceIsDone,
+  'once-only': onceOnly,
+  'version-in-force': writes.versionInForce,
+  'older-code-stops': writes.olderCodeStops,
+  'apply-events': reads.applyEvents,
+  'last-event': reads.lastEvent,
+  'calls-settle': callsSettle,
+  'known-errors': knownErrors,
+  'bad-arguments': badArguments,
+  'ready-is-current': reads.readyIsCurrent,
+  'close-waits': closeWaits,
+} satisfies Record<string, Rule>;
+
+/** For each promise that a history breaks, its name and the first place. */
+export function judge(history: History): string[] {
+  return Object.entries(PROMISES).flatMap(([name, rule]) => {
+    const [problem] = rule(history);
+    return problem === undefined ? [] : [`${name}: ${problem}`];
+  });
+}

@@ -1,0 +1,77 @@
+import type { History, Read, Rule, Step } from './history.ts';
+import { matching } from './map-rules.ts';
+import { appliedWrites, journalOf } from './write-rules.ts';
+
+/**
+ * The rule that reads show the state after some entry.
+ *
+ * @param oldestIndex the first entry that will do for a read; `null` if the rule is not about it
+ */
+function readsFrom(oldestIndex: (read: Read, history: History) => number | null): Rule {
+  return function* (history) {
+    const journal = journalOf(history);
+    const states: Pick<Step, 'index' | 'entries'>[] = [{ index: 0, entries: [] }, ...history.steps];
+    for (const read of history.reads) {
+      const oldest = oldestIndex(read, history);
+      if (oldest === null) continue;
+      const { life, lines, prefix } = read;
+      const text = `no state from entry ${oldest} on`;
+      const isOld = (journal[lines.length]?.step.index ?? oldest + 1) <= oldest;
+      if (isOld || lines.some((line, place) => line !== journal[place]?.line)) {
+        yield `${life.id} read the journal "${lines.join(' ')}", which is ${text}`;
+      }
+      const seen = JSON.stringify(read.entries);
+      const fits = states.some(({ index, entries }) => {
+        return index >= oldest && JSON.stringify(matching(entries, prefix)) === seen;
+      });
+      if (!fits) yield `${life.id} read the map ${seen} under "${prefix}", which is ${text}`;
+    }
+  };
+}
+
+function committedBefore({ steps }: History, at: number): number {
+  return steps.filter(({ seenAt }) => seenAt < at).at(-1)?.index ?? 0;
+}
+
+export const realState = readsFrom(({ after }) => (after === 'nothing' ? 0 : null));
+
+export const ownWrites = readsFrom(({ after }, history) => {
+  if (typeof after === 'string' || after.kind !== 'apply') return null;
+  return appliedWrites(history).find(({ write }) => write === after)?.step.index ?? 0;
+});
+
+export const linearizable = readsFrom(({ after }, history) => {
+  if (typeof after === 'string' || after.kind !== 'sync') return null;
+  return committedBefore(history, after.calledAt);
+});
+
+export const readyIsCurrent = readsFrom(({ after, life }, history) => {
+  return after === 'ready' ? committedBefore(history, life.startedAt) : null;
+});
+
+export const equalReplicas = readsFrom(({ after }, history) => {
+  return after === 'end' ? committedBefore(history, history.endAt) : null;
+});
+
+export function* applyEvents({ listeners, steps }: History): Iterable<string> {
+  const commands = steps.filter(({ command }) => command !== null);
+  for (const calls of listeners) {
+    for (const [place, { index, command, calledAt, mayFollowGap }] of calls.entries()) {
+      const found = commands.findIndex((step) => step.index === index && step.command === command);
+      if (found === -1) yield `a listener got ${command} as entry ${index}`;
+      const before = calls[place - 1];
+      if (before === undefined) continue;
+      const follows = commands[found - 1]?.index === before.index;
+      if (index <= before.index || !(follows || mayFollowGap)) {
+        yield `a listener got entry ${index} after ${before.index}`;
+      }
+      if (calledAt < before.endedAt) yield `a listener got ${index} while it had ${before.index}`;
+    }
+  }
+}
+
+export function* lastEvent({ lastEvents }: History): Iterable<string> {
+  for (const { life, type, told, actual } of lastEvents) {
+    if (told !== actual) yield `the last "${type}" on ${life.id} showed ${told}, not ${actual}`;
+  }
+}

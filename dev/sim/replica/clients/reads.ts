@@ -1,0 +1,59 @@
+import type { Client } from './client.ts';
+import type { Key, Query, Read } from './model/history.ts';
+import { byKey } from './model/map-rules.ts';
+import { namedEntries, scribble } from './values.ts';
+
+export const KEYS: readonly Key[] = ['a', 'a/1', 'a/2', 'b/1', '1', 1, 2];
+export const PREFIXES: readonly string[] = ['', '', '', 'a', 'a/', 'a/1', 'b', '1'];
+
+type Found = { key: Key; value: unknown; revision: number }[];
+
+/** Each gives all entries of the map by other methods. */
+const WAYS: readonly ((map: Client['map']) => [Key, unknown][])[] = [
+  (map) => [...map],
+  (map) => [...map.entries()].slice(0, map.size),
+  (map) => KEYS.filter((key) => map.has(key)).map((key) => [key, map.get(key)]),
+  (map) => KEYS.flatMap((key) => (map.revision(key) === 0 ? [] : [[key, map.get(key)]])),
+  (map) => {
+    const values = [...map.values()];
+    return [...map.keys()].map((key, place) => [key, values[place]]);
+  },
+];
+
+/** Records what both state machines show, and changes what the map has returned. */
+export function read({ run, life, journal, map, replica }: Client, after: Read['after']): void {
+  const isListed = run.chance(0.5);
+  const prefix = isListed && after !== 'end' ? run.oneOf(PREFIXES) : '';
+  let found: Found;
+  if (isListed) found = prefix === '' ? map.list() : map.list({ prefix });
+  else {
+    const pairs = run.oneOf(WAYS)(map);
+    found = pairs.map(([key, value]) => ({ key, value, revision: map.revision(key) })).sort(byKey);
+  }
+  const [lines, entries] = [[...journal.state.lines], namedEntries(found)];
+  run.history.reads.push({ life, after, lines, prefix, entries, version: replica.version });
+  scribble(found);
+}
+
+/** A linearizable read. Resolves with true if it succeeded. */
+export function syncAndRead(client: Client): Promise<boolean> {
+  const call = client.begin({ kind: 'sync', timeoutMs: client.drawTimeoutMs() });
+  const synced = client.replica.sync(client.timeoutOf(call)).then(() => {
+    read(client, call);
+    return '';
+  });
+  return client.settle(call, synced);
+}
+
+export function query(client: Client): void {
+  const lists: Pick<Query, 'held' | 'pending'> = { held: [], pending: [] };
+  const fields = { kind: 'query', timeoutMs: client.drawTimeoutMs(), ...lists } as const;
+  const call: Query = client.begin(fields);
+  client.run.history.queries.push(call);
+  const answered = client.replica.locks.query(client.timeoutOf(call)).then((answer) => {
+    Object.assign(call, structuredClone(answer));
+    scribble(answer);
+    return '';
+  });
+  void client.settle(call, answered);
+}

@@ -1,0 +1,65 @@
+import type { MapChange } from '../../../../replica/index.ts';
+import type { Client } from './client.ts';
+import type { Change, Key, Life, Reset, Watch } from './model/history.ts';
+import { PREFIXES } from './reads.ts';
+import { nameOf, scribble } from './values.ts';
+
+/** No run writes this much, so a map with such a history forgets nothing. */
+const LARGE_HISTORY_BYTES = 1_000_000;
+
+/** A position that a watch has told, for another one to go on from. */
+export interface Bookmark {
+  readonly watch: Watch;
+  /** How many items led to it. */
+  readonly count: number;
+  readonly position: string;
+  readonly mayForget: boolean;
+}
+
+/** Watches the map from now on or from a bookmark of any process, until it ends the watch. */
+export function watch(client: Client, bookmarks: Bookmark[]): void {
+  const { run, life, journal, map, process } = client;
+  const from = run.oneOf([undefined, ...(run.chance(0.6) ? bookmarks.slice(-12) : [])]);
+  const prefix = from?.watch.prefix ?? run.oneOf(PREFIXES);
+  const items = from?.watch.items.slice(0, from.count) ?? [];
+  const call: Watch = client.begin({ kind: 'watch', prefix, items });
+  run.history.watches.push(call);
+  client.open.delete(call);
+  // Only the journal tells of a snapshot, and it is in none before its first command.
+  const mayForget =
+    run.world.limits.historyBytes < LARGE_HISTORY_BYTES ||
+    journal.state.lines.length === 0 ||
+    from?.mayForget === true;
+  const changes = map.watch(prefix, {
+    ...(from && { after: from.position }),
+    ...(run.chance(0.2) && { signal: client.signalFor(call, 2000) }),
+  });
+  const giveUp = (): void => {
+    call.abortedAt = Math.min(call.abortedAt, client.now());
+    void changes.return(undefined);
+  };
+  if (run.chance(0.2)) process.deliver(run.between(0, 2000), giveUp);
+  const slowShare = run.oneOf([0, 0.1, 0.8]);
+  const follow = async (): Promise<string> => {
+    let isUnknown = from?.watch.life !== life;
+    for await (const change of changes) {
+      items.push(itemOf(change, life, isUnknown || mayForget));
+      bookmarks.push({ watch: call, count: items.length, position: change.position, mayForget });
+      isUnknown = false;
+      scribble(change);
+      if (run.chance(0.02)) giveUp();
+      if (!run.isWindingDown && run.chance(slowShare)) await process.sleep(run.between(0, 500));
+    }
+    return '';
+  };
+  void client.settle(call, follow());
+}
+
+function itemOf(change: MapChange<Key, unknown>, life: Life, hasReason: boolean): Change | Reset {
+  if (change.kind === 'reset') {
+    const entries = Array.from(change.entries, ([key, value]) => ({ key, value: nameOf(value) }));
+    return { entries, life, hasReason };
+  }
+  const { key, revision } = change;
+  return { key, value: change.kind === 'set' ? nameOf(change.value) : null, revision };
+}

@@ -1,0 +1,72 @@
+import { silentLogger } from '../../../../internal/log/logger.ts';
+import { hasVote } from '../../../../raft/configuration.ts';
+import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
+import { type Log, LogType } from '../../../../raft/ports/log.ts';
+import { ReplicatedFSM } from '../../../../replica/commands/replicated-fsm.ts';
+import { LOCKS } from '../../../../replica/locks/lock-command.ts';
+import { LockTable } from '../../../../replica/locks/lock-table.ts';
+import { machineOf, replicatedMap } from '../../../../replica/map/replicated-map.ts';
+import { msgpackCodec } from '../../../../snapshot/msgpack-codec.ts';
+import { Journal } from './journal.ts';
+import type { History, Key } from './model/history.ts';
+import { namedEntries, textOf } from './values.ts';
+
+/** The name of the map among the state machines. */
+export const MAP = 'map';
+
+const ignored = (): void => {};
+
+/**
+ * Applies the whole committed log, as a replica would that never needs a snapshot, and records which
+ * command each entry applied. That spares the model a search for an order that explains all answers.
+ * The model does not trust it: it computes each step again, and compares it with what clients saw.
+ */
+export class Witness {
+  readonly #history: History;
+  readonly #journal: Journal;
+  readonly #map = replicatedMap<Key, unknown>();
+  readonly #fsm: ReplicatedFSM;
+  #command: string | null = null;
+
+  constructor(history: History, code: number) {
+    this.#history = history;
+    this.#journal = new Journal(code, () => null);
+    const locks = new LockTable();
+    this.#fsm = new ReplicatedFSM({
+      server: 'witness',
+      machines: { '': this.#journal, [MAP]: machineOf(this.#map), [LOCKS]: locks },
+      logger: silentLogger,
+      isHeld: (token) => locks.isHeld(token),
+      applied: (machine, { data }): undefined => {
+        if (machine !== LOCKS && data !== null) this.#command = textOf(msgpackCodec.decode(data));
+      },
+      expired: ignored,
+      tellClient: ignored,
+      configured: (members) => {
+        history.voters = history.voters.filter((id) => hasVote(members, id));
+      },
+      restored: ignored,
+      versionsChanged: ignored,
+      outdated: ignored,
+    });
+  }
+
+  /** Applies the entries that are new. */
+  follow(committed: readonly Log[], now: () => number): void {
+    const { steps } = this.#history;
+    for (const log of committed.slice(steps.length)) {
+      this.#command = null;
+      if (log.type === LogType.LogCommand) void this.#fsm.apply(log);
+      else if (log.type === LogType.LogConfiguration && log.data !== null) {
+        this.#fsm.storeConfiguration(log.index, decodeConfiguration(log.data));
+      }
+      steps.push({
+        index: log.index,
+        seenAt: now(),
+        command: this.#command,
+        version: this.#journal.lastVersion,
+        entries: namedEntries(this.#map.list()),
+      });
+    }
+  }
+}

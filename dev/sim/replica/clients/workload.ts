@@ -1,0 +1,234 @@
+import { replicatedMap } from '../../../../replica/map/replicated-map.ts';
+import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import type {
+  ApplicationOptions,
+  ProcessEvent,
+  ReplicaWorkload,
+  ReplicaWorld,
+  StartedReplica,
+} from '../workload.ts';
+import { type Application, Client } from './client.ts';
+import { Journal } from './journal.ts';
+import { Listeners } from './listeners.ts';
+import { once, request, whileLeader } from './locks.ts';
+import { makeMistake } from './mistakes.ts';
+import { isServing, type Key, NEVER, newLife } from './model/history.ts';
+import { IDLE_MS } from './model/lock-rules.ts';
+import { judge } from './model/promises.ts';
+import { hasStarted } from './model/turns.ts';
+import { query, read, syncAndRead } from './reads.ts';
+import { RunState } from './run-state.ts';
+import { type Bookmark, watch } from './watches.ts';
+import { MAP } from './witness.ts';
+import { writeEither, writeJournal, writeMap, writeWithToken } from './writes.ts';
+
+/** On average, the clients of all processes together act this often. */
+const ACT_EVERY_MS = 45;
+/** How often the workload looks at the log, and a client at `ready`. */
+const LOOK_EVERY_MS = 10;
+/** A renewal that was sent during the faults is followed by another one within this time. */
+const RENEWED_MS = 200;
+/** How long clients go on without faults. */
+const CALM_MS = 2000;
+/** The model says what is still awaited this long after the faults. */
+const PATIENCE_MS = 45_000;
+
+/** One process of the run. */
+interface Member extends Application {
+  readonly listeners: Listeners;
+  client: Client | null;
+  /** When it last began a write and a read that both succeeded. */
+  servedAt: number;
+}
+
+type Action = (client: Client, member: Member) => unknown;
+
+/**
+ * Clients on all replicas, and the model that judges their answers. They work during the faults and
+ * for some time afterwards, because only then are there limits on how long a call may take.
+ */
+export class Workload implements ReplicaWorkload {
+  readonly #run: RunState;
+  readonly #members = new Map<SimProcess, Member>();
+  readonly #actions: readonly Action[];
+  #windDownAt = NEVER;
+  #waitsFor: string | null = 'the end of the faults';
+
+  constructor(world: ReplicaWorld) {
+    this.#run = new RunState(world);
+    this.#actions = drawActions(this.#run);
+    this.#look();
+  }
+
+  optionsFor(id: string, process: SimProcess): ApplicationOptions {
+    const run = this.#run;
+    const life = newLife(id, this.#drawCode(id), run.now());
+    run.history.lives.push(life);
+    const slowShare = run.oneOf([0, 0, 0.3]);
+    const journal = new Journal(life.code, () => {
+      return !run.isWindingDown && run.chance(slowShare) ? process.sleep(run.between(0, 30)) : null;
+    });
+    const application = { run, life, process, journal, map: replicatedMap<Key, unknown>() };
+    const listeners = new Listeners(application);
+    this.#members.set(process, { ...application, listeners, client: null, servedAt: 0 });
+    return { machine: journal, machines: { [MAP]: application.map }, on: listeners.given() };
+  }
+
+  started({ process, replica }: StartedReplica): void {
+    const member = this.#members.get(process);
+    if (member === undefined) return;
+    const client = new Client(member, replica);
+    member.client = client;
+    void replica.stopped.then((error) => {
+      member.life.failure = error && String(Object(error).code);
+      if (member.life.closingAt < NEVER) client.closed();
+      else if (error === null) this.#run.world.violated('stops-only-for-cause', 'nobody closed it');
+    });
+    void this.#probe(member, client);
+    void this.#act(member, client);
+  }
+
+  happened(process: SimProcess, what: ProcessEvent): void {
+    const member = this.#members.get(process);
+    if (member === undefined) return;
+    const { run, life, client } = member;
+    const pause = life.pauses.at(-1);
+    if (what === 'closing') client?.closing();
+    else if (what === 'closed') client?.closed();
+    else if (what === 'ended') life.endedAt = Math.min(life.endedAt, run.now());
+    else if (what === 'resumed' && pause !== undefined) pause.untilAt = run.now();
+    else if (pause?.untilAt !== NEVER) life.pauses.push({ fromAt: run.now(), untilAt: NEVER });
+    const isPlanned = life.closingAt > run.history.calmAt && life.closingAt < NEVER;
+    if (run.isWindingDown && !isPlanned) run.disturbedAt = run.now();
+  }
+
+  windDown(): void {
+    this.#windDownAt = this.#run.now();
+    this.#run.disturbedAt = this.#windDownAt;
+  }
+
+  waitsFor(): string | null {
+    return this.#waitsFor;
+  }
+
+  judge(): readonly string[] {
+    const { history } = this.#run;
+    history.endAt = this.#run.now();
+    for (const { life, journal, client, listeners } of this.#members.values()) {
+      life.highestVersion = journal.highestVersion;
+      life.hasRestored = journal.restores > 0;
+      if (client === null || life.endedAt < NEVER) continue;
+      read(client, 'end');
+      history.lastEvents.push(...listeners.lastEvents(client.replica));
+    }
+    return judge(history);
+  }
+
+  counts(): Readonly<Record<string, number>> {
+    const { calls, steps, turns, watches, lives } = this.#run.history;
+    return {
+      calls: calls.length,
+      'commands applied': steps.filter(({ command }) => command !== null).length,
+      'jobs run': turns.filter(hasStarted).length,
+      'jobs asked to stop': turns.filter((turn) => turn.signalledAt < turn.endedAt).length,
+      'items of watches': watches.flatMap(({ items }) => items).length,
+      'rises of the version': new Set(steps.map(({ version }) => version || null)).size - 2,
+      'stops of older code': lives.filter((life) => life.failure === 'ERR_MACHINE_VERSION').length,
+    };
+  }
+
+  /** One replica begins with the oldest code. Most later starts are updates, some rollbacks. */
+  #drawCode(id: string): number {
+    const run = this.#run;
+    const isFirst = !run.history.lives.some((life) => life.id === id);
+    if (isFirst && id === run.world.ids[0]) return 1;
+    return run.isWindingDown || run.chance(0.75) ? run.newestCode : run.between(1, run.newestCode);
+  }
+
+  async #act(member: Member, client: Client): Promise<void> {
+    const { run, life, process } = member;
+    for (;;) {
+      await process.sleep(run.between(0, 2 * ACT_EVERY_MS * run.world.ids.length));
+      if (client.now() > run.activeUntil) return;
+      // A process that has just started cannot answer as quickly as the model then expects.
+      if (life.startedAt > this.#windDownAt && member.servedAt < life.startedAt) continue;
+      if (life.code < run.newestCode && run.chance(0.06)) client.closeIfFree();
+      run.oneOf(this.#actions)(client, member);
+    }
+  }
+
+  /** Notes when the replica is ready, and when it serves again after the last disturbance. */
+  async #probe(member: Member, client: Client): Promise<void> {
+    const { run, life, process } = member;
+    while (!client.replica.ready) await process.sleep(LOOK_EVERY_MS);
+    life.readyAt = client.now();
+    read(client, 'ready');
+    while (client.replica.live) {
+      const isDue = run.isWindingDown && member.servedAt < run.disturbedAt;
+      const probedAt = client.now();
+      if (isDue && (await writeJournal(client)) && (await syncAndRead(client))) {
+        member.servedAt = probedAt;
+      }
+      await process.sleep(isDue ? LOOK_EVERY_MS : 100);
+    }
+  }
+
+  /** Runs outside all processes, so it also sees entries that no client is waiting for. */
+  #look(): void {
+    const run = this.#run;
+    const nowAt = run.now();
+    if (run.history.endAt < NEVER) return;
+    if (run.isWindingDown) {
+      const awaited = this.#awaited(nowAt);
+      this.#waitsFor = nowAt < this.#windDownAt + PATIENCE_MS || !this.#isCalm() ? awaited : null;
+    }
+    run.world.scheduler.schedule(LOOK_EVERY_MS, () => this.#look());
+  }
+
+  #isCalm(): boolean {
+    const { history, disturbedAt } = this.#run;
+    return disturbedAt < history.calmAt && history.calmAt < NEVER;
+  }
+
+  /** Begins the calm once every replica has served since the last disturbance. */
+  #awaited(nowAt: number): string | null {
+    const run = this.#run;
+    const { history, world } = run;
+    const serving = [...this.#members.values()].filter(({ life, servedAt }) => {
+      return isServing(life, nowAt) && servedAt > run.disturbedAt;
+    });
+    if (serving.length < world.ids.length) return 'all replicas to serve';
+    if (!this.#isCalm()) history.calmAt = nowAt + RENEWED_MS;
+    run.activeUntil = Math.min(run.activeUntil, history.calmAt + CALM_MS);
+    if (nowAt < run.activeUntil) return 'the clients';
+    if (serving.some(({ client }) => client?.open.size !== 0)) return 'calls to settle';
+    return nowAt > (history.steps.at(-1)?.seenAt ?? 0) + IDLE_MS ? null : 'an idle log';
+  }
+}
+
+/** Each run has its own mix of calls. An action is in the list once for each unit of weight. */
+function drawActions(run: RunState): Action[] {
+  const bookmarks: Bookmark[] = [];
+  const burst = (act: () => void): void => {
+    for (let left = run.between(3, 10); left > 0; left -= 1) act();
+  };
+  const weighted: [weight: number, Action][] = [
+    [3, (client) => writeJournal(client)],
+    [6, (client) => writeMap(client)],
+    [2, writeWithToken],
+    [1, (client) => burst(() => writeEither(client))],
+    [3, syncAndRead],
+    [1, (client) => read(client, 'nothing')],
+    [3, (client) => watch(client, bookmarks)],
+    [7, (client) => request(client)],
+    [1, (client) => burst(() => request(client, 'x'))],
+    [2, query],
+    [2, whileLeader],
+    [5, once],
+    [1, makeMistake],
+    [1, (client, { listeners }) => listeners.listen(client.replica)],
+  ];
+  return weighted.flatMap(([weight, action]) => {
+    return Array.from({ length: weight * run.oneOf([1, 1, 3]) }, () => action);
+  });
+}

@@ -1,0 +1,115 @@
+import type { Lock } from '../../../../replica/locks/lock.ts';
+import type { Client } from './client.ts';
+import type { JournalCommand } from './journal.ts';
+import type { MapRequest, Write } from './model/history.ts';
+import { hasStarted } from './model/turns.ts';
+import { KEYS, read } from './reads.ts';
+import { nameOf, reorderedValue, scribble, textOf, valueNamed } from './values.ts';
+
+/** A lock or its token, for the option `lock`. */
+export type Fence = Lock | number | null;
+
+/** Applies a command of the journal. Resolves with true if it succeeded. */
+export function writeJournal(client: Client, fence: Fence = null): Promise<boolean> {
+  const { run, life, replica } = client;
+  const id = run.newID(life.id);
+  // The entry is larger than its command, so some of these pass here and are refused by the leader.
+  const bytes = run.chance(0.05) ? run.world.maxCommandBytes - run.between(0, 120) : 0;
+  const onlyVersion = run.chance(0.15) ? run.oneOf([replica.version || 1, life.code]) : null;
+  const request = { returnsError: run.chance(0.1), onlyVersion };
+  const command: JournalCommand = { words: [id], padding: '.'.repeat(bytes), ...request };
+  return write(client, { id, request, command, fence }, (state) => Object(state).lines.join(' '));
+}
+
+/** Applies a command of the map. */
+export function writeMap(client: Client, fence: Fence = null): void {
+  const { run, life } = client;
+  const id = run.newID(life.id);
+  const request = drawRequest(client, id);
+  const command = commandOf(request);
+  // The model knows a command by its text, and one that only deletes has no value of its own.
+  const text = textOf(command);
+  if (run.history.writes.some((other) => other.command === text)) return;
+  void write(client, { id, request, command, fence }, (answer) => {
+    if (!request.isTransaction) return nameOf(answer);
+    const { ok, revision, failed } = Object(answer);
+    return ok === true ? `revision ${revision}` : `failed ${JSON.stringify(failed)}`;
+  });
+}
+
+export function writeEither(client: Client, fence: Fence = null): void {
+  if (client.run.chance(0.5)) void writeJournal(client, fence);
+  else writeMap(client, fence);
+}
+
+/** Writes with the token of any process, which may be held or released, or with a made-up one. */
+export function writeWithToken(client: Client): void {
+  const { run } = client;
+  const started = run.history.turns.filter(hasStarted).sort((a, b) => a.startedAt - b.startedAt);
+  writeEither(client, run.oneOf([7, ...started.slice(-5).map(({ token }) => token)]));
+}
+
+interface Given extends Pick<Write, 'id' | 'request'> {
+  readonly command: object;
+  readonly fence: Fence;
+}
+
+function write(client: Client, given: Given, show: (answer: unknown) => string): Promise<boolean> {
+  const { id, request, command, fence } = given;
+  const { run, replica } = client;
+  const token = typeof fence === 'number' ? fence : (fence?.token ?? null);
+  const fields = { id, request, token, command: textOf(command) };
+  const call = client.begin({ kind: 'apply', timeoutMs: client.drawTimeoutMs(), ...fields });
+  run.history.writes.push(call);
+  const timeout = client.timeoutOf(call);
+  const limit = typeof timeout === 'number' ? { timeout } : timeout;
+  const machine = 'changes' in request ? client.mapMachine : replica;
+  const applied = machine.apply(command, fence === null ? timeout : { ...limit, lock: fence });
+  scribble(command);
+  const answered = applied.then((answer: unknown) => {
+    const text = show(answer);
+    scribble(answer);
+    read(client, call);
+    return text;
+  });
+  return client.settle(call, answered);
+}
+
+/** Its checks are made of what this replica shows now, so most of them hold. */
+function drawRequest({ run, map }: Client, id: string): MapRequest {
+  const isTransaction = run.chance(0.5);
+  const count = isTransaction ? run.between(0, 3) : 1;
+  const keys = new Set(Array.from({ length: count }, () => run.oneOf(KEYS)));
+  const changes = [...keys].map((key, place) => {
+    if (run.chance(0.25)) return { key, value: null };
+    const value = `${id}.${place}`;
+    return run.chance(0.4) ? { key, value, ttl: run.between(1, 1500) } : { key, value };
+  });
+  const checked = isTransaction
+    ? Array.from({ length: run.between(0, 3) }, () => run.oneOf(KEYS))
+    : [...keys].filter(() => run.chance(0.5));
+  const checks = checked.map((key) => {
+    const seen = run.chance(0.85) ? key : run.oneOf(KEYS);
+    const value = map.has(seen) ? nameOf(map.get(seen)) : null;
+    if (!isTransaction) return { key, value };
+    const revision = map.revision(run.chance(0.85) ? key : run.oneOf(KEYS));
+    const forms = [{ value }, { revision }, { value, revision }];
+    return { key, ...run.oneOf(forms) };
+  });
+  return { isTransaction, checks, changes };
+}
+
+function commandOf({ isTransaction, checks, changes }: MapRequest): object {
+  const expected = (name: string | null) => (name === null ? undefined : reorderedValue(name));
+  const writes = changes.map(({ key, value, ...ttl }) => {
+    return value === null ? { delete: key } : { set: [key, valueNamed(value)], ...ttl };
+  });
+  if (!isTransaction) {
+    const value = checks[0]?.value;
+    return { ...writes[0], ...(value !== undefined && { expected: expected(value) }) };
+  }
+  const given = checks.map(({ value, ...rest }) => {
+    return value === undefined ? rest : { ...rest, value: expected(value) };
+  });
+  return given.length === 0 ? { changes: writes } : { checks: given, changes: writes };
+}
