@@ -6,9 +6,9 @@ export function utf8(text: string): Uint8Array {
   return encoder.encode(text);
 }
 
-/** Replaces each half of a surrogate pair, which UTF-8 cannot hold, by U+FFFD. */
+/** Puts U+FFFD for what a value cannot hold: half of a surrogate pair, and U+FEFF at the start. */
 export function wellFormed(text: string): string {
-  return text.replace(/\p{Surrogate}/gu, '\ufffd');
+  return text.replace(/^\ufeff|\p{Surrogate}/gu, '\ufffd');
 }
 
 /** A decoded string and a copy of its bytes. */

@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { runInNewContext } from 'node:vm';
-import { pack, unpack } from 'msgpackr';
+import { pack, unpack } from 'msgpackr/pack';
 import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../dev/fixtures/fast-check.ts';
+import { checkValue } from '../internal/msgpack/check-value.ts';
 import { readItems, writeItems } from '../raft/typed/item-frames.ts';
-import { msgpackCodec } from './msgpack-codec.ts';
+import { ITEM_LIMITS, msgpackCodec } from './msgpack-codec.ts';
 
 const { encode, decode } = msgpackCodec;
 const hex = (text: string): Uint8Array => Buffer.from(text.replaceAll(' ', ''), 'hex');
@@ -21,12 +22,15 @@ describe('a value', () => {
     ['numbers', [...EDGES, 0, -0, 0.1, Number.NaN, -Infinity, Number.MIN_VALUE]],
     ['bigints', [0n, 1n, -1n, 2n ** 63n, 2n ** 64n - 1n, -(2n ** 63n)]],
     ['strings', SIZES.flatMap((size) => ['x', 'é', '😀'].map((one) => one.repeat(size)))],
-    ['odd characters', ['\ufeffmark', '\0', '\ufffd']],
+    ['odd characters', ['mark\ufeff'.repeat(20), '\0', '\ufffd']],
     ['bytes', SIZES.map((size) => new Uint8Array(size).fill(7))],
     ['arrays', [15, 16, 65_536].map((length) => Array.from({ length }, () => null))],
     ['dates', [0, -1, 1, 8.64e15, -8.64e15, 8.64e15 - 1].map((timeMs) => new Date(timeMs))],
     ['undefined', { set: undefined, list: [undefined] }],
     ['odd keys', JSON.parse('{"__proto__":{"a":1},"constructor":1,"":2,"7":3,"1073741824":4}')],
+    ['keys that msgpackr looks at', { constructor: 'Map', toJSON: 1, hasOwnProperty: null }],
+    ['odd keys inside', JSON.parse('[{"a":[{"__proto__":{"b":{}}}],"c":-0}]')],
+    ['65,536 keys', Object.fromEntries(Array.from({ length: 65_536 }, (_, n) => [`k${n}`, n]))],
     ['1,000 levels', nested(1000)],
   ])('with %s comes back equal', (_name, value) => {
     expect(isDeepStrictEqual(decode(encode(value)), value)).toBe(true);
@@ -50,6 +54,56 @@ describe('a value', () => {
     expect(decode(encode(value))).toEqual({ first: 'one', second: encode('two') });
   });
 
+  it('has the first answer of a getter or a proxy, which are asked once', () => {
+    const answers = (): (() => unknown) => {
+      const rest = [new Set(), 1];
+      return () => rest.pop();
+    };
+    const getter = Object.defineProperty({}, 'a', { enumerable: true, get: answers() });
+    const next = answers();
+    const proxy = new Proxy([0], {
+      get: (list, key) => (key === '0' ? next() : Reflect.get(list, key)),
+    });
+    expect(decode(encode({ getter, proxy }))).toEqual({ getter: { a: 1 }, proxy: [1] });
+  });
+
+  it('has the bytes of a Uint8Array, whatever its other properties say', () => {
+    const bytes: object[] = [
+      { byteLength: { value: 50 } },
+      { constructor: { value: Object } },
+      { toJSON: { value: () => 1 } },
+    ];
+    const value = bytes.map((properties) =>
+      Object.defineProperties(Uint8Array.of(1), Object(properties)),
+    );
+    expect(encode(value)).toEqual(Uint8Array.from(hex('93 c40101 c40101 c40101')));
+  });
+
+  it('is refused before a large array that contains itself was read again and again', () => {
+    let reads = 0;
+    const list: unknown[] = new Array(100).fill(0);
+    const get = () => {
+      reads += 1;
+      return list;
+    };
+    Object.defineProperty(list, 0, { get });
+    expect(() => encode(list)).toThrow('[0]: a value that contains itself');
+    expect(reads).toBeLessThan(5);
+  });
+
+  it('is checked to its end if it is large, also for a worker', () => {
+    const large = { rows: [...new Array(70_000).fill(0), { tags: [new Set()] }] };
+    const error = new TypeError('rows[70000].tags[0]: a Set');
+    expect(() => encode(large)).toThrow(error);
+    expect(() => checkValue(large, ITEM_LIMITS)).toThrow(error);
+  });
+
+  it('leaves no large buffer in msgpackr', async () => {
+    encode('x'.repeat(1_000_000));
+    await Promise.resolve();
+    expect(pack(1).buffer.byteLength).toBeLessThan(100_000);
+  });
+
   const cycle = { list: [{}] };
   cycle.list.push(cycle);
   it.each<[string, unknown]>([
@@ -68,6 +122,7 @@ describe('a value', () => {
     ['a bigint of more than 64 bits', 2n ** 64n],
     ['a bigint of more than 64 bits', -(2n ** 63n) - 1n],
     ['a string with half of a surrogate pair', '😀'.slice(0, 1)],
+    ['a string that begins with a byte order mark (U+FEFF); remove it', '\ufeffmark'],
     ['an object without a prototype; copy it with { ...it }', Object.create(null)],
     ['an object that is not plain', Object.create({ inherited: 1 })],
     ['an object that is not plain', Object.setPrototypeOf(new Date(0), Object.prototype)],
@@ -96,14 +151,15 @@ describe('a value', () => {
     expect(bytes.buffer.byteLength).toBe(bytes.length);
     const input = Buffer.from(bytes);
     const [first, second]: Uint8Array[] = Object(decode(input));
+    expect(Object.hasOwn(input, 'dataView')).toBe(false);
     input.fill(0);
     first?.fill(0);
     expect([second, second?.buffer.byteLength]).toStrictEqual([part, 100]);
   });
 
-  it('is read by another library, and from its bytes', () => {
+  it('is read by msgpackr without options, and from its bytes', () => {
     const property = fc.property(fc.jsonValue(), fc.date({ noInvalidDate: true }), (json, date) => {
-      // That library changes -0 and the key `__proto__`.
+      // Alone, it changes -0 and the key `__proto__`.
       const value = [JSON.parse(JSON.stringify(json).replaceAll('__proto__', '')), date, 5n];
       expect(unpack(encode(value))).toEqual(value);
       expect(decode(pack(value))).toEqual(value);
@@ -123,6 +179,8 @@ describe('decoding', () => {
     ['a key that is no string', '81 90 01', 'as key'],
     ['a long key', `81 da 3e81 ${'61'.repeat(16_001)} 01`, 'as key'],
     ['a string that is not UTF-8', 'a3 ed a0 bd', 'UTF-8'],
+    ['a byte order mark', 'a4 efbbbf 61', 'byte order mark'],
+    ['400,000 empty objects', `dd 00061a80 ${'80'.repeat(400_000)}`, 'at most 1000000 parts'],
     ['a time beyond all dates', 'c7 0c ff 00000000 7fffffffffffffff', 'the time of a Date'],
     ['bytes that are missing', 'c6 ffffffff 00', 'expected 4294967295 more bytes, got 1'],
     ['two values', '01 02', '1 bytes after it'],
@@ -154,7 +212,10 @@ describe('decoding', () => {
   });
 
   it('counts parts as encoding does', () => {
-    const partsOf = (count: number) => [{ key: new Uint8Array() }, new Array(count - 7).fill(0)];
+    const partsOf = (count: number) => [
+      { key: new Uint8Array(), empty: {} },
+      new Array(count - 11).fill(0),
+    ];
     const bytes = encode(partsOf(1_000_000));
     expect(decode(bytes)).toHaveLength(2);
     expect(() => encode(partsOf(1_000_001))).toThrow('more than 1000000 parts');
@@ -164,7 +225,7 @@ describe('decoding', () => {
   it('reads an item of a snapshot that is larger and deeper than any command', async () => {
     const chunks: Uint8Array[] = [];
     const write = async (chunk: Uint8Array): Promise<number> => chunks.push(chunk.slice());
-    await writeItems({ write }, [[new Array(1_000_001).fill(0), nested(1000)]], msgpackCodec);
+    await writeItems({ write }, [[new Array(1_000_001).fill(0), nested(1199)]], msgpackCodec);
     async function* written(): AsyncGenerator<Uint8Array> {
       yield* chunks;
     }

@@ -30,7 +30,7 @@ export class Refusal {
     return this;
   }
 
-  /** A value that contains itself ends at a limit; only then is the cycle looked for. */
+  /** For a value that contains itself, the path ends where it does so for the first time. */
   toError(): TypeError {
     const steps = this.#steps.toReversed();
     const holders = steps.map(({ holder }) => holder);
@@ -78,32 +78,4 @@ export function refuseExtraKeys(value: object, count: number, what: string): voi
   // `Object.keys` would make a string of each index.
   if (Object.values(value).length <= count) return;
   throw new Refusal(`${what} with the property ${JSON.stringify(Object.keys(value)[count])}`);
-}
-
-function refuseObjectsIn(value: unknown): void {
-  if (typeof value !== 'object' || value === null) return;
-  const name = classOf(value);
-  if (name === 'Uint8Array') return;
-  if (name === 'Object') refuseSymbolKeys(value);
-  else if (Array.isArray(value)) refuseExtraKeys(value, value.length, 'an array');
-  else refuseExtraKeys(value, 0, 'a Date');
-  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value)) {
-    try {
-      refuseObjectsIn(Reflect.get(value, key));
-    } catch (thrown) {
-      throw thrown instanceof Refusal ? thrown.inside(value, key) : thrown;
-    }
-  }
-}
-
-/**
- * Throws as `writeValue` does, but looks only at the classes and keys of objects. For a value that
- * another thread encodes: its copy there has lost them.
- */
-export function checkObjects(value: unknown): void {
-  try {
-    refuseObjectsIn(value);
-  } catch (thrown) {
-    throw thrown instanceof Refusal ? thrown.toError() : thrown;
-  }
 }

@@ -1,3 +1,4 @@
+import { wellFormed } from '../../internal/bytes.ts';
 import { describe, readOptions, throwInvalid } from '../../internal/checks.ts';
 import { parseTimeout } from '../../raft/timeout.ts';
 import { isBetween, isLockMode, type LockMode, MAX_TTL_MS, MIN_TTL_MS } from './lock-command.ts';
@@ -54,8 +55,7 @@ type Given = { readonly [Key in keyof LockRequestOptions]?: unknown };
 /** The call for a lock with this name behind `prefix`. Throws `ERR_INVALID_ARGUMENT`. */
 export function callOf(prefix: string, name: unknown, given: Given): HoldCall {
   const { ttl = DEFAULT_TTL_MS, mode = 'exclusive', ifAvailable = false, steal = false } = given;
-  // Half of a surrogate pair has no UTF-8 form.
-  if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || /\p{Surrogate}/u.test(name)) {
+  if (typeof name !== 'string' || name.length > MAX_NAME_LENGTH || wellFormed(name) !== name) {
     throwInvalid('name', `a well-formed string of up to ${MAX_NAME_LENGTH} characters`, name);
   }
   if (!isBetween(ttl, MIN_TTL_MS, MAX_TTL_MS)) {

@@ -1,9 +1,10 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { checkObjects } from '../../internal/msgpack/value-refusal.ts';
+import { checkValue } from '../../internal/msgpack/check-value.ts';
 import { wrapError } from '../../raft/errors.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { isWorkerSnapshotSink } from '../file/state-file.ts';
+import { ITEM_LIMITS } from '../msgpack-codec.ts';
 import { moduleOf, paceOf, SNAPSHOT_SHARE, type WorkerSnapshotInit } from './options.ts';
 import { PipeReader, PipeWriter } from './pipe.ts';
 import { sharedWorkers } from './pool.ts';
@@ -35,7 +36,7 @@ function toSink(sink: SnapshotSink): SnapshotOutput {
 /** Sending makes a plain object of an instance of a class, so the worker could not refuse it. */
 function checkItem(item: unknown): void {
   try {
-    checkObjects(item);
+    checkValue(item, ITEM_LIMITS);
   } catch (thrown) {
     throw wrapError('ERR_INVALID_ARGUMENT', 'expected an item that can be encoded', thrown);
   }

@@ -1,0 +1,211 @@
+/** The check before packing: it refuses what msgpackr would not bring back equal. */
+
+import {
+  BYTE_ORDER_MARK,
+  MAX_KEY_LENGTH,
+  PARTS_OF_BYTES,
+  PARTS_OF_EMPTY_OBJECT,
+  type ValueLimits,
+} from './value-format.ts';
+import { classOf, Refusal, refuseExtraKeys, refuseSymbolKeys } from './value-refusal.ts';
+
+/** Ends the work on a small value that refers to the same arrays again and again. */
+const MAX_BYTES = 256 * 1024 * 1024;
+/**
+ * After this many parts, arrays and objects are copied only when msgpackr reaches them, so that a
+ * large state is not in memory twice. Doing so for all would double msgpackr's use of the stack.
+ */
+const PIECE_PARTS = 65_536;
+/** With the flag `u`, a whole pair is one character, which is no surrogate. */
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** Takes the place of -0, which msgpackr would write as 0. */
+export class NegativeZero {}
+
+/** An array or an object, and its place in the value. */
+export class Container {
+  readonly #check: ValueCheck;
+  readonly #value: object;
+  readonly #parent: Container | null;
+  /** The place of this container in its parent. */
+  readonly #key: string | number;
+  readonly #depth: number;
+
+  constructor(check: ValueCheck, value: object, parent: Container | null, key: string | number) {
+    this.#check = check;
+    this.#value = value;
+    this.#parent = parent;
+    this.#key = key;
+    this.#depth = parent === null ? 1 : parent.#depth + 1;
+  }
+
+  /** A checked copy. An object becomes a `Map`, in which no key has a meaning for msgpackr. */
+  copy(): unknown[] | Map<string, unknown> {
+    const value = this.#value;
+    return Array.isArray(value) ? this.#elements(value) : this.#properties(value);
+  }
+
+  /** As `copy`, for a container that was left in the copy of its parent. */
+  open(): unknown[] | Map<string, unknown> {
+    this.#check.beginPiece();
+    try {
+      return this.copy();
+    } catch (thrown) {
+      if (!(thrown instanceof Refusal)) throw thrown;
+      for (let inner: Container = this; inner.#parent !== null; inner = inner.#parent) {
+        thrown.inside(inner.#parent.#value, inner.#key);
+      }
+      throw thrown;
+    }
+  }
+
+  #elements(array: readonly unknown[]): unknown[] {
+    const { length } = array;
+    this.#count(length);
+    const copy = new Array<unknown>(length);
+    for (let index = 0; index < length; index += 1) {
+      try {
+        const element = array[index];
+        if (element === undefined && !(index in array)) throw new Refusal('a hole in an array');
+        copy[index] = this.#check.part(element, this, index);
+      } catch (thrown) {
+        throw thrown instanceof Refusal ? thrown.inside(array, index) : thrown;
+      }
+    }
+    refuseExtraKeys(array, length, 'an array');
+    return copy;
+  }
+
+  #properties(object: object): Map<string, unknown> {
+    const keys = Object.keys(object);
+    refuseSymbolKeys(object);
+    this.#count(2 * keys.length);
+    if (keys.length === 0) this.#check.count(PARTS_OF_EMPTY_OBJECT, 0);
+    const copy = new Map<string, unknown>();
+    for (const key of keys) {
+      try {
+        if (key.length > MAX_KEY_LENGTH) {
+          throw new Refusal(`a key of more than ${MAX_KEY_LENGTH} characters`);
+        }
+        copy.set(this.#check.text(key), this.#check.part(Reflect.get(object, key), this, key));
+      } catch (thrown) {
+        throw thrown instanceof Refusal ? thrown.inside(object, key) : thrown;
+      }
+    }
+    return copy;
+  }
+
+  #count(parts: number): void {
+    const { maxDepth } = this.#check.limits;
+    if (this.#depth > maxDepth) throw new Refusal(`more than ${maxDepth} levels`);
+    this.#check.count(parts, parts);
+    // A small cycle ends at the limit for levels. A large one would be copied on each level.
+    if (parts <= this.#depth) return;
+    for (let outer = this.#parent; outer !== null; outer = outer.#parent) {
+      if (outer.#value !== this.#value) continue;
+      throw new Refusal('a value that contains itself').inside(this.#value, 0);
+    }
+  }
+}
+
+/** The check of one value. It makes a copy, so a getter cannot give msgpackr something else. */
+export class ValueCheck {
+  readonly limits: ValueLimits;
+  #parts = 0;
+  #leastBytes = 0;
+  #pieceEnd = PIECE_PARTS;
+
+  constructor(limits: ValueLimits) {
+    this.limits = limits;
+  }
+
+  /** What was checked so far has at least this size in msgpack. */
+  get leastBytes(): number {
+    return this.#leastBytes;
+  }
+
+  /**
+   * Gives `use` what msgpackr may pack in place of `value`. Throws a `TypeError` with the path of a
+   * part that would not come back equal, such as `set[1].tags: a Set`.
+   */
+  run<Result>(value: unknown, use: (checked: unknown) => Result): Result {
+    try {
+      if (value === undefined) throw new Refusal('undefined');
+      return use(this.part(value, null, 0));
+    } catch (thrown) {
+      throw thrown instanceof Refusal ? thrown.toError() : thrown;
+    }
+  }
+
+  part(value: unknown, parent: Container | null, key: string | number): unknown {
+    if (typeof value === 'string') return this.text(value);
+    if (typeof value === 'number') return checkedNumber(value);
+    if (typeof value === 'bigint') return checkedBigint(value);
+    if (typeof value === 'boolean' || value === null || value === undefined) return value;
+    if (typeof value !== 'object') throw new Refusal(`a ${typeof value}`);
+    // `instanceof` is false for the objects of another realm, so `classOf` tells the types.
+    const name = classOf(value);
+    if (name === 'Date') return checkedDate(value);
+    if (name === 'Uint8Array') return this.#bytes(value as Uint8Array);
+    const container = new Container(this, value, parent, key);
+    return this.#parts < this.#pieceEnd ? container.copy() : container;
+  }
+
+  beginPiece(): void {
+    this.#pieceEnd = this.#parts + PIECE_PARTS;
+  }
+
+  text(text: string): string {
+    this.count(0, text.length);
+    if (LONE_SURROGATE.test(text)) throw new Refusal('a string with half of a surrogate pair');
+    if (text.charCodeAt(0) !== BYTE_ORDER_MARK) return text;
+    throw new Refusal('a string that begins with a byte order mark (U+FEFF); remove it');
+  }
+
+  count(parts: number, sizeBytes: number): void {
+    const { maxParts } = this.limits;
+    this.#parts += parts;
+    this.#leastBytes += sizeBytes;
+    if (this.#parts > maxParts) throw new Refusal(`more than ${maxParts} parts in all`);
+    if (this.#leastBytes > MAX_BYTES) throw new Refusal(`more than ${MAX_BYTES} bytes in all`);
+  }
+
+  #bytes(bytes: Uint8Array): Uint8Array {
+    // msgpackr trusts these properties: a false length would add old bytes of its buffer.
+    const isChanged = Object.hasOwn(bytes, 'byteLength') || Object.hasOwn(bytes, 'constructor');
+    const plain = !isChanged && bytes instanceof Uint8Array ? bytes : new Uint8Array(bytes);
+    this.count(PARTS_OF_BYTES, plain.byteLength);
+    return plain;
+  }
+}
+
+function checkedNumber(value: number): number | NegativeZero {
+  if (Object.is(value, -0)) return new NegativeZero();
+  // The bits of a NaN depend on the processor that has computed it.
+  return Number.isNaN(value) ? Number.NaN : value;
+}
+
+function checkedBigint(value: bigint): bigint {
+  if (BigInt.asIntN(64, value) === value || BigInt.asUintN(64, value) === value) return value;
+  throw new Refusal('a bigint of more than 64 bits');
+}
+
+function checkedDate(date: object): Date {
+  refuseExtraKeys(date, 0, 'a Date');
+  const timeMs = Date.prototype.getTime.call(date);
+  if (Number.isNaN(timeMs)) throw new Refusal('an invalid Date');
+  return new Date(timeMs);
+}
+
+function openAll(checked: unknown): void {
+  const copy = checked instanceof Container ? checked.open() : checked;
+  if (Array.isArray(copy) || copy instanceof Map) for (const part of copy.values()) openAll(part);
+}
+
+/**
+ * Throws as `writeValue` does, but packs nothing. For a value that another thread packs: its copy
+ * there has lost the classes of its objects.
+ */
+export function checkValue(value: unknown, limits: ValueLimits): void {
+  new ValueCheck(limits).run(value, openAll);
+}

@@ -1,0 +1,183 @@
+/** The scan before unpacking: msgpackr has no limits, and its extensions cannot be turned off. */
+
+import { hexByte, MsgpackError } from './error.ts';
+import {
+  BYTE_ORDER_MARK,
+  MAX_KEY_LENGTH,
+  PARTS_OF_BYTES,
+  PARTS_OF_EMPTY_OBJECT,
+  type ValueLimits,
+} from './value-format.ts';
+
+/** The extension type of `undefined` in msgpackr. Its data is one byte, 0. */
+const UNDEFINED_EXTENSION = 0;
+/** The extension type of the timestamps of msgpack: -1. */
+const TIMESTAMP_EXTENSION = 0xff;
+const MAX_TIME_MS = 8.64e15;
+/** Up to this size, a loop recognizes ASCII faster than a call of `TextDecoder`. */
+const SHORT_STRING_BYTES = 128;
+const PROTO_KEY = new TextEncoder().encode('__proto__');
+
+const textDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
+
+class ValueScan {
+  readonly #bytes: Uint8Array;
+  readonly #limits: ValueLimits;
+  #at = 0;
+  #parts = 0;
+  /** The parts that all headers so far have announced. */
+  #announced = 0;
+  #hasSpecialKey = false;
+
+  constructor(bytes: Uint8Array, limits: ValueLimits) {
+    this.#bytes = bytes;
+    this.#limits = limits;
+  }
+
+  run(): { hasSpecialKey: boolean } {
+    this.#value(0);
+    const rest = this.#bytes.length - this.#at;
+    if (rest > 0) throw new MsgpackError(`expected one value, got ${rest} bytes after it`);
+    return { hasSpecialKey: this.#hasSpecialKey };
+  }
+
+  #value(depth: number): void {
+    const head = this.#uint(1);
+    if (head <= 0x7f || head >= 0xe0) return;
+    if (head <= 0x8f) this.#object(head & 0x0f, depth + 1);
+    else if (head <= 0x9f) this.#array(head & 0x0f, depth + 1);
+    else if (head <= 0xbf) this.#string(head & 0x1f);
+    else if (head >= 0xde) this.#object(this.#uint(2 << (head - 0xde)), depth + 1);
+    else if (head >= 0xdc) this.#array(this.#uint(2 << (head - 0xdc)), depth + 1);
+    else if (head >= 0xd9) this.#string(this.#uint(1 << (head - 0xd9)));
+    else if (head >= 0xd4) this.#extension(1 << (head - 0xd4));
+    else if (head >= 0xca) this.#skip(1 << (head & 3));
+    else if (head >= 0xc7) this.#extension(this.#uint(1 << (head - 0xc7)));
+    else if (head >= 0xc4) this.#binary(this.#uint(1 << (head - 0xc4)));
+    else if (head === 0xc1)
+      throw new MsgpackError(`expected a msgpack value, got ${hexByte(head)}`);
+  }
+
+  #array(length: number, depth: number): void {
+    this.#announce(length, depth);
+    for (let left = length; left > 0; left -= 1) this.#value(depth);
+  }
+
+  #object(size: number, depth: number): void {
+    this.#announce(2 * size, depth);
+    if (size === 0) this.#count(PARTS_OF_EMPTY_OBJECT);
+    for (let left = size; left > 0; left -= 1) {
+      this.#key();
+      this.#value(depth);
+    }
+  }
+
+  #key(): void {
+    const head = this.#uint(1);
+    const isShort = head >= 0xa0 && head <= 0xbf;
+    if (isShort || (head >= 0xd9 && head <= 0xdb)) {
+      const sizeBytes = isShort ? head & 0x1f : this.#uint(1 << (head - 0xd9));
+      const length = this.#string(sizeBytes);
+      this.#hasSpecialKey ||= isSpecialKey(this.#bytes, this.#at - sizeBytes, this.#at);
+      if (length <= MAX_KEY_LENGTH) return;
+    }
+    throw new MsgpackError(`expected a string of at most ${MAX_KEY_LENGTH} characters as key`);
+  }
+
+  /** Returns the length in characters. */
+  #string(sizeBytes: number): number {
+    const start = this.#skip(sizeBytes);
+    if (sizeBytes <= SHORT_STRING_BYTES && isAscii(this.#bytes, start, this.#at)) return sizeBytes;
+    let text: string;
+    try {
+      text = textDecoder.decode(this.#bytes.subarray(start, this.#at));
+    } catch {
+      throw new MsgpackError(`expected a string in UTF-8, got ${sizeBytes} bytes that are not`);
+    }
+    if (text.charCodeAt(0) !== BYTE_ORDER_MARK) return text.length;
+    throw new MsgpackError('expected a string, got one that begins with a byte order mark');
+  }
+
+  #binary(sizeBytes: number): void {
+    this.#count(PARTS_OF_BYTES);
+    this.#skip(sizeBytes);
+  }
+
+  #extension(sizeBytes: number): void {
+    const type = this.#uint(1);
+    const isTime = type === TIMESTAMP_EXTENSION;
+    if (type === UNDEFINED_EXTENSION && sizeBytes === 1 && this.#uint(1) === 0) return;
+    if (isTime && sizeBytes === 4) this.#skip(4);
+    else if (isTime && sizeBytes === 8) {
+      const high = this.#uint(4);
+      checkTime(high >>> 2, (high & 3) * 2 ** 32 + this.#uint(4));
+    } else if (isTime && sizeBytes === 12) {
+      checkTime(this.#uint(4), (this.#uint(4) | 0) * 2 ** 32 + this.#uint(4));
+    } else throw new MsgpackError(`expected a time or undefined, got an extension of type ${type}`);
+  }
+
+  /** Checks the header of an array or an object. */
+  #announce(parts: number, depth: number): void {
+    const { maxDepth } = this.#limits;
+    if (depth > maxDepth) throw new MsgpackError(`expected at most ${maxDepth} levels, got more`);
+    this.#count(parts);
+    // Each part has at least one byte. Headers inside each other must not count on the same bytes.
+    this.#announced += parts;
+    const { length } = this.#bytes;
+    if (this.#announced < length) return;
+    throw new MsgpackError(`expected ${this.#announced} parts, got only ${length} bytes`);
+  }
+
+  #count(parts: number): void {
+    const { maxParts } = this.#limits;
+    this.#parts += parts;
+    if (this.#parts <= maxParts) return;
+    throw new MsgpackError(`expected at most ${maxParts} parts, got more`);
+  }
+
+  #uint(width: number): number {
+    let value = 0;
+    for (let at = this.#skip(width); at < this.#at; at += 1) {
+      value = value * 256 + (this.#bytes[at] ?? 0);
+    }
+    return value;
+  }
+
+  /** Advances by `sizeBytes`, and returns where they start. */
+  #skip(sizeBytes: number): number {
+    const start = this.#at;
+    const rest = this.#bytes.length - start;
+    if (sizeBytes > rest) throw new MsgpackError(`expected ${sizeBytes} more bytes, got ${rest}`);
+    this.#at = start + sizeBytes;
+    return start;
+  }
+}
+
+function isAscii(bytes: Uint8Array, start: number, end: number): boolean {
+  for (let at = start; at < end; at += 1) if ((bytes[at] ?? 0) > 0x7f) return false;
+  return true;
+}
+
+function isSpecialKey(bytes: Uint8Array, start: number, end: number): boolean {
+  let isProto = end - start === PROTO_KEY.length;
+  let isNumber = end > start;
+  for (let at = start; at < end && (isProto || isNumber); at += 1) {
+    const byte = bytes[at] ?? 0;
+    isProto &&= byte === PROTO_KEY[at - start];
+    isNumber &&= byte >= 0x30 && byte <= 0x39;
+  }
+  return isProto || isNumber;
+}
+
+function checkTime(nanoseconds: number, seconds: number): void {
+  if (nanoseconds < 1e9 && Math.abs(seconds * 1000 + nanoseconds / 1e6) <= MAX_TIME_MS) return;
+  throw new MsgpackError(`expected the time of a Date, got ${seconds} s and ${nanoseconds} ns`);
+}
+
+/**
+ * Throws a `MsgpackError` unless the bytes are exactly one value that `writeValue` would accept.
+ * A special key is `__proto__`, or has only digits.
+ */
+export function scanValue(bytes: Uint8Array, limits: ValueLimits): { hasSpecialKey: boolean } {
+  return new ValueScan(bytes, limits).run();
+}
