@@ -1,6 +1,7 @@
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
 import { type MapKey, textOf } from './map-key.ts';
+import type { PackedBytes } from './packed-bytes.ts';
 import { PrefixTree } from './prefix-tree.ts';
 
 /** What a change counts beside its key and value. */
@@ -10,7 +11,7 @@ const CHANGE_BYTES = 128;
 export interface Change {
   readonly key: MapKey;
   /** The encoded value; `undefined` if the key was deleted. */
-  readonly bytes: Uint8Array | undefined;
+  readonly bytes: PackedBytes | undefined;
   readonly revision: number;
   /** The index of its log entry. */
   readonly index: number;

@@ -195,7 +195,7 @@ describe('a snapshot', () => {
     expect(copy.map.list()).toEqual(log.map.list());
     for (const { machine } of [log, copy]) {
       const bytes = machine.store.get(100)?.bytes;
-      expect(bytes?.buffer.byteLength).toBe(bytes?.length);
+      expect(Object(bytes).buffer.byteLength).toBe(bytes?.length);
     }
   });
 

@@ -3,7 +3,6 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
 import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ClusterClock, TIMED, type TimedMachine } from '../time/cluster-clock.ts';
 import { nextNumber } from '../time/rising-number.ts';
 import { isEqual } from './equal-values.ts';
@@ -12,6 +11,7 @@ import { MapHistory } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
 import { itemsOf, readItems } from './map-snapshot.ts';
 import { MapStore } from './map-store.ts';
+import { packValue } from './packed-bytes.ts';
 import { type Check, type ParsedCommand, parseCommand, type Write } from './parse-command.ts';
 
 /** The state machine behind a `ReplicatedMap`: the rules of its commands and revisions. */
@@ -110,7 +110,7 @@ export class MapMachine
     let place = 0;
     for (const { key, value, ttlMs } of writes) {
       // The codec has decoded the value within the same limits, so it can encode it.
-      const bytes = value === undefined ? undefined : msgpackCodec.encode(value);
+      const bytes = value === undefined ? undefined : packValue(value);
       const endsMs = ttlMs === null ? null : this.#time.endOf(ttlMs);
       if (bytes !== undefined) this.#store.set(key, { bytes, revision, endsMs });
       else if (!this.#store.delete(key)) continue;

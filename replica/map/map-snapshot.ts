@@ -1,7 +1,7 @@
-import { concatBytes } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { type MapKey, textOf } from './map-key.ts';
 import { MapStore, type Stored } from './map-store.ts';
+import { type PackedBytes, pack, unpackInto } from './packed-bytes.ts';
 
 /** A page ends when it has about this many bytes. */
 const PAGE_BYTES = 64 * 1024;
@@ -37,17 +37,27 @@ export function* itemsOf(
 ): Generator<MapHeader | Page, void> {
   yield header;
   let entries: PageEntry[] = [];
-  let values: Uint8Array[] = [];
+  let values: PackedBytes[] = [];
   let sizeBytes = 0;
   for (const [key, { bytes, revision, endsMs }] of all) {
     entries.push([key, bytes.length, revision, endsMs]);
     values.push(bytes);
     sizeBytes += ENTRY_BYTES + textOf(key).length + bytes.length;
     if (sizeBytes < PAGE_BYTES) continue;
-    yield { entries, values: concatBytes(values) };
+    yield { entries, values: join(values) };
     [entries, values, sizeBytes] = [[], [], 0];
   }
-  if (entries.length > 0) yield { entries, values: concatBytes(values) };
+  if (entries.length > 0) yield { entries, values: join(values) };
+}
+
+function join(values: readonly PackedBytes[]): Uint8Array {
+  const joined = new Uint8Array(values.reduce((sum, { length }) => sum + length, 0));
+  let start = 0;
+  for (const bytes of values) {
+    unpackInto(joined, start, bytes);
+    start += bytes.length;
+  }
+  return joined;
 }
 
 /**
@@ -74,7 +84,7 @@ function readPage(store: MapStore, entries: readonly unknown[], values: Uint8Arr
   for (const entry of entries) {
     if (!isPageEntry(entry)) throw malformed();
     const [key, valueBytes, revision, endsMs] = entry;
-    store.set(key, { bytes: values.slice(start, start + valueBytes), revision, endsMs });
+    store.set(key, { bytes: pack(values, start, valueBytes), revision, endsMs });
     start += valueBytes;
   }
   if (start !== values.length) throw malformed();
@@ -85,7 +95,8 @@ function isPageEntry(entry: unknown): entry is PageEntry {
   const [key, valueBytes, revision, endsMs] = entry;
   return (
     (typeof key === 'string' || typeof key === 'number') &&
-    typeof valueBytes === 'number' &&
+    Number.isSafeInteger(valueBytes) &&
+    valueBytes > 0 &&
     typeof revision === 'number' &&
     (endsMs === null || typeof endsMs === 'number')
   );

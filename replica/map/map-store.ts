@@ -1,13 +1,12 @@
 import { type CowMapSnapshot, newCowMap } from '../../snapshot/cow-map.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { Deadlines } from './deadlines.ts';
 import type { MapKey } from './map-key.ts';
+import { type PackedBytes, unpackValue } from './packed-bytes.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
 /** What a map keeps for a key. It never changes: a write replaces it. */
 export interface Stored {
-  /** The encoded value, in memory of its own. */
-  readonly bytes: Uint8Array;
+  readonly bytes: PackedBytes;
   readonly revision: number;
   /** When the key ends, by the `ClusterClock`; `null` if it stays for ever. */
   readonly endsMs: number | null;
@@ -35,7 +34,7 @@ export class MapStore {
   /** Decodes the value of a key, so that it shares nothing with the store or another reader. */
   read(key: MapKey): unknown {
     const stored = this.#entries.get(key);
-    return stored && msgpackCodec.decode(stored.bytes);
+    return stored && unpackValue(stored.bytes);
   }
 
   /** In the order of their insertion. */

@@ -1,9 +1,9 @@
 import { onAbort } from '../../internal/abort.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type Change, type MapHistory, positionOf, type Subscriber } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
 import type { MapStore } from './map-store.ts';
+import { unpackValue } from './packed-bytes.ts';
 
 /** What `watch` of a `ReplicatedMap` gives. Each watch gets its own copies of the values. */
 export type MapChange<K, V> = (
@@ -137,7 +137,7 @@ function copyOf(change: Change): AnyChange {
   const { key, bytes, revision } = change;
   const position = positionOf(change);
   if (bytes === undefined) return { kind: 'delete', key, revision, position };
-  return { kind: 'set', key, value: msgpackCodec.decode(bytes), revision, position };
+  return { kind: 'set', key, value: unpackValue(bytes), revision, position };
 }
 
 /**
