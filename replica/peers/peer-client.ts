@@ -16,14 +16,17 @@ import {
   MAX_ANSWER_BYTES,
   type PeerFrame,
   PROTOCOL_VERSION,
-  type RequestKind,
+  RequestKind,
   shortened,
 } from './frames.ts';
 
 /** How long requests may wait to be written, in milliseconds, before the connection is closed. */
 const MAX_CONGESTED_MS = 10_000;
+/** A connection is at least so old before it is closed for its answers, in milliseconds. */
+const MIN_AGE_MS = 1000;
 
 interface PendingAnswer {
+  readonly kind: RequestKind;
   readonly answer: Deferred<unknown>;
   readonly limit: TimerHandle;
   readonly sentMs: number;
@@ -37,6 +40,7 @@ class PeerConnection implements StreamHandler {
   readonly #frames = new FrameReader(() => MAX_ANSWER_BYTES);
   readonly #ended: () => void;
   readonly #pending = new Map<number, PendingAnswer>();
+  readonly #openedMs: number;
   #lastID = 0;
   /** When the other replica last sent something. */
   #heardMs = Number.NEGATIVE_INFINITY;
@@ -49,6 +53,7 @@ class PeerConnection implements StreamHandler {
     this.#stream = stream;
     this.#clock = clock;
     this.#ended = ended;
+    this.#openedMs = clock.monotonicMs();
     stream.start(this);
     stream.write(Uint8Array.of(PROTOCOL_VERSION));
   }
@@ -75,7 +80,7 @@ class PeerConnection implements StreamHandler {
     const frame = encodeFrame({ id, kind, body });
     const limit = new DeadlineTimer(this.#clock, () => this.#expired(id, timeoutMs));
     limit.set(timeoutMs);
-    this.#pending.set(id, { answer, limit, sentMs: nowMs });
+    this.#pending.set(id, { kind, answer, limit, sentMs: nowMs });
     if (!this.#stream.write(frame)) this.#congestedMs ??= nowMs;
     return answer.promise;
   }
@@ -128,6 +133,17 @@ class PeerConnection implements StreamHandler {
       const text = `${this.#address}: ${textOr('unknown error', message)}`;
       pending.answer.reject(receivedError(textOr('ERR_REMOTE', code), text));
     }
+    if (kind !== AnswerKind.Result || pending.kind === RequestKind.Hello) this.#closeIfUnused();
+  }
+
+  /**
+   * Lets the next request look the address up again. An old DNS entry may have led this connection
+   * to another replica. That one keeps it open, and answers for ever that it is not the leader, or
+   * introduces itself with another id.
+   */
+  #closeIfUnused(): void {
+    if (!this.isIdle || this.#heardMs - this.#openedMs < MIN_AGE_MS) return;
+    this.destroy(new RaftError('ERR_CONNECTION_LOST', 'the connection was closed as unused'));
   }
 
   #expired(id: number, timeoutMs: number): void {
