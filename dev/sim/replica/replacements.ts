@@ -3,6 +3,7 @@ import { type ServerAddress, type ServerID, votersOf } from '../../../raft/confi
 import { asError } from '../../../raft/errors.ts';
 import { GossipDiscovery, tagsOf } from '../../../replica/membership/discovery.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
+import { type Strike, strike } from '../../../testing/sim/faults/strike.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { newWorld, randomsOf, type TracedWorld } from '../../../testing/sim/world/world.ts';
 import { openMember } from '../gossip/sim-member.ts';
@@ -18,16 +19,21 @@ import { drawReplicaLimits } from './small-limits.ts';
 const FOUNDERS = ['a', 'b', 'c'];
 /** Each takes the place of a machine that is lost. */
 const FRESH = ['d', 'e'];
-/** A run takes minutes of virtual time, so it has few heartbeats, commands and faults a second. */
+/** A run takes minutes of virtual time, so it has few heartbeats and commands a second. */
 const HEARTBEAT_TIMEOUT_MS = 1000;
 const STEP_MS = 1000;
-const FAULT_EVERY_MS = 15_000;
+/**
+ * Faults strike for so long before a machine is lost, and after the next one has started. If they
+ * went on, a leader would seldom last for the minute after which it removes a dead replica.
+ */
+const FAULTS_MS = 6000;
+const FAULT_EVERY_MS = 2000;
 /** Longer than a replica must be silent before it is removed, in milliseconds. */
 const MAX_UNHEARD_MS = 120_000;
 /** The longest time before a lost machine is replaced, in milliseconds. */
 const MAX_ABSENCE_MS = 90_000;
 /** A dead replica is removed within this time after another one has started in its place. */
-const REPLACED_MS = 300_000;
+const REPLACED_MS = 180_000;
 const LAST_READ_MS = 20_000;
 
 /**
@@ -42,6 +48,7 @@ class Replacements {
   /** Replicas that had the data, and so must not be removed while their machines exist. */
   readonly #members = new Set<ServerID>();
   readonly #acknowledged: string[] = [];
+  #isCalm = true;
 
   constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
     const random = randomsOf(seed)('setup');
@@ -60,8 +67,12 @@ class Replacements {
       random,
       own.filter(({ name }) => name !== 'wipe'),
     );
+    const atTimes = kinds.map((kind) => ({
+      name: typeof kind === 'string' ? kind : kind.name,
+      strike: (how: Strike) => !this.#isCalm && strike(kind, how),
+    }));
     const faults = world.randomFor('faults');
-    this.#injector = new FaultInjector(cluster, faults, kinds, FAULT_EVERY_MS, strikes ?? null);
+    this.#injector = new FaultInjector(cluster, faults, atTimes, FAULT_EVERY_MS, strikes ?? null);
   }
 
   async run(): Promise<RunResult> {
@@ -86,7 +97,7 @@ class Replacements {
 
   async #replaceOneBy(id: ServerID): Promise<void> {
     const { random, replicas } = this.#replicas;
-    this.#disturbGossip();
+    await this.#disturb();
     const lost = oneOf(random, replicas);
     if (lost === undefined) return;
     this.#world.write?.(lost.id, 'is lost for good');
@@ -95,7 +106,7 @@ class Replacements {
     await this.#write(randomInteger(random, 0, MAX_ABSENCE_MS));
     // Its machine may get the address of the lost one.
     this.#start(id, 0, random.next() < 0.3 ? lost.address : undefined);
-    this.#disturbGossip();
+    await this.#disturb();
     const running = replicas.map((replica) => replica.id).sort();
     for (let ms = 0; this.#voters().join() !== running.join(); ms += STEP_MS) {
       if (ms > REPLACED_MS) {
@@ -109,8 +120,6 @@ class Replacements {
   /** Every replica has each acknowledged command, and no command twice. */
   async #judge(): Promise<void> {
     this.#injector.stop();
-    // A replica whose disk has just failed it stops, and is started again.
-    await this.#replicas.run(LAST_READ_MS);
     await this.#replicas.allReady();
     for (const replica of this.#replicas.replicas) {
       const known = [...this.#acknowledged];
@@ -139,8 +148,8 @@ class Replacements {
     return new GossipDiscovery(openMember(this.#sockets, options).gossip, tags, expect);
   }
 
-  /** For up to two minutes gossip loses packets, and may reach one of the members no more. */
-  #disturbGossip(): void {
+  /** Short faults; gossip loses packets for longer, and may reach one of the members no more. */
+  async #disturb(): Promise<void> {
     const { random, scheduler } = this.#replicas;
     const sockets = this.#sockets;
     const members = this.#replicas.replicas.filter(({ id }) => this.#members.has(id));
@@ -152,6 +161,9 @@ class Replacements {
       sockets.loss = 0;
       sockets.blocked.clear();
     });
+    this.#isCalm = false;
+    await this.#write(FAULTS_MS);
+    this.#isCalm = true;
   }
 
   /** The voters of the newest committed configuration, sorted. */

@@ -1,5 +1,6 @@
 import type { Violation } from '../../../testing/sim/checker/invariant-checker.ts';
 import type { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
+import { momentKinds } from '../../../testing/sim/faults/moments.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { TracedWorld } from '../../../testing/sim/world/world.ts';
 import type { RunningReplica } from './running-replica.ts';
@@ -35,6 +36,8 @@ export function resultOf(
   { strikes, struck }: Pick<FaultInjector, 'strikes' | 'struck'>,
   counts: RunResult['counts'],
 ): RunResult {
+  const moments = new Set<string>(momentKinds);
+  const faults = [...struck].reduce((sum, [what, n]) => (moments.has(what) ? sum : sum + n), 0);
   return {
     violation: checker.violation,
     trace: trace.tail(),
@@ -44,7 +47,7 @@ export function resultOf(
     counts: {
       steps: scheduler.eventsRun,
       'virtual seconds': Math.round(scheduler.nowMs / 1000),
-      faults: strikes.length,
+      faults,
       entries: checker.facts.committedUpTo,
       ...counts,
     },

@@ -70,11 +70,12 @@ export class SimStreamLayer implements StreamLayer {
     const timer =
       timeoutMs > 0 ? this.#process.setTimer(timeoutMs, () => fail('i/o timeout')) : null;
     signal?.addEventListener('abort', () => fail('operation was canceled'), { once: true });
+    const isOpen = (): boolean => network.reaches(from, to) && network.reaches(to, from);
     const knock = (retryMs: number): void => {
-      const journeyMs = network.journeyMs(from, to);
+      const journeyMs = isOpen() ? network.journeyMs(from, to) : null;
       network.scheduler.schedule(journeyMs ?? retryMs, () => {
         if (isOver || !this.#process.isAlive) return;
-        if (journeyMs === null || !network.reaches(from, to) || !network.reaches(to, from)) {
+        if (journeyMs === null || !isOpen()) {
           knock(2 * retryMs);
           return;
         }

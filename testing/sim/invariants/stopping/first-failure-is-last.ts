@@ -25,7 +25,11 @@ export const firstFailureIsLast: Invariant = {
       stepped({ id }) {
         if (failing.delete(id)) failed.add(id);
       },
-      writeIssued: (node, write) => judge(node, `asks for a ${write.kind} write`),
+      writeIssued(node, write) {
+        // A store that is closed notes where its files end. That adds no entry, term or vote.
+        if (write.kind === 'keys' && write.writes.has('LogSegments')) return;
+        judge(node, `asks for a ${write.kind} write`);
+      },
       requestSent: (node, request) => judge(node, `sends ${request.kind}`),
       replySent: (node, _request, reply) => judge(node, `answers ${reply.kind}`),
     };
