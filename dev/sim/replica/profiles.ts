@@ -52,7 +52,8 @@ export function drawReplicaProfile(random: Random, fixed: Partial<Profile>): Pro
     nodes: oneOf(random, [3, 3, 3, 3, 3, 3, 3, 3, 1, 5]),
     heartbeatTimeoutMs: oneOf(random, [250, 400]),
     commitTimeoutMs: 1000,
-    rpcTimeoutMs: oneOf(random, [150, 400, 1000]),
+    // The last one is that of `startReplica`.
+    rpcTimeoutMs: oneOf(random, [150, 400, 1000, 10_000]),
     segmentBytes: oneOf(random, [8_000, 16_000]),
     snapshotIntervalMs: oneOf(random, [200, 500, 1000]),
     snapshotThreshold: oneOf(random, [8, 30]),

@@ -21,7 +21,7 @@ const FOUNDERS = ['a', 'b', 'c'];
 const FRESH = ['d', 'e'];
 /** A run takes minutes of virtual time, so it has few heartbeats and commands a second. */
 const HEARTBEAT_TIMEOUT_MS = 1000;
-const STEP_MS = 1000;
+const STEP_MS = 2000;
 /**
  * Faults strike for so long before a machine is lost, and after the next one has started. If they
  * went on, a leader would seldom last for the minute after which it removes a dead replica.

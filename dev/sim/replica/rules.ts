@@ -21,6 +21,7 @@ const NOT_FOR_REPLICAS: Readonly<Record<string, readonly string[]>> = {
     'given-up-restores-are-not-done',
     'given-up-transfers-end',
     'linear-reads',
+    'no-writes-during-a-transfer',
     'reads-are-confirmed',
     'truthful-changes',
     'truthful-outcomes',

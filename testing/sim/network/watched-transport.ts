@@ -47,8 +47,8 @@ export interface WatchedTransportOptions {
   /** See `TransportLimits.maxBytes`. */
   readonly maxBytes: number;
   readonly logger: Logger;
-  /** What a program gives that shares its port with Raft. Default: it listens by itself. */
-  readonly shared?: Pick<NetworkTransportConfig, 'stream' | 'serverAddressProvider'>;
+  /** The config of a program that shares its port with Raft. Default: it listens by itself. */
+  readonly shared?: Omit<NetworkTransportConfig, 'timeout'>;
 }
 
 /** Requests on their way to the node, each with an answer that the checker sees. */
@@ -112,14 +112,14 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     };
     super({
       stream: layer,
-      ...shared,
       clock: process,
       logger: judged,
-      timeout: timeoutMs,
       maxPool: randomInteger(random, 0, 3),
       maxRPCsInFlight: randomInteger(random, 0, 5),
       msgpackUseNewTimeFormat: random.next() < 0.5,
       limits: drawTransportLimits(random, maxBytes),
+      ...shared,
+      timeout: timeoutMs,
     });
     this.process = process;
     this.address = address;
