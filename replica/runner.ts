@@ -5,7 +5,6 @@ import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
-import { isWithin } from '../internal/time/wait.ts';
 import { hasExistingState } from '../raft/bootstrap.ts';
 import {
   Configuration,
@@ -17,7 +16,6 @@ import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
-import { RaftState } from '../raft/state.ts';
 import type { Timeout } from '../raft/timeout.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM, type StateMachine } from './commands/replicated-fsm.ts';
@@ -31,7 +29,7 @@ import { LockRunner } from './locks/lock-runner.ts';
 import { MapMachine } from './map/map-machine.ts';
 import { removeUnreachable } from './membership/dead-replicas.ts';
 import { Joining } from './membership/joining.ts';
-import { endFormerSessions, LeaderDuties } from './membership/leader-duties.ts';
+import { endFormerSessions, LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
 import { openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
@@ -84,7 +82,6 @@ export class ReplicaRunner {
     this.stopped = this.#end.promise;
     const process = randomName(random);
     const closing = this.#closing.signal;
-    const fail = (error: unknown): void => void this.#stop(asError(error));
     this.#record = new VersionRecord(parts.stable);
     this.locks = new LockRunner({
       server: id,
@@ -108,23 +105,7 @@ export class ReplicaRunner {
       invited: (address) => this.#joining.invite(address),
       removed: () => void this.#stop(removed(id)),
     });
-    this.#fsm = new ReplicatedFSM({
-      server: id,
-      machines,
-      logger,
-      isHeld: (token) => this.locks.table.isHeld(token),
-      expired: () => this.events.changed(),
-      tellClient: (input) => this.#session.tell(input),
-      applied: (name, command, version) => this.events.applied(name, command, version),
-      configured: (configuration) => this.#configured(configuration),
-      restored: (servers) => {
-        this.events.restored();
-        this.locks.tell({ kind: 'restored' });
-        endFormerSessions(this.#raft, servers);
-      },
-      versionsChanged: (inForce) => this.#record.save(inForce).catch(fail),
-      outdated: fail,
-    });
+    this.#fsm = this.#newFSM(machines);
     this.#session = new SessionRunner({
       clock,
       session: new ClientSession(id, this.#fsm, random, limits),
@@ -270,6 +251,27 @@ export class ReplicaRunner {
     return this.locks.close(closed(), timeout);
   }
 
+  #newFSM(machines: Readonly<Record<string, StateMachine>>): ReplicatedFSM {
+    const fail = (error: unknown): void => void this.#stop(asError(error));
+    return new ReplicatedFSM({
+      server: this.id,
+      machines,
+      logger: this.#logger,
+      isHeld: (token) => this.locks.table.isHeld(token),
+      expired: () => this.events.changed(),
+      tellClient: (input) => this.#session.tell(input),
+      applied: (name, command, version) => this.events.applied(name, command, version),
+      configured: (configuration) => this.#configured(configuration),
+      restored: (servers) => {
+        this.events.restored();
+        this.locks.tell({ kind: 'restored' });
+        endFormerSessions(this.#raft, servers);
+      },
+      versionsChanged: (inForce) => this.#record.save(inForce).catch(fail),
+      outdated: fail,
+    });
+  }
+
   /** One attempt of {@link ReplicaRunner.sync}. */
   async #readNewest(timeout: Timeout = 0): Promise<void> {
     const index = await this.#peerRequests.readIndex();
@@ -358,9 +360,11 @@ export class ReplicaRunner {
     const reason = cause ?? closed();
     this.locks.stop(reason);
     if (cause === null) await this.#session.drain(reason, IDLE_LIMIT_MS);
+    const limitMs = this.#parts.config.electionTimeout;
+    const failure =
+      cause === null ? await transferIfLeader(this.#raft, this.#clock, limitMs) : null;
     // `shutdown()` waits for a transfer that the application has started.
-    const transferLeadership =
-      cause === null && (await this.#transferLeadership()) === ErrLeadershipTransferInProgress;
+    const transferLeadership = failure === ErrLeadershipTransferInProgress;
     this.#session.close(reason);
     this.#closing.abort(reason);
     await this.#entering;
@@ -374,15 +378,6 @@ export class ReplicaRunner {
     }
     this.#isStopped = true;
     this.#end.resolve(cause);
-  }
-
-  /** Lets another replica lead, so that nobody has to wait for an election; returns any error. */
-  async #transferLeadership(): Promise<Error | null> {
-    const raft = this.#raft;
-    if (raft?.state() !== RaftState.Leader) return null;
-    const transfer = raft.leadershipTransfer().error();
-    const limitMs = this.#parts.config.electionTimeout;
-    return (await isWithin(this.#clock, limitMs, transfer)) ? transfer : null;
   }
 }
 

@@ -1,4 +1,6 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { isWithin } from '../../internal/time/wait.ts';
 import {
   type Server,
   type ServerAddress,
@@ -208,4 +210,15 @@ export function endFormerSessions(raft: Raft | null, servers: readonly ServerID[
   const members = raft.getConfiguration();
   const former = servers.find((id) => serverOf(members.configuration(), id) === undefined);
   if (former !== undefined) void raft.removeServer(former, members.index()).error();
+}
+
+/** Lets another replica lead, so that nobody has to wait for an election; returns any error. */
+export async function transferIfLeader(
+  raft: Raft | null,
+  clock: Clock,
+  limitMs: number,
+): Promise<Error | null> {
+  if (raft?.state() !== RaftState.Leader) return null;
+  const transfer = raft.leadershipTransfer().error();
+  return (await isWithin(clock, limitMs, transfer)) ? transfer : null;
 }
