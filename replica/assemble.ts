@@ -25,7 +25,7 @@ import {
   readStore,
   readStream,
 } from './arguments/replica-options.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { StateMachine } from './commands/state-machine.ts';
 import { MapMachine } from './map/map-machine.ts';
 import type { Machine } from './map/replicated-map.ts';
 import type { Discovery } from './membership/discovered-founding.ts';

@@ -11,7 +11,7 @@ import { raftStateToString } from '../raft/state.ts';
 import type { Timeout, TimeoutOptions } from '../raft/timeout.ts';
 import { readTimeout } from './arguments/call-timeout.ts';
 import { readName } from './arguments/replica-options.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaEvents, ReplicaListener } from './events/listeners.ts';
 import { type Job, Jobs } from './locks/jobs.ts';
 import type { Lock, ReleasableLock } from './locks/lock.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Register } from '../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { StateMachine } from './commands/state-machine.ts';
 
 /** Replicas that run, their leader, and its node of Raft. */
 async function running(

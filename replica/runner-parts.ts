@@ -7,7 +7,7 @@ import type { StableStore } from '../raft/ports/stable.ts';
 import type { ServerAddressProvider, Transport } from '../raft/ports/transport.ts';
 import type { newRaft } from '../raft/raft.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { ReplicaLimits } from './replica-limits.ts';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Register } from '../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
 import { RaftState } from '../raft/state.ts';
-import type { StateMachine } from './commands/replicated-fsm.ts';
+import type { StateMachine } from './commands/state-machine.ts';
 
 const IDS = ['a', 'b', 'c'];
 

@@ -18,8 +18,9 @@ import type { Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Timeout } from '../raft/timeout.ts';
 import { ClientSession } from './commands/client-session.ts';
-import { ReplicatedFSM, type StateMachine } from './commands/replicated-fsm.ts';
+import { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
+import type { StateMachine } from './commands/state-machine.ts';
 import { VersionRecord } from './commands/version-record.ts';
 import { validateCode } from './commands/version-table.ts';
 import { NodeEvents } from './events/node-events.ts';
@@ -74,7 +75,7 @@ export class ReplicaRunner {
   #stopping: Promise<void> | null = null;
 
   private constructor(parts: RunnerParts, hasData: boolean) {
-    const { id, listeners, config, limits, logger, layer } = parts;
+    const { id, listeners, config, limits, logger } = parts;
     const { clock = systemClock, random = systemRandom } = config;
     this.#parts = parts;
     this.#clock = clock;
@@ -93,18 +94,7 @@ export class ReplicaRunner {
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
-    this.#peerRequests = new PeerRequests({
-      layer,
-      clock,
-      logger,
-      process,
-      maxFrameBytes: MAX_FRAME_BYTES,
-      limits,
-      introduce: (asker) => this.#joining.introduce(asker),
-      waitsFor: () => this.#joining.waitsFor,
-      invited: (address) => this.#joining.invite(address),
-      removed: () => void this.#stop(removed(id)),
-    });
+    this.#peerRequests = this.#newPeerRequests(process);
     this.#fsm = this.#newFSM(machines);
     this.#session = new SessionRunner({
       clock,
@@ -232,7 +222,7 @@ export class ReplicaRunner {
 
   /** Ends the membership of this replica, and closes it in any case. */
   async leave(timeout: Timeout): Promise<void> {
-    await this.#endJobs(timeout);
+    await this.locks.close(closed(), timeout);
     this.#isLeaving = true;
     try {
       await this.membership.leave(this.address, timeout);
@@ -243,12 +233,21 @@ export class ReplicaRunner {
 
   /** Waits for jobs, transfers the leadership, and closes everything. */
   async close(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
-    if (!this.locks.isIdle) await this.#endJobs(timeout);
+    if (!this.locks.isIdle) await this.locks.close(closed(), timeout);
     await this.#stop(null);
   }
 
-  #endJobs(timeout: Timeout): Promise<void> {
-    return this.locks.close(closed(), timeout);
+  #newPeerRequests(process: string): PeerRequests {
+    return new PeerRequests({
+      ...this.#parts,
+      clock: this.#clock,
+      process,
+      maxFrameBytes: MAX_FRAME_BYTES,
+      introduce: (asker) => this.#joining.introduce(asker),
+      waitsFor: () => this.#joining.waitsFor,
+      invited: (address) => this.#joining.invite(address),
+      removed: () => void this.#stop(removed(this.id)),
+    });
   }
 
   #newFSM(machines: Readonly<Record<string, StateMachine>>): ReplicatedFSM {
@@ -295,7 +294,7 @@ export class ReplicaRunner {
   async #enter(): Promise<void> {
     try {
       await this.#joining.enter();
-      // Who is ready stops when somebody removes it, unless it comes back: see #configured.
+      // A replica that is ready and then removed stops in #configured, unless it joins again.
       const isEnough = (): boolean => this.#isReady && !this.#returns;
       await Promise.all([this.#becomeReady(), this.#joining.rejoin(isEnough)]);
     } catch (error) {

@@ -1,6 +1,6 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
-import type { StateMachine } from '../commands/replicated-fsm.ts';
+import type { StateMachine } from '../commands/state-machine.ts';
 
 const inUse = new WeakSet<object>();
 /** Machines that a replica has started with, and stream layers that one has closed. */

@@ -8,7 +8,8 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { persisted } from '../../testing/fake/fake-snapshot.ts';
 import type { SessionInput } from './client-session.ts';
 import { type Entry, encodeEntry } from './entry.ts';
-import { ReplicatedFSM, type StateMachine } from './replicated-fsm.ts';
+import { ReplicatedFSM } from './replicated-fsm.ts';
+import type { StateMachine } from './state-machine.ts';
 
 function newFSM(machine: StateMachine) {
   const told: SessionInput[] = [];

@@ -17,8 +17,6 @@ import { commandOf, type StateMachine, versionsOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
 
-export type { StateMachine };
-
 /** What a {@link ReplicatedFSM} needs. */
 export interface ReplicatedFSMOptions {
   readonly server: ServerID;

@@ -138,9 +138,12 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
     return items;
   }
 
-  /** Replaces the table in one step: this process reads it while a snapshot arrives. */
+  /**
+   * Replaces the table in one step: this process reads it while a snapshot arrives. No items are an
+   * empty table.
+   */
   async restore(items: AsyncIterable<LockItem>): Promise<void> {
-    const all: LockItem[] = [];
+    const all: LockItem[] = new LockTable().snapshot();
     for await (const item of items) all.push(item);
     const parts = [this.#leases, this.#requests, this.#queues, this.#holders, this.jobs];
     for (const part of parts) part.clear();

@@ -1,4 +1,4 @@
-import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { StateMachine } from '../../../replica/commands/state-machine.ts';
 
 /** Remembers every command that it has applied, in order, and answers with their number. */
 export class Register implements StateMachine {

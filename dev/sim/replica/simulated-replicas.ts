@@ -2,7 +2,7 @@ import { silentLogger } from '../../../internal/log/logger.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
-import type { StateMachine } from '../../../replica/commands/replicated-fsm.ts';
+import type { StateMachine } from '../../../replica/commands/state-machine.ts';
 import type { ReplicaListeners } from '../../../replica/events/listeners.ts';
 import { PROTOCOL_HEADER, type RequestKind } from '../../../replica/peers/frames.ts';
 import { PeerClient } from '../../../replica/peers/peer-client.ts';
