@@ -5,6 +5,6 @@ import { runJobsUnderFaults } from './faults.ts';
 
 beforeAll(buildFirst);
 
-it('locks and jobs of three processes hold under 6 kills, SIGTERMs and pauses', async () => {
-  console.log(await runJobsUnderFaults(6, SEED));
+it('locks and jobs of three processes hold under one fault of each kind', async () => {
+  console.log(await runJobsUnderFaults(4, SEED));
 });

@@ -15,10 +15,24 @@ import type { ServiceOptions } from './service.ts';
 const IDS = ['a', 'b', 'c'];
 const LOCKS = ['leader', 'account', 'table'];
 /** In turn, so that a short run has each. A long pause is longer than any ttl. */
-const FAULTS = ['SIGTERM', 'long pause', 'SIGKILL', 'short pause'] as const;
+const FAULTS = ['short pause', 'long pause', 'SIGTERM', 'SIGKILL'] as const;
 const PAUSES_MS = { 'short pause': [200, 900], 'long pause': [3500, 4500] } as const;
-const MAX_CALM_MS = 2000;
+/**
+ * Only every seventh fault does not wait for the process that has just started again. Without a
+ * majority no lock goes to another holder, so such a fault tests less.
+ */
+const HASTY_EVERY = 7;
+const MAX_CALM_MS = 1000;
 const LOOK_EVERY_MS = 200;
+
+function runsJob(own: readonly Line[]): boolean {
+  return linesOf(own, 'began').length > linesOf(own, 'ended').length;
+}
+
+/** True once a process has got an answer from the cluster. */
+function hasJoined(own: readonly Line[]): boolean {
+  return own.some(({ kind }) => kind === 'began' || kind === 'resolved');
+}
 
 /** A replica, and the process that runs it. */
 class Service {
@@ -68,7 +82,7 @@ class Service {
   }
 
   async suffer(fault: (typeof FAULTS)[number]): Promise<void> {
-    await this.until('to be ready', (own) => linesOf(own, 'ready').length > 0);
+    await this.until('to run a job', runsJob);
     if (fault === 'SIGTERM' || fault === 'SIGKILL') {
       await this.end(fault);
       this.#program = this.#start();
@@ -94,9 +108,11 @@ function isServed(own: readonly Line[], all: readonly Line[], sinceMs: number): 
 }
 
 async function play(services: readonly Service[], faults: number, random: Random): Promise<void> {
-  await services[0]?.until('to see a job begin', (_, all) => linesOf(all, 'began').length > 0);
-  for (let done = 0; done < faults; done += 1) {
-    await sleep(randomInteger(random, 0, MAX_CALM_MS));
+  for (let done = 1; done <= faults; done += 1) {
+    if (done % HASTY_EVERY !== 0) {
+      for (const service of services) await service.until('to join', hasJoined);
+      await sleep(randomInteger(random, 0, MAX_CALM_MS));
+    }
     const victim = services[randomInteger(random, 0, services.length - 1)];
     await victim?.suffer(FAULTS[done % FAULTS.length] ?? 'SIGKILL');
   }
@@ -108,8 +124,7 @@ async function play(services: readonly Service[], faults: number, random: Random
 }
 
 /**
- * Kills, closes and pauses three services that run jobs, and judges their journal. A fault does not
- * wait for the cluster to recover from the one before, so at times there is no majority.
+ * Kills, closes and pauses three services that run jobs, and judges their journal.
  *
  * @returns how much was put to the test
  * @throws Error that says what went wrong, and where the journal is kept

@@ -4,7 +4,6 @@ import type { LockMode } from '../../../replica/index.ts';
 
 /** What a process tells the journal. The token of its lock stands for a run of a job. */
 export type Note =
-  | { readonly kind: 'ready' }
   | {
       readonly kind: 'began';
       readonly token: number;

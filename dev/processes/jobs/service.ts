@@ -135,7 +135,6 @@ process.once('SIGTERM', () => {
 // Ends with the test, also if that is killed.
 process.stdin.resume().once('end', () => process.exit(1));
 setInterval(lookAtClock, LOOK_EVERY_MS);
-note({ kind: 'ready' });
 
 void repeat(lead);
 void repeat(() => request('account', 'exclusive'));
