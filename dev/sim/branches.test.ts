@@ -1,6 +1,12 @@
 import { readFile } from 'node:fs/promises';
 import { describe, expect, it } from 'vitest';
-import { isReached, MARKED_IN_RAFT, markedBranches, markedSources } from './branches.ts';
+import {
+  isReached,
+  MARKED_IN_RAFT,
+  markedBranches,
+  markedSources,
+  unreachedBlocks,
+} from './branches.ts';
 
 const SOURCE = `
 function f(x) {
@@ -19,6 +25,12 @@ const range = (text: string, count: number) => {
   const startOffset = SOURCE.indexOf(text);
   return { startOffset, endOffset: startOffset + text.length, count };
 };
+
+it('blocks that never ran are listed in order, without those inside them', () => {
+  const [first, outer] = [range('return 0;', 0), range('{ // Fault: three\n    h();\n  }', 0)];
+  const functions = [{ ranges: [range('h();', 0), outer] }, { ranges: [range('g();', 1), first] }];
+  expect(unreachedBlocks(functions)).toEqual([first, outer].map(({ count: _, ...span }) => span));
+});
 
 describe('a mark of a branch that handles a fault', () => {
   it('means the statement before it, or else the code behind it', () => {

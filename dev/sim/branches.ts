@@ -90,9 +90,9 @@ function codeOf(source: string): string {
     .trim();
 }
 
-/** A block for people: the line in which it begins, with `»` at that place, and how it goes on. */
+/** A block for people: the code before it, then `»`, then its beginning. */
 function describeBlock(source: string, { startOffset, endOffset }: Span): string {
-  const before = source.slice(source.lastIndexOf('\n', startOffset) + 1, startOffset);
+  const before = source.slice(0, startOffset);
   const block = codeOf(source.slice(startOffset, endOffset));
   return `${codeOf(before).slice(-SHOWN_CHARACTERS)} » ${block.slice(0, SHOWN_CHARACTERS)}`.trim();
 }
