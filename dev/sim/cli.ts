@@ -101,7 +101,11 @@ function printList(title: string, lines: readonly string[]): void {
 /** Runs seeds one after the other; stops at the first that breaks a rule. Gives the exit code. */
 async function main(args: ReturnType<typeof readArguments>): Promise<number> {
   const { search, again, first, count, limitMs } = args;
-  if (count > 1) console.log(`searching ${again} from seed ${first}`);
+  if (count > 1) {
+    console.log(`searching ${again} from seed ${first}`);
+    // Runs make thousands of errors, whose stacks take a twentieth of the time. One run keeps them.
+    Error.stackTraceLimit = 0;
+  }
   const branches = args.coverage ? new BranchWatch() : null;
   const startMs = performance.now();
   const tookMs = (): number => performance.now() - startMs;

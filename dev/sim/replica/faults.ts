@@ -21,6 +21,9 @@ const RARE_SHARE = 0.2;
 /** Times of day in which nobody believes, in milliseconds since 1970. */
 const ABSURD_TIMES_MS = [0, -(2 ** 31) * 1000, 2 ** 32 * 1000, Date.UTC(9999, 11, 31)] as const;
 
+/** One needs another cluster, the other the state machine of plain nodes. */
+export const NOT_FOR_REPLICAS: readonly FaultKind[] = ['wrong-address', 'unreadable-snapshots'];
+
 type Replicas = SupervisedCluster<RunningReplica>;
 
 /** A fault of plain nodes, or one that only replicas have. */
@@ -105,8 +108,8 @@ export function drawFaults(random: Random, own: readonly ProgramFault[]): Replic
   const shared = [
     ...drawSwarm<FaultKind>(random, swarmFaults).kinds,
     ...[...rareFaults, ...waitingFaults, ...damageFaults].filter(() => random.next() < RARE_SHARE),
-  ];
+  ].filter((kind) => !NOT_FOR_REPLICAS.includes(kind));
   const chosen = own.filter(() => random.next() < 0.6);
-  const times = Math.ceil(shared.length / own.length);
+  const times = Math.max(1, Math.ceil(shared.length / own.length));
   return [...shared, ...Array.from({ length: times }, () => chosen).flat()];
 }

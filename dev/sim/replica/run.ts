@@ -59,11 +59,15 @@ class ReplicaRun {
       committed: () => committed,
     });
     const own = faultsOfReplicas(this.#cluster, (running) => this.#close(running));
-    const kinds = drawFaults(random, own);
+    this.#areFaultsEarly = random.next() < EARLY_SHARE;
+    // A stranger without a cluster ID gives an empty founder a term. The others then take it for a
+    // member of an existing cluster, and nobody founds one until an operator empties its disk.
+    const kinds = drawFaults(random, own).filter(
+      (kind) => !this.#areFaultsEarly || kind !== 'stranger',
+    );
     const everyMs = oneOf(random, [300, 600, 1200]);
     const faults = randomFor('faults');
     this.#injector = new FaultInjector(this.#cluster, faults, kinds, everyMs, strikes ?? null);
-    this.#areFaultsEarly = random.next() < EARLY_SHARE;
     write?.('--', `seed ${seed} ${JSON.stringify({ ...profile, replicaLimits: this.#limits })}`);
   }
 

@@ -1,6 +1,7 @@
 import { faultKinds } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { Search } from '../search.ts';
 import { shrink } from '../shrink.ts';
+import { NOT_FOR_REPLICAS } from './faults.ts';
 import { replaceMachines } from './replacements.ts';
 import { replicaRules } from './rules.ts';
 import { runReplicas } from './run.ts';
@@ -11,8 +12,6 @@ const KEPT_LINES = 50_000;
 const PRINTED_LINES = 200;
 /** Nine lines of ten are about the messages and the writes of Raft. */
 const OF_RAFT = /^ *[\d.]+ \S+ +(sends|asks for|has synced|commits) /;
-/** One needs another cluster, the other the state machine of plain nodes. */
-const NOT_FOR_REPLICAS: readonly string[] = ['wrong-address', 'unreadable-snapshots'];
 
 /** How a {@link ReplicaSearch} tells of its runs. */
 export interface Printing {
