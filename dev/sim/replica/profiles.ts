@@ -16,7 +16,7 @@ const OF_EVERY_REPLICA: Partial<Profile> = {
   applyMs: 0,
 };
 
-/** For tests that tell a story: a fast network and disk, and snapshots so early that they matter. */
+/** For scripted tests: a fast network and disk, and snapshots so early that replicas need them. */
 export const PLAIN_PROFILE: Profile = drawProfile(seededRandom(0), {
   ...OF_EVERY_REPLICA,
   heartbeatTimeoutMs: 150,

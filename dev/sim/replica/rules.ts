@@ -45,7 +45,7 @@ const replicaStopsOnlyForCause: Invariant = {
   },
 };
 
-/** The rules of Raft that hold after every event of a run with replicas: all others, new ones too. */
+/** The rules of Raft that hold after every event of these runs: all others, new ones too. */
 export const replicaRules = safetyRules
   .filter(({ name }) => !leftOut.has(name))
   .map((rule) => (rule === stopsOnlyForCause ? replicaStopsOnlyForCause : rule));

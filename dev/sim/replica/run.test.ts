@@ -7,7 +7,7 @@ it.each([1, 2])('replicas keep every rule with seed %i', async (seed) => {
   expect(counts).not.toMatchObject({ entries: 0 });
 });
 
-it('the same seed gives the same run of replicas, whether somebody writes it down or not', async () => {
+it('the same seed gives the same run of replicas, with a trace or without', async () => {
   const first = await runReplicas({ seed: 5, traceLines: 1 });
   const second = await runReplicas({ seed: 5, traceLines: 1 });
   expect(second.traceHash).toBe(first.traceHash);
