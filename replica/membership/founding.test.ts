@@ -64,6 +64,12 @@ describe('a replica without data', () => {
     });
   });
 
+  it('founds although a waiting founder has got a term from another cluster', () => {
+    const founding = new Founding(replica('a'), peers);
+    const answers = answersOf(replica('b'), replica('c', { hasData: true, knowsYou: true }));
+    expect([founding.step(answers).kind, founding.step(answers).kind]).toEqual(['wait', 'found']);
+  });
+
   it.each<[string, string, Introduction[]]>([
     ['start', 'was there when it was founded', [replica('a', { ...member, knowsYou: true })]],
     ['start', 'has not had a leader', [replica('a', { hasData: true, voters: 3 }), replica('b')]],

@@ -77,7 +77,7 @@ export class Founding {
         reason: `the peers belong to several clusters: ${places.join(', ')}`,
       };
     }
-    if (known.some(({ hasData }) => hasData)) return this.#joinExisting(known);
+    if (known.some(hasDataOfCluster)) return this.#joinExisting(known);
     const problem = this.#problemWith(answers);
     if (problem !== null) {
       this.#emptyProcesses = null;
@@ -124,6 +124,15 @@ export class Founding {
     }
     return null;
   }
+}
+
+/**
+ * A peer sees all empty, starts its node and waits for the first by name to found the cluster. A
+ * server of another cluster then sends it a term. That term is no data: if it were, the first by
+ * name would not found, and all would wait for ever.
+ */
+function hasDataOfCluster({ hasData, knowsYou, voters, clusterID }: Introduction): boolean {
+  return hasData && !(knowsYou && voters === 0 && clusterID === '');
 }
 
 /**
