@@ -131,6 +131,20 @@ export class Client implements Application {
     void this.replica.close(timeoutMs).then(() => this.closed());
   }
 
+  /** Blocks the event loop soon, for so long that the leases of this process may end. */
+  block(): void {
+    const { run, process } = this;
+    const { scheduler } = run.world;
+    scheduler.schedule(run.between(0, 40), () => {
+      if (run.isWindingDown || !process.isRunning) return;
+      this.trace('blocks its event loop');
+      process.pause();
+      scheduler.schedule(run.between(700, 2400), () => {
+        if (process.isAlive) process.resume();
+      });
+    });
+  }
+
   closing(timeoutMs = DEFAULT_TIMEOUT_MS): void {
     const { life } = this;
     if (life.closingAt < NEVER) return;

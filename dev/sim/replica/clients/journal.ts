@@ -48,12 +48,16 @@ export class Journal {
     return [{ [`linesOfVersion${version}`]: this.state.lines }];
   }
 
-  async restore(items: AsyncIterable<unknown>, version: number): Promise<void> {
+  parseItem(item: unknown, version: number): string[] {
+    return Object(item)[`linesOfVersion${version}`] ?? ['an item of another version'];
+  }
+
+  async restore(items: AsyncIterable<string[]>, version: number): Promise<void> {
     this.highestVersion = Math.max(this.highestVersion, version);
     this.restores += 1;
-    for await (const item of items) {
+    for await (const lines of items) {
       await this.#delay();
-      this.state = { lines: Object(item)[`linesOfVersion${version}`] ?? ['another version'] };
+      this.state = { lines };
     }
   }
 }

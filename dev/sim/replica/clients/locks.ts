@@ -25,11 +25,13 @@ function beginTurn(client: Client, wish: Wish, ttl: number | undefined): Turn {
     startedAt: NEVER,
     token: 0,
     signalledAt: NEVER,
+    silenceMs: 0,
     endedAt: NEVER,
     hasThrown: false,
   });
   client.run.history.turns.push(turn);
   client.trace(`${turn.id} wants ${turn.name}, ${turn.mode}, ttl ${turn.ttlMs}`);
+  if (turn.ttlMs < 2000 && client.run.chance(0.04)) client.block();
   return turn;
 }
 
@@ -37,8 +39,8 @@ function beginTurn(client: Client, wish: Wish, ttl: number | undefined): Turn {
 export function request(client: Client, name = client.run.oneOf(client.run.names)): void {
   const { run, replica } = client;
   const kind = run.chance(0.25) ? 'lock' : 'request';
-  const mode = run.oneOf([undefined, 'exclusive', 'shared'] as const);
-  const ifAvailable = kind === 'request' && run.chance(0.2);
+  const mode = run.oneOf([undefined, 'exclusive', 'shared', 'shared'] as const);
+  const ifAvailable = kind === 'request' && run.chance(0.3);
   const ttl = run.oneOf(run.ttls);
   const turn = beginTurn(client, { kind, name, mode: mode ?? 'exclusive', ifAvailable }, ttl);
   const signal = !ifAvailable && run.chance(0.25) ? client.signalFor(turn, 1500) : undefined;
@@ -58,7 +60,7 @@ export function request(client: Client, name = client.run.oneOf(client.run.names
     hold().then((result) => result ?? 'undefined'),
   );
   // Its answer tells the model that the request has its place.
-  if (run.chance(0.3)) query(client);
+  if (run.chance(ifAvailable ? 0.8 : 0.25)) query(client);
 }
 
 export function whileLeader(client: Client): void {
@@ -111,11 +113,13 @@ async function work(client: Client, turn: Turn, signal: AbortSignal, lock: Lock 
     else signal.addEventListener('abort', note);
   });
   const isActive = turn.startedAt < run.activeUntil;
-  const isLong = isActive && run.chance(0.12);
+  // Few calls wait for a job of `once`, so a long one holds up less than one under another lock.
+  const isLong = isActive && run.chance(turn.kind === 'once' ? 0.3 : 0.12);
+  if (isLong) void measureSilence(client, turn);
   if (isLong && run.chance(0.3)) process.deliver(run.between(0, 100), () => client.closeIfFree());
   if (isActive && run.chance(0.2)) writeEither(client, lock);
   if (isLong || run.chance(0.8)) {
-    const done = process.sleep(isLong ? run.between(600, 2400) : run.between(0, isActive ? 80 : 5));
+    const done = process.sleep(isLong ? run.between(600, 2200) : run.between(0, isActive ? 80 : 5));
     await (run.chance(0.5) ? done : Promise.race([done, asked]));
   }
   if (isActive && run.chance(signal.aborted ? 0.8 : 0.2)) writeEither(client, lock);
@@ -124,4 +128,15 @@ async function work(client: Client, turn: Turn, signal: AbortSignal, lock: Lock 
   client.trace(`${turn.id} ends${turn.hasThrown ? ' with an error' : ''}`);
   if (turn.hasThrown) throw errorWith('ERR_JOB');
   return turn.id;
+}
+
+/** A replica that applies no entry cannot have learnt of a renewal. */
+async function measureSilence(client: Client, turn: Turn): Promise<void> {
+  let last = { applied: -1, sinceAt: 0 };
+  while (Math.min(turn.signalledAt, turn.endedAt) === NEVER) {
+    const [{ applied }, nowAt] = [client.replica.status(), client.now()];
+    if (applied !== last.applied) last = { applied, sinceAt: nowAt };
+    turn.silenceMs = Math.max(turn.silenceMs, nowAt - last.sinceAt);
+    await client.process.sleep(60);
+  }
 }

@@ -4,6 +4,7 @@ import type { Entry, Key } from './model/history.ts';
 export function textOf(data: unknown): string {
   if (typeof data !== 'object' || data === null) return JSON.stringify(data) ?? 'undefined';
   if (Array.isArray(data)) return `[${data.map(textOf)}]`;
+  if (data instanceof Date) return data.toISOString();
   if (data instanceof Uint8Array) return `<${data.join()}>`;
   const fields = Object.entries(data).map(([key, value]) => `${key}:${textOf(value)}`);
   return `{${fields.sort()}}`;
@@ -13,6 +14,7 @@ export function textOf(data: unknown): string {
 export function scribble(data: unknown): void {
   if (typeof data !== 'object' || data === null) return;
   if (data instanceof Uint8Array) return void data.fill(0);
+  if (data instanceof Date) return void data.setTime(0);
   for (const part of data instanceof Map ? data.values() : Object.values(data)) scribble(part);
   if (data instanceof Map) data.clear();
   else if (Array.isArray(data)) data.unshift('scribbled');
@@ -21,7 +23,9 @@ export function scribble(data: unknown): void {
 
 /** A new copy of the map's value of this name. Its parts are objects that can be changed. */
 export function valueNamed(name: string): object {
-  return { name, parts: [{ name }], bytes: new Uint8Array([1, name.length]) };
+  // The map stores short and long values in different ways.
+  const text = name.endsWith('.1') ? '.'.repeat(300) : '';
+  return { bytes: new Uint8Array([1, name.length]), date: new Date(1), parts: [{ text }], name };
 }
 
 /** The same value, with its keys in another order. */

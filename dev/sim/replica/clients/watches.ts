@@ -1,5 +1,5 @@
 import type { MapChange } from '../../../../replica/index.ts';
-import type { Client } from './client.ts';
+import { type Client, errorWith } from './client.ts';
 import type { Change, Key, Life, Reset, Watch } from './model/history.ts';
 import { PREFIXES } from './reads.ts';
 import { nameOf, scribble } from './values.ts';
@@ -36,7 +36,8 @@ export function watch(client: Client, bookmarks: Bookmark[]): void {
   });
   const giveUp = (): void => {
     call.abortedAt = Math.min(call.abortedAt, client.now());
-    void changes.return(undefined);
+    if (run.chance(0.8)) void changes.return(undefined);
+    else changes.throw(errorWith('ERR_READER')).catch(() => {});
   };
   if (run.chance(0.2)) process.deliver(run.between(0, 2000), giveUp);
   const slowShare = run.oneOf([0, 0.1, 0.8]);

@@ -23,13 +23,13 @@ import { MAP } from './witness.ts';
 import { writeEither, writeJournal, writeMap, writeWithToken } from './writes.ts';
 
 /** On average, the clients of all processes together act this often. */
-const ACT_EVERY_MS = 45;
+const ACT_EVERY_MS = 65;
 /** How often the workload looks at the log, and a client at `ready`. */
-const LOOK_EVERY_MS = 10;
+const LOOK_EVERY_MS = 20;
 /** A renewal that was sent during the faults is followed by another one within this time. */
 const RENEWED_MS = 200;
 /** How long clients go on without faults. */
-const CALM_MS = 2000;
+const CALM_MS = 1500;
 /** The model says what is still awaited this long after the faults. */
 const PATIENCE_MS = 45_000;
 
@@ -64,9 +64,11 @@ export class Workload implements ReplicaWorkload {
     const run = this.#run;
     const life = newLife(id, this.#drawCode(id), run.now());
     run.history.lives.push(life);
-    const slowShare = run.oneOf([0, 0, 0.3]);
+    const slowShare = run.oneOf([0, 0.3, 0.8]);
     const journal = new Journal(life.code, () => {
-      return !run.isWindingDown && run.chance(slowShare) ? process.sleep(run.between(0, 30)) : null;
+      if (run.isWindingDown || !run.chance(slowShare)) return null;
+      // During a long one, this replica learns of no grant and no renewal.
+      return process.sleep(run.chance(0.12) ? run.between(700, 2400) : run.between(0, 30));
     });
     const application = { run, life, process, journal, map: replicatedMap<Key, unknown>() };
     const listeners = new Listeners(application);
@@ -169,7 +171,7 @@ export class Workload implements ReplicaWorkload {
       if (isDue && (await writeJournal(client)) && (await syncAndRead(client))) {
         member.servedAt = probedAt;
       }
-      await process.sleep(isDue ? LOOK_EVERY_MS : 100);
+      await process.sleep(isDue ? LOOK_EVERY_MS : 150);
     }
   }
 

@@ -46,7 +46,8 @@ export function writeEither(client: Client, fence: Fence = null): void {
 export function writeWithToken(client: Client): void {
   const { run } = client;
   const started = run.history.turns.filter(hasStarted).sort((a, b) => a.startedAt - b.startedAt);
-  writeEither(client, run.oneOf([7, ...started.slice(-5).map(({ token }) => token)]));
+  const tokens = started.slice(-5).map(({ token }) => token);
+  writeEither(client, run.oneOf([Number.MAX_SAFE_INTEGER, ...tokens]));
 }
 
 interface Given extends Pick<Write, 'id' | 'request'> {

@@ -29,7 +29,8 @@ export function* knownErrors(history: History): Iterable<string> {
     const mayHaveFailed = settledAt > life.unreadyAt || settledAt < life.readyAt;
     if (mayHaveFailed && (life.failure !== null || life.closedAt === NEVER)) continue;
     if (outcome === 'ERR_INVALID_ARGUMENT' && mayBeRefused.has(call)) continue;
-    if (!ERRORS[kind].includes(outcome) || !hasReason(call, outcome) || !hasReason(call, cause)) {
+    const reason = kind === 'apply' ? cause : outcome;
+    if (!ERRORS[kind].includes(outcome) || !hasReason(call, reason)) {
       yield `${kind} ${id} was rejected at ${ms(settledAt)} with ${outcome} ${cause}`;
     }
   }

@@ -163,6 +163,8 @@ export interface Turn extends Call {
   token: number;
   /** When the signal of the lock was aborted. */
   signalledAt: number;
+  /** The longest time in which its replica applied no entry, and the signal was not aborted. */
+  silenceMs: number;
   endedAt: number;
   hasThrown: boolean;
 }

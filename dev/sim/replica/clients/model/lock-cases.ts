@@ -25,6 +25,9 @@ export const LOCK_CASES = [
     const at = isBad ? 11_000 : 1000;
     h.turn(at, at + 10, at + 900, { signalledAt: at + 800 });
   }),
+  breaks('signal-in-time', 'a holder that hears nothing is not told', (h, isBad) => {
+    h.turn(10, 20, 900, { silenceMs: isBad ? 700 : 600 });
+  }),
   breaks('tokens-rise', 'a token goes back', (h, isBad) => {
     h.turn(10, 20, 30);
     h.turn(40, 50, 60, isBad ? { token: 19 } : {});
@@ -62,6 +65,11 @@ export const LOCK_CASES = [
   breaks('if-available', 'the request waits', (h, isBad) => {
     h.turn(11_000, 11_010, 12_000);
     h.turn(11_020, 12_010, 12_020, { ifAvailable: isBad });
+  }),
+  breaks('if-available', 'the request is queued behind a holder', (h, isBad) => {
+    h.turn(10, 20, 100, { life: h.b });
+    h.turn(30, 110, 120, { ifAvailable: isBad });
+    h.query(40, { held: [{ ...ofA, clientId: 'b' }], pending: [ofA] });
   }),
   breaks('query-is-current', 'a holder is missing', (h, isBad) => {
     h.turn(10, 20, 100);

@@ -54,6 +54,12 @@ export function* lockIsKept(history: History): Iterable<string> {
   }
 }
 
+export function* signalInTime({ turns }: History): Iterable<string> {
+  for (const turn of turns.filter(({ silenceMs, ttlMs }) => silenceMs > (ttlMs * 2) / 3 + 1)) {
+    yield `${describe(turn)} trusted its lock for ${ms(turn.silenceMs)} without a renewal`;
+  }
+}
+
 /** When a request had its place in the queue for sure. */
 function queuedAt({ queries, calmAt }: History, { life, calledAt, isRepeat }: Turn): number {
   const later = queries.filter((query) => {
@@ -89,12 +95,21 @@ export function* passesOn(history: History): Iterable<string> {
   }
 }
 
+/** True if a rival held the lock after this request had reached the table, and before its start. */
+function hasWaited(history: History, turn: Turn): boolean {
+  const { calledAt, startedAt } = turn;
+  if (!hasStarted(turn) || !isLeaseSafe(history, turn, calledAt, startedAt)) return false;
+  return rivalsOf(history, turn).some((other) => {
+    return other.startedAt < startedAt && heldUntil(history, other) > queuedAt(history, turn);
+  });
+}
+
 export function* ifAvailable(history: History): Iterable<string> {
   for (const turn of history.turns.filter((one) => one.ifAvailable)) {
     const { calledAt, startedAt, settledAt, outcome } = turn;
-    if (Math.min(startedAt, settledAt) > calledAt + PROMPT_MS && calledAt > history.calmAt) {
-      yield `${describe(turn)} has waited`;
-    }
+    const answeredAt = Math.min(startedAt, settledAt);
+    const isLate = answeredAt > calledAt + PROMPT_MS && calledAt > history.calmAt;
+    if (isLate || hasWaited(history, turn)) yield `${describe(turn)} has waited`;
     if (hasStarted(turn) || outcome !== 'ok') continue;
     const wasTaken = rivalsOf(history, turn).some((other) => {
       return other.calledAt < settledAt && goneAt(history, other) > calledAt;

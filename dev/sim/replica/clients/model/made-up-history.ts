@@ -102,6 +102,7 @@ export class MadeUpHistory extends History {
       startedAt,
       token: startedAt,
       signalledAt: NEVER,
+      silenceMs: 0,
       endedAt,
       hasThrown: false,
       settledAt: endedAt + 1,

@@ -25,6 +25,7 @@ export const PROMISES = {
   'watch-resets': map.watchResets,
   exclusion: locks.exclusion,
   'lock-is-kept': locks.lockIsKept,
+  'signal-in-time': locks.signalInTime,
   'tokens-rise': locks.tokensRise,
   fencing: locks.fencing,
   'first-come': locks.firstCome,
