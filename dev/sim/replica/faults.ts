@@ -48,14 +48,14 @@ export function serves({ running }: SimNode<RunningReplica>): boolean {
 }
 
 /**
- * Starts a replica on an empty disk, if a cluster can bear that: all others serve, and they have
- * decided on every entry that this one may have acknowledged.
+ * Starts a replica on an empty disk, if a cluster can bear that: all others with a sound disk
+ * serve, are a majority, and have decided on every entry that this one may have acknowledged.
  */
 export function replaceDisk({ nodes, world }: Replicas, node: SimNode): boolean {
   const { facts } = world.checker;
   const { issued } = node.disk;
-  const others = nodes.filter((other) => other !== node);
-  if (others.length < 2 || !others.every(serves)) return false;
+  const others = nodes.filter((other) => other !== node && !other.isDamaged);
+  if (others.length <= nodes.length / 2 || !others.every(serves)) return false;
   const committedTerm = facts.committedAt(facts.committedUpTo)?.term ?? 0;
   const isOvertaken = (issued.termAt(issued.lastIndex) ?? 0) < committedTerm;
   if (issued.lastIndex > facts.committedUpTo && !isOvertaken) return false;
