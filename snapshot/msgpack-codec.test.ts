@@ -3,9 +3,9 @@ import { runInNewContext } from 'node:vm';
 import { pack, unpack } from 'msgpackr/pack';
 import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../dev/fixtures/fast-check.ts';
-import { checkValue } from '../internal/msgpack/check-value.ts';
 import { readItems, writeItems } from '../raft/typed/item-frames.ts';
 import { ITEM_LIMITS, msgpackCodec } from './msgpack-codec.ts';
+import { checkValue } from './value/check-value.ts';
 
 const { encode, decode } = msgpackCodec;
 const hex = (text: string): Uint8Array => Buffer.from(text.replaceAll(' ', ''), 'hex');

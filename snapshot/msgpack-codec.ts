@@ -1,7 +1,7 @@
-import { readValue } from '../internal/msgpack/read-value.ts';
-import type { ValueLimits } from '../internal/msgpack/value-format.ts';
-import { writeValue } from '../internal/msgpack/write-value.ts';
 import type { Codec } from '../raft/typed/item-frames.ts';
+import { readValue } from './value/read-value.ts';
+import type { ValueLimits } from './value/value-format.ts';
+import { writeValue } from './value/write-value.ts';
 
 const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxParts: 1_000_000 };
 /** One item may be a whole state, which holds the deepest command some levels down. */

@@ -1,9 +1,9 @@
-import { readValue } from '../../internal/msgpack/read-value.ts';
-import type { ValueLimits } from '../../internal/msgpack/value-format.ts';
-import { writeValue } from '../../internal/msgpack/write-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
+import { readValue } from '../../snapshot/value/read-value.ts';
+import type { ValueLimits } from '../../snapshot/value/value-format.ts';
+import { writeValue } from '../../snapshot/value/write-value.ts';
 import type { Tick } from '../time/cluster-clock.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
 

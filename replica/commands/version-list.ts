@@ -1,7 +1,7 @@
 import { copyBytes } from '../../internal/bytes.ts';
-import { readValue } from '../../internal/msgpack/read-value.ts';
-import type { ValueLimits } from '../../internal/msgpack/value-format.ts';
-import { writeValue } from '../../internal/msgpack/write-value.ts';
+import { readValue } from '../../snapshot/value/read-value.ts';
+import type { ValueLimits } from '../../snapshot/value/value-format.ts';
+import { writeValue } from '../../snapshot/value/write-value.ts';
 
 /** True for an integer from 1. */
 export function isVersion(value: unknown): value is number {

@@ -1,6 +1,6 @@
 import { describe, readOptions, throwInvalid } from '../../internal/checks.ts';
-import { MAX_KEY_LENGTH } from '../../internal/msgpack/value-format.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { MAX_KEY_LENGTH } from '../../snapshot/value/value-format.ts';
 import type { MapKey } from './map-key.ts';
 
 /** The most checks of a transaction, and the most changes: no other command runs meanwhile. */

@@ -1,8 +1,8 @@
 import { wellFormed } from '../../internal/bytes.ts';
-import { readValue } from '../../internal/msgpack/read-value.ts';
-import type { ValueLimits } from '../../internal/msgpack/value-format.ts';
-import { writeValue } from '../../internal/msgpack/write-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { readValue } from '../../snapshot/value/read-value.ts';
+import type { ValueLimits } from '../../snapshot/value/value-format.ts';
+import { writeValue } from '../../snapshot/value/write-value.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
 /** The first byte of a connection between replicas; see `docs/formats.md`. */

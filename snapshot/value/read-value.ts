@@ -1,6 +1,6 @@
 // This sub-path loads no native code, unlike the package's root.
 import { Unpackr } from 'msgpackr/unpack';
-import { MsgpackError } from './error.ts';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
 import { scanValue } from './scan-value.ts';
 import { KEPT_BYTES, type ValueLimits } from './value-format.ts';
 

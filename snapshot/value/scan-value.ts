@@ -1,6 +1,6 @@
 /** The scan before unpacking: msgpackr has no limits, and its extensions cannot be turned off. */
 
-import { hexByte, MsgpackError } from './error.ts';
+import { hexByte, MsgpackError } from '../../internal/msgpack/error.ts';
 import {
   BYTE_ORDER_MARK,
   MAX_KEY_LENGTH,

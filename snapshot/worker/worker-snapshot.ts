@@ -1,10 +1,10 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { checkValue } from '../../internal/msgpack/check-value.ts';
 import { wrapError } from '../../raft/errors.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { isWorkerSnapshotSink } from '../file/state-file.ts';
 import { ITEM_LIMITS } from '../msgpack-codec.ts';
+import { checkValue } from '../value/check-value.ts';
 import { moduleOf, paceOf, SNAPSHOT_SHARE, type WorkerSnapshotInit } from './options.ts';
 import { PipeReader, PipeWriter } from './pipe.ts';
 import { sharedWorkers } from './pool.ts';
