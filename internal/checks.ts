@@ -46,8 +46,11 @@ export function readOptions<Key extends string>(
   for (const key of Object.keys(given)) {
     if (known.some((option) => option === key)) continue;
     const [nearest] = known.toSorted((a, b) => editDistance(key, a) - editDistance(key, b));
-    const text = `${name} has no key ${describe(key)}, did you mean ${nearest}?`;
-    throw new RaftError(codeForUnknownKey, `${text} It may have: ${known.join(', ')}`);
+    const isNear =
+      nearest !== undefined && editDistance(key, nearest) <= Math.max(2, key.length / 3);
+    const hint = isNear ? `, did you mean ${nearest}?` : '.';
+    const text = `${name} has no key ${describe(key)}${hint} It may have: ${known.join(', ')}`;
+    throw new RaftError(codeForUnknownKey, text);
   }
   const copy: { [K in Key]?: unknown } = {};
   for (const key of known) if (key in given) copy[key] = given[key];

@@ -230,7 +230,7 @@ const numericFields = [
 
 function checkNumber(field: string, value: unknown): void {
   if (typeof value === 'number' && Number.isFinite(value)) return;
-  throwInvalid(`${field} must be a finite number, got ${String(value)}`);
+  throwInvalid(`${field} must be a finite number, got ${describe(value)}`);
 }
 
 /** All keys of a config; the compiler compares them with the interface. */

@@ -60,7 +60,8 @@ describe('a replica on given parts', () => {
       apply: () => null,
       snapshot: () => [],
       async restore() {},
-      get storeConfiguration(): () => void {
+      get version(): number {
+        if (accept.mock.calls.length === 0) return 1;
         throw new Error('a bug');
       },
     };

@@ -2,7 +2,6 @@ import { onAbort } from '../internal/abort.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
-import { RaftError } from '../internal/raft-error.ts';
 import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { hasExistingState } from '../raft/bootstrap.ts';
@@ -25,7 +24,7 @@ import { VersionRecord } from './commands/version-record.ts';
 import { validateCode } from './commands/version-table.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
-import { LOCKS } from './locks/lock-command.ts';
+import { LOCKS, type LockCommand } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
 import { MapMachine } from './map/map-machine.ts';
 import { removeUnreachable } from './membership/dead-replicas.ts';
@@ -38,6 +37,7 @@ import { randomName } from './random-name.ts';
 import { repeat } from './repeat.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { RunnerParts } from './runner-parts.ts';
+import { closed, removed } from './stop-reasons.ts';
 import { writeTicks } from './time/ticker.ts';
 
 /**
@@ -90,7 +90,7 @@ export class ReplicaRunner {
       random,
       logger,
       maxRequests: limits.lockRequests,
-      apply: (command, timeout) => this.apply(LOCKS, command, timeout),
+      apply: (command, timeout) => this.#applyToLocks(command, timeout),
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
@@ -237,6 +237,12 @@ export class ReplicaRunner {
     await this.#stop(null);
   }
 
+  /** A renewal overtakes: behind a burst of the job's own writes it would come too late. */
+  async #applyToLocks(command: LockCommand, timeout: Timeout): Promise<unknown> {
+    const [data, isUrgent] = [this.#fsm.encode(LOCKS, command), command.kind === 'renew'];
+    return await this.#session.apply({ machine: LOCKS, data, isUrgent }, timeout);
+  }
+
   #newPeerRequests(process: string): PeerRequests {
     return new PeerRequests({
       ...this.#parts,
@@ -378,13 +384,4 @@ export class ReplicaRunner {
     this.#isStopped = true;
     this.#end.resolve(cause);
   }
-}
-
-function closed(): RaftError {
-  return new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed');
-}
-
-function removed(id: ServerID): RaftError {
-  const text = `${id} was removed from the cluster; started again, it would join as a new member`;
-  return new RaftError('ERR_REMOVED', text);
 }

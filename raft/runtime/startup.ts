@@ -74,11 +74,13 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const lastLog = lastIndex > 0 ? await lastEntry(logs, lastIndex) : null;
   await syncEverything(sources, currentTerm, lastLog);
 
+  const failures: Error[] = [];
   const snapshots = await (sources.config.noSnapshotRestoreOnStart
     ? sources.snaps.list()
-    : restoreNewestSnapshot(sources));
+    : restoreNewestSnapshot(sources, (error) => failures.push(error)));
   if (snapshots === null) {
-    throw new RaftError('ERR_STARTUP', 'failed to load any existing snapshots');
+    const [cause] = failures;
+    throw new RaftError('ERR_STARTUP', 'failed to load any existing snapshots', { cause });
   }
   const snapshot = snapshots[0] ?? null;
   const snapshotIndex = snapshot?.index ?? 0;

@@ -22,7 +22,9 @@ export async function captureItems(
   format: ItemFormat,
   areImmutable: boolean,
 ): Promise<FSMSnapshot> {
-  if (!(Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items))) {
+  const isIterable = Symbol.iterator in Object(items) || Symbol.asyncIterator in Object(items);
+  // A string or bytes would be stored character by character.
+  if (!isIterable || typeof items === 'string' || ArrayBuffer.isView(items)) {
     const text = `expected snapshot() to return items, such as an array, got ${describe(items)}`;
     throw new RaftError('ERR_FSM_ANSWER', text);
   }
@@ -60,8 +62,9 @@ async function writeToMemory(
 }
 
 /**
- * Passes the parsed items of a snapshot to `restore`. Also rejects if that returns an error, or
- * ignores that an item could not be read: the state machine then has only a part of the state.
+ * Passes the parsed items of a snapshot to `restore`. Also rejects if that returns an error,
+ * leaves an item unread, or ignores that one could not be read: the state machine then has only a
+ * part of the state.
  */
 export async function restoreItems<Item>(
   values: AsyncIterable<unknown>,
@@ -74,7 +77,9 @@ export async function restoreItems<Item>(
     failures.push(thrown);
     throw thrown;
   };
+  let [asked, given] = [0, 0];
   const parsed = (next: IteratorResult<unknown>): IteratorResult<Item> => {
+    given += 1;
     try {
       return next.done === true ? next : { done: false, value: parse(next.value) };
     } catch (thrown) {
@@ -84,12 +89,19 @@ export async function restoreItems<Item>(
   // No async generator: it would cost several promises for each item.
   const items: AsyncIterableIterator<Item> = {
     [Symbol.asyncIterator]: () => items,
-    next: () => source.next().then(parsed, fail),
+    next: () => {
+      asked += 1;
+      return source.next().then(parsed, fail);
+    },
   };
   try {
     throwIfError(await restore(items));
+    if (failures.length > 0) throw failures[0];
+    if (asked > given || (await source.next()).done !== true) {
+      const text = `expected restore() to read all items, but it returned after ${given}`;
+      throw new RaftError('ERR_FSM_ANSWER', `${text}: use "for await (const item of items)"`);
+    }
   } finally {
     await source.return?.();
   }
-  if (failures.length > 0) throw failures[0];
 }

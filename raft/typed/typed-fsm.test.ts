@@ -264,7 +264,7 @@ describe('the snapshot of a typed state machine', () => {
     const restore: Machine['restore'] = async (items) => {
       for await (const _ of items) break;
     };
-    await keyValues({ restore }).fsm.restore(reader());
+    await expect(keyValues({ restore }).fsm.restore(reader())).rejects.toThrow(/all items/);
     expect(isLeft).toBe(true);
   });
 });

@@ -11,6 +11,7 @@ import { type Log, LogType, type MaybePromise } from '../ports/log.ts';
 import type { Timeout } from '../timeout.ts';
 import { copyLog, copyValue } from './copy-value.ts';
 import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
+import { checkParsed } from './parsed.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
 
 /** A decoded command and its log entry. */
@@ -120,8 +121,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
 
   /** Throws for bytes that are not a command. See `CheckingFSM`. */
   checkCommand(data: Uint8Array | null): void {
-    const value = this.#codec.decode(data ?? new Uint8Array());
-    this.#machine.parseCommand?.(value);
+    this.#parse(data ?? new Uint8Array());
   }
 
   /** Decodes and applies. Throws `ERR_MALFORMED_COMMAND`, which stops the node. */
@@ -148,7 +148,10 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
     await restoreItems(
       this.#format.read(reader),
       // Without `parseItem`, the items are trusted to be what `snapshot` returned.
-      (value) => (machine.parseItem ? machine.parseItem(value) : (value as Item)),
+      (value) =>
+        machine.parseItem
+          ? checkParsed('parseItem', value, machine.parseItem(value))
+          : (value as Item),
       (items) => machine.restore(items),
     );
   }
@@ -171,13 +174,17 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
 
   #decode({ index, data }: Log): Command {
     const bytes = data ?? new Uint8Array();
-    const machine = this.#machine;
     try {
-      const value = this.#codec.decode(bytes);
-      return machine.parseCommand === undefined ? (value as Command) : machine.parseCommand(value);
+      return this.#parse(bytes);
     } catch (thrown) {
       throw malformedCommand(index, bytes, thrown);
     }
+  }
+
+  #parse(bytes: Uint8Array): Command {
+    const [machine, value] = [this.#machine, this.#codec.decode(bytes)];
+    if (machine.parseCommand === undefined) return value as Command;
+    return checkParsed('parseCommand', value, machine.parseCommand(value));
   }
 }
 

@@ -1,4 +1,5 @@
 import { readOptions } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { parseTimeout, type Timeout, type TimeoutOptions } from '../../raft/timeout.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
 
@@ -10,8 +11,11 @@ import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
  */
 export function readTimeout(given: Timeout = DEFAULT_TIMEOUT_MS, ...otherKeys: string[]): Timeout {
   if (typeof given !== 'object') return parseTimeout(given).timeoutMs;
+  if (given instanceof AbortSignal) {
+    throw new RaftError('ERR_INVALID_ARGUMENT', 'expected { signal }, got the AbortSignal itself');
+  }
   const keys = ['timeout', 'signal', ...otherKeys];
-  const { timeout = DEFAULT_TIMEOUT_MS, signal } = readOptions('timeout', given, keys);
+  const { timeout = DEFAULT_TIMEOUT_MS, signal } = readOptions('options', given, keys);
   const copy = { timeout, signal } as TimeoutOptions;
   parseTimeout(copy);
   return copy;

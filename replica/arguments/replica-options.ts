@@ -50,11 +50,26 @@ const readMachineName: Reader<string> = (name, value) => {
   return text;
 };
 
+const OPTIONAL_KEYS = ['version', 'immutableItems', 'parseCommand', 'parseItem'];
+
+/** A machine may have any other key, so only wrong case and swapped letters count as misspelled. */
+function checkSpelling(name: string, machine: object): void {
+  const lettersOf = (key: string): string => [...key.toLowerCase()].sort().join('');
+  const holders = [machine, Object.getPrototypeOf(machine) ?? {}];
+  for (const key of holders.flatMap((holder) => Object.getOwnPropertyNames(holder))) {
+    const meant = OPTIONAL_KEYS.find((known) => lettersOf(known) === lettersOf(key));
+    if (meant === undefined || meant in machine) continue;
+    throw new RaftError('ERR_INVALID_ARGUMENT', `${name} has ${key}, did you mean ${meant}?`);
+  }
+}
+
 const readMachine: Reader<StateMachine> = (name, given) => {
+  if (typeof given === 'function') throwInvalid(name, 'an object, such as replicatedMap()', given);
   const value = machineOf(given);
   checkMethods(name, value, ['apply', 'snapshot', 'restore']);
   const optional = ['parseCommand', 'parseItem'].filter((key) => Object(value)[key] !== undefined);
   checkMethods(name, value, optional);
+  checkSpelling(name, Object(value));
   const { version = 1, immutableItems = false } = Object(value);
   if (!isVersion(version)) throwInvalid(`${name}.version`, 'an integer from 1', version);
   if (typeof immutableItems !== 'boolean') {

@@ -25,6 +25,8 @@ export interface Command {
   readonly data: Uint8Array;
   /** See {@link SessionCommand.token}. Default: none. */
   readonly token?: number | undefined;
+  /** True lets it overtake the commands that are not sent yet. Default: false. */
+  readonly isUrgent?: boolean;
 }
 
 /** How a command ended. */
@@ -114,6 +116,7 @@ export class ClientSession {
   /** The number of the next command. */
   #next = 1;
   readonly #unsent = new RingBuffer<PendingCommand>();
+  readonly #urgent = new RingBuffer<PendingCommand>();
   #unsentBytes = 0;
   /** Numbered commands, which end at `#next`. */
   readonly #inFlight = new RingBuffer<PendingCommand>();
@@ -190,8 +193,11 @@ export class ClientSession {
       this.#settle(pending, { kind: 'not-applied', error });
       return;
     }
-    this.#unsent.push(pending);
-    this.#unsentBytes += command.data.length;
+    if (command.isUrgent === true) this.#urgent.push(pending);
+    else {
+      this.#unsent.push(pending);
+      this.#unsentBytes += command.data.length;
+    }
     this.#send([]);
   }
 
@@ -231,7 +237,7 @@ export class ClientSession {
       });
     }
     while (this.#state === 'open' && this.#hasRoom()) {
-      const pending = this.#takeUnsent();
+      const pending = this.#urgent.shift() ?? this.#takeUnsent();
       if (pending === undefined) break;
       if (pending.isGivenUp) continue;
       pending.isSent = true;

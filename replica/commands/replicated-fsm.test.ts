@@ -192,3 +192,16 @@ it.each<[string, StateMachine['restore'], RegExp]>([
   const withoutItsEnd = (await snapshotOf(fsm)).subarray(0, -5);
   await expect(fsm.restore(chunkOf(withoutItsEnd))).rejects.toThrow(reason);
 });
+
+it('after a failed restore, a snapshot that lacks a changed machine is refused', async () => {
+  const { fsm: writer } = newFSM(new Register());
+  const older = await snapshotOf(writer);
+  writer.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [['', 1]] })));
+  const data = writer.encode('', 'command');
+  writer.apply(logOf(encodeEntry({ kind: 'command', ...own, number: 1, machine: '', data }), 2));
+  const newer = await snapshotOf(writer);
+  const { fsm } = newFSM(new Register());
+  await expect(fsm.restore(chunkOf(newer.subarray(0, -1)))).rejects.toThrow();
+  await expect(fsm.restore(chunkOf(older))).rejects.toThrow(/a failed restore has changed/);
+  await fsm.restore(chunkOf(newer));
+});

@@ -5,6 +5,7 @@ import { type Configuration, type ServerID, votersOf } from '../../raft/configur
 import { wrapError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import { NEVER_GOES_BACK } from '../../raft/runtime/fsm/replace-state.ts';
 import { copyLog, copyValue } from '../../raft/typed/copy-value.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-fsm.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
@@ -46,6 +47,8 @@ export interface ReplicatedFSMOptions {
  * the state machine that a replica gives to Raft.
  */
 export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVersions {
+  /** Jobs have started and listeners were called for the state so far. */
+  readonly [NEVER_GOES_BACK] = true;
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
   readonly code: VersionList;
@@ -56,6 +59,8 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
   readonly #versions = new VersionTable(this.#sessions);
   /** The machines that have got a command or items in this process. */
   readonly #withState = new Set<string>();
+  /** True from the beginning of a restore until one has succeeded. */
+  #isPartial = false;
 
   constructor(options: ReplicatedFSMOptions) {
     this.#options = options;
@@ -149,16 +154,24 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     const snapshot = new SnapshotReader(reader);
     const { sessions, voters, time, machines } = await snapshot.header();
     this.#follow(machines);
+    const lacking = [...this.#withState].filter((name) => versionIn(machines, name) === 0);
+    // A start tries an older snapshot after a failure. A machine that this one lacks may have got
+    // items from the newer one, and would keep them if its whole state is one item.
+    if (this.#isPartial && lacking.length > 0) {
+      const text = `expected a snapshot with ${lacking.map(nameOfMachine).join(' and ')}`;
+      throw new RaftError('ERR_MALFORMED_SNAPSHOT', `${text}, which a failed restore has changed`);
+    }
+    this.#isPartial = true;
     for (const [name, version] of machines) {
       this.#withState.add(name);
       await snapshot.restore(this.#machineOf(name), version);
     }
     await snapshot.expectEnd();
-    // After a failed restore the node returns to an older snapshot, which may lack a machine.
-    for (const name of this.#withState) {
-      if (versionIn(machines, name) > 0) continue;
+    // A backup may be older than the first command of a machine.
+    for (const name of lacking) {
       await restoreMachine(this.#machineOf(name), noItems(), versionIn(this.code, name));
     }
+    this.#isPartial = false;
     this.time.restore(time);
     this.#sessions.replace(sessions);
     this.#versions.replace(voters, machines);

@@ -58,7 +58,7 @@ export class SessionRunner {
   /** Entries of this tick, which are sent together. */
   #batch: SessionEntry[] = [];
   #batchAttempt = 0;
-  /** Why the newest attempt failed, until the leader answers. Never the refusal of one command. */
+  /** Why the newest attempt failed, until there is a leader. Never the refusal of one command. */
   #lastFailure: Error | null = null;
   #whenIdle: () => void = () => {};
   /** Why no more commands are accepted. */
@@ -95,6 +95,7 @@ export class SessionRunner {
   /** Gives the session an input, and does what it decides. */
   tell(input: SessionInput): void {
     if (this.#isClosed) return;
+    if (input.kind === 'resend') this.#lastFailure = null;
     for (const effect of this.#options.session.step(input)) this.#perform(effect);
   }
 

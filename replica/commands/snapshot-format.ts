@@ -2,6 +2,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { FrameReader, framesOf } from '../../raft/typed/item-frames.ts';
+import { checkParsed } from '../../raft/typed/parsed.ts';
 import { captureItems, restoreItems } from '../../raft/typed/snapshot-items.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ClockItem } from '../time/cluster-clock.ts';
@@ -68,11 +69,8 @@ export class SnapshotReader {
   }
 
   /** Gives the next list of items to its state machine. */
-  async restore(machine: StateMachine, version: number): Promise<void> {
-    const items = this.#frames.list();
-    await restoreMachine(machine, items, version);
-    // Skips the items that the machine did not read.
-    for await (const _ of items);
+  restore(machine: StateMachine, version: number): Promise<void> {
+    return restoreMachine(machine, this.#frames.list(), version);
   }
 
   /** The last step. */
@@ -89,7 +87,10 @@ export function restoreMachine(
 ): Promise<void> {
   return restoreItems(
     values,
-    (value) => (machine.parseItem ? machine.parseItem(value, version) : value),
+    (value) =>
+      machine.parseItem
+        ? checkParsed('parseItem', value, machine.parseItem(value, version))
+        : value,
     (items) => machine.restore(items, version),
   );
 }

@@ -1,4 +1,5 @@
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import { checkParsed } from '../../raft/typed/parsed.ts';
 import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { VersionList } from './version-list.ts';
@@ -38,7 +39,7 @@ export interface StateMachine {
    */
   readonly immutableItems?: boolean;
   /**
-   * Replaces the whole state by the items of a snapshot.
+   * Replaces the whole state by the items of a snapshot. It fails unless it has read all of them.
    *
    * @param version the version that `snapshot` got
    */
@@ -58,7 +59,8 @@ export interface StateMachine {
 /** Decodes and parses a command. Throws if it is none in this version. */
 export function commandOf(machine: StateMachine, data: Uint8Array, version: number): unknown {
   const value = msgpackCodec.decode(data);
-  return machine.parseCommand ? machine.parseCommand(value, version) : value;
+  if (machine.parseCommand === undefined) return value;
+  return checkParsed('parseCommand', value, machine.parseCommand(value, version));
 }
 
 /** The versions of the code of these state machines. */

@@ -1,6 +1,8 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
+import { logAt } from '../../dev/fixtures/replica/lock-cluster.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import {
   type SimulatedReplica,
@@ -11,6 +13,7 @@ import { systemClock } from '../../internal/time/clock.ts';
 import { LogType } from '../../raft/ports/log.ts';
 import { RaftState } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { Scheduler, SimProcess } from '../../testing/sim/world/scheduler.ts';
 import type { ReplicaEvents } from './listeners.ts';
 import { NodeEvents } from './node-events.ts';
 
@@ -255,4 +258,24 @@ describe('the event "apply"', () => {
     await replicas.allReady();
     expect(events).toEqual([['apply', { index: expect.any(Number), machine: '', command: 'x' }]]);
   });
+});
+
+it('the log names a listener of "apply" that holds the replica up', async () => {
+  const [scheduler, logger] = [new Scheduler(), new KeptLog()];
+  const events = new NodeEvents({
+    machines: { '': new Register() },
+    listeners: { apply: ({ index }) => (index === 1 ? undefined : new Promise(() => {})) },
+    logger,
+    clock: new SimProcess(scheduler, 'a'),
+    closing: new AbortController().signal,
+  });
+  const data = msgpackCodec.encode('command');
+  await events.applied('', { ...logAt(1), data }, 1);
+  void events.applied('', { ...logAt(2), data }, 1);
+  await scheduler.run(
+    () => false,
+    6000,
+    () => {},
+  );
+  expect(logger.lines).toMatchObject([{ level: 'warn', fields: { index: 2 } }]);
 });

@@ -30,6 +30,11 @@ const COMMIT_WAIT_MS = 50;
 /** How long the listeners of "refresh" may take until a snapshot begins. */
 const REFRESH_TIMEOUT_MS = 30_000;
 
+/** After this time the log names a listener of "apply" that holds the replica up. */
+const SLOW_MS = 5000;
+const SLOW_LISTENER =
+  'a listener of "apply" holds up this replica: it must not wait for apply(), sync(), a lock or a job';
+
 /** What {@link NodeEvents} need. */
 export interface NodeEventsOptions {
   /** By name; `''` for the main one. */
@@ -136,11 +141,14 @@ export class NodeEvents {
     // No Promise.race with a promise for the closing: that promise would keep every race, and so
     // every command, in memory until the replica closes.
     return new Promise((resolve) => {
-      const stopListening = onAbort(this.#closing, resolve);
-      void stored.then(() => {
+      const slow = this.#clock.setTimer(SLOW_MS, () => this.#logger.warn({ index }, SLOW_LISTENER));
+      const end = (): void => {
+        slow.cancel();
         stopListening();
         resolve();
-      });
+      };
+      const stopListening = onAbort(this.#closing, end);
+      void stored.then(end);
     });
   }
 

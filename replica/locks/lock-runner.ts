@@ -277,7 +277,7 @@ export class LockRunner {
 /** The reason of a signal whose lock was not renewed. */
 export function lost({ name, ttlMs }: LockCall): RaftError {
   const what = `the lock ${describe(name)} was not renewed in time, so another process may have it`;
-  const why = 'this process was blocked, paused or cut off';
+  const why = 'this process was blocked, paused, cut off or far behind the log';
   return new RaftError('ERR_LOCK_LOST', `${what}: ${why}. Its ttl is ${ttlMs} ms`);
 }
 

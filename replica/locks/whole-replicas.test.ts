@@ -95,3 +95,13 @@ it('a waiter learns of its grant from a snapshot, long before its next renewal',
   replicas.network.heal();
   await replicas.until('the grant', () => isGranted);
 });
+
+it('a job keeps its lock while its own writes wait for longer than its ttl', async () => {
+  const { replicas, on } = await running({ ...REPLICA_LIMITS, inFlightCommands: 2 });
+  const result = await on('a', (a) => {
+    a.on('apply', () => replicas.get('a').process?.sleep(100));
+    const job = () => Promise.all(Array.from({ length: 20 }, (_, row) => a.apply(row)));
+    return a.once('import', job, { ttl: 1000 });
+  });
+  expect(result).toHaveLength(20);
+});

@@ -85,6 +85,16 @@ export class ReplicatedMap<K extends MapKey, V> {
     return this.entries();
   }
 
+  /** Calls `visit` for each of {@link ReplicatedMap.entries}, as `Map.forEach` does. */
+  forEach(visit: (value: V, key: K, map: this) => void): void {
+    for (const [key, value] of this) visit(value, key, this);
+  }
+
+  /** @internal Lets `console.log` show the entries. */
+  [Symbol.for('nodejs.util.inspect.custom')](): Map<K, V> {
+    return new Map(this);
+  }
+
   /**
    * The entries whose keys begin with a prefix, ordered by key: numbers first, then strings as `<`
    * compares them. The first call with a prefix sorts the keys; later ones cost what they return.

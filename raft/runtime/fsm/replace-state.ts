@@ -12,6 +12,12 @@ import type { Watchdog } from '../log/watchdog.ts';
 import { persistInto } from './persist.ts';
 import { type ReadableSnapshots, type RestoreSources, restoreFsm } from './restore-fsm.ts';
 
+/**
+ * Marks an FSM that must not return to an older state, because others have acted on the newer one.
+ * If the snapshot of a leader fails, its node stops, and the next start makes the state anew.
+ */
+export const NEVER_GOES_BACK = Symbol('never goes back');
+
 /** A snapshot that replaces the state of an FSM. */
 export interface Replacement {
   /** The last entry in it. */
@@ -24,6 +30,8 @@ export interface Replacement {
    * only open finished snapshots: then a failed restore cannot be undone.
    */
   readonly keep: (() => Promise<void>) | null;
+  /** True unless a user restores it. */
+  readonly isFromLeader?: boolean;
 }
 
 /** Why the FSM has kept its old state. */
@@ -85,7 +93,7 @@ async function mayHave(snaps: ReadableSnapshots, id: string): Promise<boolean> {
  */
 export async function replaceState(
   sources: RestoreSources,
-  { open, keep }: Pick<Replacement, 'open' | 'keep'>,
+  { open, keep, isFromLeader = false }: Pick<Replacement, 'open' | 'keep' | 'isFromLeader'>,
 ): Promise<FailedRestore | null> {
   let opened: OpenSnapshot;
   try {
@@ -95,7 +103,8 @@ export async function replaceState(
     if (mayComeBack(error)) throw error;
     return { error, index: null };
   }
-  const before = keep === null ? null : await findOldState(sources);
+  const isFinal = keep === null || (isFromLeader && NEVER_GOES_BACK in sources.fsm);
+  const before = isFinal ? null : await findOldState(sources);
   try {
     await restoreFsm(sources, opened);
     await keep?.();

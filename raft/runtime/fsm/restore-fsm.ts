@@ -111,6 +111,7 @@ export async function restoreFsm(
  */
 export async function restoreNewestSnapshot(
   sources: RestoreSources,
+  failed: (error: Error) => void = () => {},
 ): Promise<readonly SnapshotMeta[] | null> {
   const { snaps, log } = sources;
   const list = await snaps.list();
@@ -124,6 +125,7 @@ export async function restoreNewestSnapshot(
       return list.slice(at);
     } catch (error) {
       log.error({ ...fields, error: asError(error) }, 'failed to restore snapshot');
+      failed(asError(error));
     }
   }
   return list.length === 0 ? list : null;

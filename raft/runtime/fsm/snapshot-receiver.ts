@@ -67,7 +67,7 @@ export class SnapshotReceiver {
     } catch (error) {
       return asError(error);
     }
-    const error = await this.restore(sink, effect);
+    const error = await this.restore(sink, effect, true);
     // The core logs a failed restore, as it knows which leader sent the snapshot.
     if (error !== null && !hasCode(error, 'ERR_FSM_RESTORE')) {
       this.#context.node.log.error({ error }, 'failed to finalize snapshot');
@@ -82,11 +82,12 @@ export class SnapshotReceiver {
   readonly restore = async (
     sink: SnapshotSink,
     last: { readonly index: number; readonly term: number },
+    isFromLeader = false,
   ): Promise<Error | null> => {
     let isKept = false;
     try {
       const stores = { snaps: this.#context.parts.snaps, watchdog: this.#context.watchdog };
-      const error = await this.#fsm.restore(replacementIn(sink, last, stores));
+      const error = await this.#fsm.restore({ ...replacementIn(sink, last, stores), isFromLeader });
       isKept = error === null;
       return error;
     } finally {

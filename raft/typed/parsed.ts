@@ -1,0 +1,25 @@
+import { describe } from '../../internal/checks.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
+
+/**
+ * Checks what `parseCommand` or `parseItem` has returned for `value`. That takes the place of the
+ * value, so a function that only validates would have `undefined` or `true` applied.
+ */
+export function checkParsed<T>(method: 'parseCommand' | 'parseItem', value: unknown, result: T): T {
+  if (result instanceof Error) throw result;
+  if (isPromiseLike(result)) {
+    // Its caller gets the error below.
+    result.then(undefined, () => {});
+    throw new TypeError(`expected ${method} to be synchronous, got a promise`);
+  }
+  const isVerdict = result === undefined || (typeof result === 'boolean' && isStructured(value));
+  if (!isVerdict || result === value) return result;
+  throw new TypeError(
+    `expected ${method} to return the value or to throw, got ${describe(result)}`,
+  );
+}
+
+/** A machine may well parse "on" or 1 to true. */
+function isStructured(value: unknown): boolean {
+  return typeof value === 'object' && value !== null;
+}

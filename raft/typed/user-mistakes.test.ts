@@ -1,0 +1,60 @@
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../internal/bytes.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { persisted } from '../../testing/fake/fake-snapshot.ts';
+import { TypedFSM } from './typed-fsm.ts';
+
+/** A state machine as JavaScript may have it: `methods` are not checked. */
+function fsmWith(methods: object): TypedFSM<unknown, unknown> {
+  const machine = { apply: () => {}, snapshot: () => [1, 2], restore: () => {}, ...methods };
+  return new TypedFSM(machine, msgpackCodec);
+}
+
+async function restore(methods: object): Promise<void> {
+  const fsm = fsmWith(methods);
+  const bytes = await persisted(await fsm.snapshot());
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    yield bytes;
+  }
+  await fsm.restore(chunks());
+}
+
+const readAll = async (items: AsyncIterable<unknown>): Promise<void> => {
+  for await (const _ of items);
+};
+const readOne = async (items: AsyncIterable<unknown>): Promise<void> => {
+  for await (const _ of items) return;
+};
+
+describe('restore', () => {
+  it.each([
+    ['takes the items for an array', { restore: (items: []) => void Array.from(items) }],
+    ['stops early', { restore: readOne }],
+    ['does not await its loop', { restore: (items: AsyncIterable<1>) => void readAll(items) }],
+  ])('fails if it %s', async (_name, methods) => {
+    await expect(restore(methods)).rejects.toThrow(/^expected restore\(\) to read all items/);
+  });
+
+  it('need not ask for more after the last item', async () => {
+    await restore({ snapshot: () => [1], restore: readOne });
+  });
+
+  it('fails if parseItem returns nothing', async () => {
+    const parseItem = (): void => {};
+    await expect(restore({ parseItem, restore: readAll })).rejects.toThrow(/^expected parseItem/);
+  });
+});
+
+it.each(['{"a":1}', utf8('state')])('snapshot() cannot return %o', async (state) => {
+  await expect(fsmWith({ snapshot: () => state }).snapshot()).rejects.toThrow(/to return items/);
+});
+
+it.each([
+  [() => new Error('no such item'), /^no such item/],
+  [() => Promise.reject(new Error('later')), /to be synchronous/],
+  [() => {}, /got undefined/],
+  [() => true, /got true/],
+])('a command is refused if parseCommand is %s', (parseCommand, message) => {
+  const fsm = fsmWith({ parseCommand });
+  expect(() => fsm.checkCommand(fsm.encode({ item: 'apples' }))).toThrow(message);
+});
