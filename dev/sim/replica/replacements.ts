@@ -55,7 +55,7 @@ class Replacements {
     // With changes of the members no disk rots, and none is wiped: lost machines are enough.
     const fixed = { nodes: 3, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS, memberChanges: true };
     const profile = drawReplicaProfile(random, fixed);
-    const world = newWorld({ seed, profile, rules: replicaRules, traceLines });
+    const world = newWorld({ seed, profile, rules: replicaRules(), traceLines });
     const machine = (): Register => new Register();
     const limits = drawReplicaLimits(seed);
     this.#world = world;

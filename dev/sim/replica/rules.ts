@@ -1,3 +1,4 @@
+import type { ServerID } from '../../../raft/configuration.ts';
 import { codeOf } from '../../../raft/errors.ts';
 import type { Invariant } from '../../../testing/sim/checker/invariant-checker.ts';
 import { stopsOnlyForCause } from '../../../testing/sim/invariants/stopping/stops-only-for-cause.ts';
@@ -31,21 +32,23 @@ const NOT_FOR_REPLICAS: Readonly<Record<string, readonly string[]>> = {
 
 const leftOut = new Set(Object.values(NOT_FOR_REPLICAS).flat());
 
-/** Clients also close replicas, and start them with older code. The workload judges those stops. */
-const replicaStopsOnlyForCause: Invariant = {
-  ...stopsOnlyForCause,
-  watch(...given) {
+/**
+ * The rules of Raft that hold after every event of these runs: all others, new ones too.
+ *
+ * @param mayStop true for a replica to which its application has given a reason to stop
+ */
+export function replicaRules(mayStop = (_id: ServerID): boolean => false): Invariant[] {
+  // Clients also close replicas, and start them with older code. The workload judges those stops.
+  const watch: Invariant['watch'] = (...given) => {
     const watcher = stopsOnlyForCause.watch(...given);
     return {
       retired(node, cause) {
-        if (cause !== null && codeOf(cause) !== 'ERR_MACHINE_VERSION')
-          watcher.retired?.(node, cause);
+        if (cause === null || codeOf(cause) === 'ERR_MACHINE_VERSION' || mayStop(node.id)) return;
+        watcher.retired?.(node, cause);
       },
     };
-  },
-};
-
-/** The rules of Raft that hold after every event of these runs: all others, new ones too. */
-export const replicaRules = safetyRules
-  .filter(({ name }) => !leftOut.has(name))
-  .map((rule) => (rule === stopsOnlyForCause ? replicaStopsOnlyForCause : rule));
+  };
+  return safetyRules
+    .filter(({ name }) => !leftOut.has(name))
+    .map((rule) => (rule === stopsOnlyForCause ? { ...rule, watch } : rule));
+}

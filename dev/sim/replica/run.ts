@@ -38,7 +38,8 @@ class ReplicaRun {
   constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
     const random = randomsOf(seed)('setup');
     const profile = drawReplicaProfile(random, {});
-    this.#world = newWorld({ seed, profile, rules: replicaRules, traceLines });
+    const rules = replicaRules((id) => this.#workload.hasFailedRestore(id));
+    this.#world = newWorld({ seed, profile, rules, traceLines });
     const { scheduler, checker, randomFor, write } = this.#world;
     this.#cluster = new SupervisedCluster(this.#world, (node, process) =>
       this.#boot(node, process),

@@ -69,7 +69,7 @@ class ReplicaSearch implements Search {
 
   /** The end of the trace; with the messages and writes of Raft only if it has broken a rule. */
   #lines({ trace, violation }: RunResult): readonly string[] {
-    const isOfRaft = replicaRules.some(({ name }) => name === violation?.invariant);
+    const isOfRaft = replicaRules().some(({ name }) => name === violation?.invariant);
     const lines = isOfRaft ? trace : trace.filter((line) => !OF_RAFT.test(line));
     return lines.slice(Math.max(lines.length - (this.#printing.lines ?? PRINTED_LINES), 0));
   }

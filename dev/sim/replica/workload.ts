@@ -53,6 +53,8 @@ export interface ReplicaWorkload {
   /** Called inside the process. From here on, its clients go by the timers of that process. */
   started(started: StartedReplica): void;
   happened(process: SimProcess, what: ProcessEvent): void;
+  /** True if a `restore` has thrown in the newest process of this replica, which may then stop. */
+  hasFailedRestore(id: ServerID): boolean;
   /** Faults have ended and all replicas are ready: clients make their last calls. */
   windDown(): void;
   /** What is still awaited, `null` for nothing. Asked after each event once it winds down. */

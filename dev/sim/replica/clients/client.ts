@@ -99,6 +99,19 @@ export class Client implements Application {
     return controller.signal;
   }
 
+  /** A signal that is aborted when the clients stop, unless the call has settled. */
+  signalAtEnd(call: Call): AbortSignal {
+    const controller = new AbortController();
+    const look = (): void => {
+      if (call.settledAt < NEVER) return;
+      if (this.now() < this.run.activeUntil) return void this.process.deliver(200, look);
+      call.abortedAt = this.now();
+      controller.abort(errorWith('ERR_ABORTED'));
+    };
+    look();
+    return controller.signal;
+  }
+
   /** Draws a time limit for a call. */
   drawTimeoutMs(): number {
     const { run } = this;

@@ -6,6 +6,14 @@ export interface JournalCommand extends JournalRequest {
   readonly padding: string;
 }
 
+/** What disturbs a {@link Journal}. */
+export interface Troubles {
+  /** Asked before each command and restore whether it takes time. */
+  delay(): Promise<void> | null;
+  /** Called after each item of a snapshot; may throw. */
+  afterItem(): void;
+}
+
 /**
  * A user's state machine that appends a line for each command. It changes its one object in place,
  * and gives that same object to callers and to snapshots. Each version has its own snapshot format.
@@ -19,12 +27,13 @@ export class Journal {
   /** The version of its last command. */
   lastVersion = 0;
   restores = 0;
-  readonly #delay: () => Promise<void> | null;
+  /** A snapshot has taken away lines, after it had applied a command. */
+  hasGoneBack = false;
+  readonly #troubles: Troubles | null;
 
-  /** @param delay is asked before each command and restore whether it takes time */
-  constructor(version: number, delay: () => Promise<void> | null) {
+  constructor(version: number, troubles: Troubles | null) {
     this.version = version;
-    this.#delay = delay;
+    this.#troubles = troubles;
   }
 
   parseCommand(value: unknown, version: number): JournalCommand {
@@ -41,11 +50,12 @@ export class Journal {
       this.state.lines.push(`${words.splice(0).join('+')}@${version}`);
       return returnsError ? Object.assign(new Error('no'), { code: 'ERR_JOURNAL' }) : this.state;
     };
-    return this.#delay()?.then(append) ?? append();
+    return this.#troubles?.delay()?.then(append) ?? append();
   }
 
   snapshot(version: number): unknown[] {
-    return [{ [`linesOfVersion${version}`]: this.state.lines }];
+    // The second item is empty, so that a restore can fail between two.
+    return [this.state.lines, []].map((lines) => ({ [`linesOfVersion${version}`]: lines }));
   }
 
   parseItem(item: unknown, version: number): string[] {
@@ -55,9 +65,14 @@ export class Journal {
   async restore(items: AsyncIterable<string[]>, version: number): Promise<void> {
     this.highestVersion = Math.max(this.highestVersion, version);
     this.restores += 1;
-    for await (const lines of items) {
-      await this.#delay();
-      this.state = { lines };
+    const parts: string[][] = [];
+    for await (const part of items) {
+      parts.push(part);
+      this.#troubles?.afterItem();
     }
+    await this.#troubles?.delay();
+    const lines = parts.flat();
+    this.hasGoneBack ||= this.lastVersion > 0 && lines.length < this.state.lines.length;
+    this.state = { lines };
   }
 }

@@ -1,13 +1,16 @@
 import type { Lock } from '../../../../replica/locks/lock.ts';
 import { type Client, DEFAULT_TIMEOUT_MS, errorWith } from './client.ts';
-import { NEVER, type Turn } from './model/history.ts';
+import { type Life, NEVER, type Turn } from './model/history.ts';
+import { LONG_TTL_MS } from './model/lock-rules.ts';
 import { query } from './reads.ts';
-import { writeEither } from './writes.ts';
+import { writeEither, writeJournal } from './writes.ts';
 
 const DEFAULT_TTL_MS = 10_000;
 const DEFAULT_KEEP_MS = 30 * 24 * 3_600_000;
 /** Clients move on to the next job of `once` after this time. */
 const NEXT_JOB_MS = 700;
+/** So many commands of a busy journal take longer than the shortest ttl. */
+const BURST_COMMANDS = 60;
 
 type Wish = Pick<Turn, 'kind' | 'name'> &
   Partial<Pick<Turn, 'mode' | 'ifAvailable' | 'keepMs' | 'leaves' | 'isRepeat'>>;
@@ -63,6 +66,46 @@ export function request(client: Client, name = client.run.oneOf(client.run.names
   if (run.chance(ifAvailable ? 0.8 : 0.25)) query(client);
 }
 
+/**
+ * Requests locks whose ttl is minutes, so that no renewal repairs what the replica has overlooked.
+ * A dead holder keeps such a lock beyond the run. So each name has only two requests, and they give
+ * up when the clients stop.
+ *
+ * @param offers the names that have one request, and whose it is
+ */
+export function requestForMinutes(client: Client, offers: Map<string, Life>): void {
+  const { run, life } = client;
+  const names = [...offers.keys()].filter((name) => offers.get(name) !== life);
+  for (const name of names) offers.delete(name);
+  const own = `of ${run.newID(life.id)}`;
+  offers.set(own, life);
+  for (const name of [...names, own]) {
+    const ttl = run.between(LONG_TTL_MS, 5 * LONG_TTL_MS);
+    const turn = beginTurn(client, { kind: 'request', name }, ttl);
+    const jobMs = name === own ? run.between(300, 2000) : 0;
+    const job = (lock: Lock) => {
+      return work(client, turn, lock.signal, lock, () => client.process.sleep(jobMs));
+    };
+    const signal = client.signalAtEnd(turn);
+    void client.settle(turn, client.replica.locks.request(name, { ttl, signal }, job));
+  }
+}
+
+/** Runs a job that makes more writes at once than the journals apply within its ttl. */
+export function requestForBurst(client: Client): void {
+  const { run, replica } = client;
+  const [name, ttl] = ['burst', 1000];
+  const turn = beginTurn(client, { kind: 'request', name }, ttl);
+  const burst = async (lock: Lock): Promise<void> => {
+    run.isBusy = true;
+    const write = () => writeJournal(client, run.oneOf([lock, null]));
+    await Promise.all(Array.from({ length: BURST_COMMANDS }, write));
+    run.isBusy = false;
+  };
+  const job = (lock: Lock) => work(client, turn, lock.signal, lock, () => burst(lock));
+  void client.settle(turn, replica.locks.request(name, { ttl }, job));
+}
+
 export function whileLeader(client: Client): void {
   const { run, replica } = client;
   const name = run.oneOf(run.names);
@@ -97,8 +140,14 @@ export function once(client: Client): void {
   void client.settle(turn, replica.once(name, job, { ttl, keep, interrupted }).then(String));
 }
 
-/** A job. It takes time, writes under its lock, may ignore its signal, and may throw. */
-async function work(client: Client, turn: Turn, signal: AbortSignal, lock: Lock | number) {
+/** A job. It does its `task`, takes time, writes under its lock, may ignore its signal, and may throw. */
+async function work(
+  client: Client,
+  turn: Turn,
+  signal: AbortSignal,
+  lock: Lock | number,
+  task?: () => Promise<void>,
+) {
   const { run, process } = client;
   turn.startedAt = client.now();
   turn.token = typeof lock === 'number' ? lock : lock.token;
@@ -112,9 +161,10 @@ async function work(client: Client, turn: Turn, signal: AbortSignal, lock: Lock 
     if (signal.aborted) note();
     else signal.addEventListener('abort', note);
   });
+  if (task !== undefined) await task();
   const isActive = turn.startedAt < run.activeUntil;
   // Few calls wait for a job of `once`, so a long one holds up less than one under another lock.
-  const isLong = isActive && run.chance(turn.kind === 'once' ? 0.3 : 0.12);
+  const isLong = isActive && !task && run.chance(turn.kind === 'once' ? 0.3 : 0.12);
   if (isLong) void measureSilence(client, turn);
   if (isLong && run.chance(0.3)) process.deliver(run.between(0, 100), () => client.closeIfFree());
   if (isActive && run.chance(0.2)) writeEither(client, lock);

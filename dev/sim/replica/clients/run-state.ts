@@ -21,6 +21,8 @@ export class RunState {
   disturbedAt = NEVER;
   /** Clients begin nothing after this. */
   activeUntil = NEVER;
+  /** True while every journal takes time for each command. */
+  isBusy = false;
   readonly #witness: Witness;
   #lastAt = 0;
   #calls = 0;

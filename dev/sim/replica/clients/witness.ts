@@ -30,7 +30,7 @@ export class Witness {
 
   constructor(history: History, code: number) {
     this.#history = history;
-    this.#journal = new Journal(code, () => null);
+    this.#journal = new Journal(code, null);
     const locks = new LockTable();
     this.#fsm = new ReplicatedFSM({
       server: 'witness',

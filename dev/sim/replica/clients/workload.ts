@@ -7,13 +7,13 @@ import type {
   ReplicaWorld,
   StartedReplica,
 } from '../workload.ts';
-import { type Application, Client } from './client.ts';
-import { Journal } from './journal.ts';
+import { type Application, Client, errorWith } from './client.ts';
+import { Journal, type Troubles } from './journal.ts';
 import { Listeners } from './listeners.ts';
-import { once, request, whileLeader } from './locks.ts';
+import { once, request, requestForBurst, requestForMinutes, whileLeader } from './locks.ts';
 import { makeMistake } from './mistakes.ts';
-import { isServing, type Key, NEVER, newLife } from './model/history.ts';
-import { IDLE_MS } from './model/lock-rules.ts';
+import { isServing, type Key, type Life, NEVER, newLife } from './model/history.ts';
+import { IDLE_MS, mayHaveLongLease } from './model/lock-rules.ts';
 import { judge } from './model/promises.ts';
 import { hasStarted } from './model/turns.ts';
 import { query, read, syncAndRead } from './reads.ts';
@@ -32,6 +32,8 @@ const RENEWED_MS = 200;
 const CALM_MS = 1500;
 /** The model says what is still awaited this long after the faults. */
 const PATIENCE_MS = 45_000;
+/** What a command takes in a busy journal. Those in flight must take less than a third of a ttl. */
+const BUSY_MS = 30;
 
 /** One process of the run. */
 interface Member extends Application {
@@ -52,11 +54,15 @@ export class Workload implements ReplicaWorkload {
   readonly #members = new Map<SimProcess, Member>();
   readonly #actions: readonly Action[];
   #windDownAt = NEVER;
+  #isBurstDue: boolean;
   #waitsFor: string | null = 'the end of the faults';
 
   constructor(world: ReplicaWorld) {
     this.#run = new RunState(world);
     this.#actions = drawActions(this.#run);
+    const { inFlightCommands, inFlightBytes } = world.limits;
+    // A renewal waits for the commands in flight, so there must be few of them.
+    this.#isBurstDue = inFlightCommands <= 4 || inFlightBytes <= 200;
     this.#look();
   }
 
@@ -64,12 +70,7 @@ export class Workload implements ReplicaWorkload {
     const run = this.#run;
     const life = newLife(id, this.#drawCode(id), run.now());
     run.history.lives.push(life);
-    const slowShare = run.oneOf([0, 0.3, 0.8]);
-    const journal = new Journal(life.code, () => {
-      if (run.isWindingDown || !run.chance(slowShare)) return null;
-      // During a long one, this replica learns of no grant and no renewal.
-      return process.sleep(run.chance(0.12) ? run.between(700, 2400) : run.between(0, 30));
-    });
+    const journal = new Journal(life.code, drawTroubles(run, life, process));
     const application = { run, life, process, journal, map: replicatedMap<Key, unknown>() };
     const listeners = new Listeners(application);
     this.#members.set(process, { ...application, listeners, client: null, servedAt: 0 });
@@ -104,6 +105,11 @@ export class Workload implements ReplicaWorkload {
     if (run.isWindingDown && !isPlanned) run.disturbedAt = run.now();
   }
 
+  hasFailedRestore(id: string): boolean {
+    const lives = this.#run.history.lives.filter((life) => life.id === id);
+    return lives.at(-1)?.hasFailedRestore === true;
+  }
+
   windDown(): void {
     this.#windDownAt = this.#run.now();
     this.#run.disturbedAt = this.#windDownAt;
@@ -118,6 +124,7 @@ export class Workload implements ReplicaWorkload {
     history.endAt = this.#run.now();
     for (const { life, journal, client, listeners } of this.#members.values()) {
       life.highestVersion = journal.highestVersion;
+      life.hasGoneBack = journal.hasGoneBack;
       life.hasRestored = journal.restores > 0;
       if (client === null || life.endedAt < NEVER) continue;
       read(client, 'end');
@@ -135,6 +142,7 @@ export class Workload implements ReplicaWorkload {
       'jobs asked to stop': turns.filter((turn) => turn.signalledAt < turn.endedAt).length,
       'items of watches': watches.flatMap(({ items }) => items).length,
       'rises of the version': new Set(steps.map(({ version }) => version || null)).size - 2,
+      'restores that threw': lives.filter((life) => life.hasFailedRestore).length,
       'stops of older code': lives.filter((life) => life.failure === 'ERR_MACHINE_VERSION').length,
     };
   }
@@ -204,13 +212,40 @@ export class Workload implements ReplicaWorkload {
     run.activeUntil = Math.min(run.activeUntil, history.calmAt + CALM_MS);
     if (nowAt < run.activeUntil) return 'the clients';
     if (serving.some(({ client }) => client?.open.size !== 0)) return 'calls to settle';
+    if (this.#isBurstDue) {
+      // It comes last: the other calls of its process would wait longer than the model allows.
+      this.#isBurstDue = false;
+      const { client, process } = run.oneOf(serving);
+      if (client !== null) process.deliver(0, () => requestForBurst(client));
+      return 'a burst';
+    }
+    if (mayHaveLongLease(history)) return null;
     return nowAt > (history.steps.at(-1)?.seenAt ?? 0) + IDLE_MS ? null : 'an idle log';
   }
+}
+
+function drawTroubles(run: RunState, life: Life, process: SimProcess): Troubles {
+  const slowShare = run.oneOf([0, 0.3, 0.8]);
+  return {
+    delay() {
+      if (run.isBusy) return process.sleep(BUSY_MS);
+      if (run.isWindingDown || !run.chance(slowShare)) return null;
+      // During a long one, this replica learns of no grant and no renewal.
+      return process.sleep(run.chance(0.12) ? run.between(700, 2400) : run.between(0, 30));
+    },
+    afterItem() {
+      if (run.isWindingDown || !run.chance(life.readyAt < NEVER ? 0.3 : 0.05)) return;
+      life.hasFailedRestore = true;
+      run.world.write(life.id, 'the restore of the journal throws');
+      throw errorWith('ERR_RESTORE');
+    },
+  };
 }
 
 /** Each run has its own mix of calls. An action is in the list once for each unit of weight. */
 function drawActions(run: RunState): Action[] {
   const bookmarks: Bookmark[] = [];
+  const offers = new Map<string, Life>();
   const burst = (act: () => void): void => {
     for (let left = run.between(3, 10); left > 0; left -= 1) act();
   };
@@ -224,6 +259,8 @@ function drawActions(run: RunState): Action[] {
     [3, (client) => watch(client, bookmarks)],
     [7, (client) => request(client)],
     [1, (client) => burst(() => request(client, 'x'))],
+    // After the death of such a holder the log is never idle, so half of the runs have none.
+    [run.oneOf([0, 5]), (client) => requestForMinutes(client, offers)],
     [2, query],
     [2, whileLeader],
     [5, once],

@@ -32,6 +32,9 @@ export const DATA_CASES = [
   breaks('real-state', 'a read has another revision', (h, isBad) => {
     h.read('nothing', { entries: [{ ...h.set('v', 10), ...(isBad && { revision: 9 }) }] });
   }),
+  breaks('real-state', 'a running replica returns to an older state', (h, isBad) => {
+    h.a.hasGoneBack = isBad;
+  }),
   breaks('own-writes', 'a process does not see its write', (h, isBad) => {
     h.read(h.applied('w', 10), { lines: isBad ? [] : ['w@1'] });
   }),

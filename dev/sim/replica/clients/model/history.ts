@@ -33,13 +33,23 @@ export interface Life {
   highestVersion: number;
   /** Its journal has restored a snapshot. */
   hasRestored: boolean;
+  /** The `restore` of its journal has thrown. */
+  hasFailedRestore: boolean;
+  /** Its journal has returned to an older state. */
+  hasGoneBack: boolean;
 }
 
 /** A process that has just started. */
 export function newLife(id: string, code: number, startedAt: number): Life {
   const closing = { closingAt: NEVER, closeLimitAt: NEVER, closedAt: NEVER };
   const moments = { startedAt, readyAt: NEVER, unreadyAt: NEVER, ...closing, endedAt: NEVER };
-  return { id, code, pauses: [], ...moments, failure: null, highestVersion: 0, hasRestored: false };
+  const journal = {
+    highestVersion: 0,
+    hasRestored: false,
+    hasFailedRestore: false,
+    hasGoneBack: false,
+  };
+  return { id, code, pauses: [], ...moments, failure: null, ...journal };
 }
 
 /** A call that returns a promise. */

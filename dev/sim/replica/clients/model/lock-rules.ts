@@ -230,9 +230,20 @@ function renewalsOf(turns: readonly Turn[], { calmAt, endAt }: History): number[
   });
 }
 
-export function* idleLog({ steps, endAt }: History): Iterable<string> {
+/** Leases of dead processes that last longer than this are not waited for. */
+export const LONG_TTL_MS = 120_000;
+
+/** True if the leader may still count the time for the long lease of a dead process. */
+export function mayHaveLongLease(history: History): boolean {
+  return history.turns.some((turn) => {
+    return turn.ttlMs >= LONG_TTL_MS && goneAt(history, turn) > LONG_TTL_MS;
+  });
+}
+
+export function* idleLog(history: History): Iterable<string> {
+  const { steps, endAt } = history;
   const last = steps.at(-1);
-  if (last !== undefined && last.seenAt > endAt - IDLE_MS) {
+  if (last !== undefined && last.seenAt > endAt - IDLE_MS && !mayHaveLongLease(history)) {
     yield `the log still grows at entry ${last.index}, when nobody uses the replicas`;
   }
 }

@@ -33,7 +33,14 @@ function committedBefore({ steps }: History, at: number): number {
   return steps.filter(({ seenAt }) => seenAt < at).at(-1)?.index ?? 0;
 }
 
-export const realState = readsFrom(({ after }) => (after === 'nothing' ? 0 : null));
+const anyState = readsFrom(({ after }) => (after === 'nothing' ? 0 : null));
+
+export function* realState(history: History): Iterable<string> {
+  yield* anyState(history);
+  for (const { id, hasGoneBack } of history.lives) {
+    if (hasGoneBack) yield `the journal of ${id} has returned to an older state`;
+  }
+}
 
 export const ownWrites = readsFrom(({ after }, history) => {
   if (typeof after === 'string' || after.kind !== 'apply') return null;
