@@ -1,6 +1,6 @@
 import type { Lock } from '../../../../replica/locks/lock.ts';
 import { type Client, DEFAULT_TIMEOUT_MS, errorWith } from './client.ts';
-import { type Life, NEVER, type Turn } from './model/history.ts';
+import { NEVER, type Turn } from './model/history.ts';
 import { LONG_TTL_MS } from './model/lock-rules.ts';
 import { query } from './reads.ts';
 import { writeEither, writeJournal } from './writes.ts';
@@ -67,28 +67,26 @@ export function request(client: Client, name = client.run.oneOf(client.run.names
 }
 
 /**
- * Requests locks whose ttl is minutes, so that no renewal repairs what the replica has overlooked.
- * A dead holder keeps such a lock beyond the run. So each name has only two requests, and they give
- * up when the clients stop.
- *
- * @param offers the names that have one request, and whose it is
+ * Takes a lock for each other client, which then waits for it. The ttl is minutes, so no renewal
+ * repairs what a replica has overlooked. A dead holder keeps such a lock beyond the run: so each
+ * name has only these two requests, and they give up when the clients stop.
  */
-export function requestForMinutes(client: Client, offers: Map<string, Life>): void {
+export function handOver(client: Client, others: readonly Client[]): void {
   const { run, life } = client;
-  const names = [...offers.keys()].filter((name) => offers.get(name) !== life);
-  for (const name of names) offers.delete(name);
-  const own = `of ${run.newID(life.id)}`;
-  offers.set(own, life);
-  for (const name of [...names, own]) {
-    const ttl = run.between(LONG_TTL_MS, 5 * LONG_TTL_MS);
-    const turn = beginTurn(client, { kind: 'request', name }, ttl);
-    const jobMs = name === own ? run.between(300, 2000) : 0;
-    const job = (lock: Lock) => {
-      return work(client, turn, lock.signal, lock, () => client.process.sleep(jobMs));
-    };
-    const signal = client.signalAtEnd(turn);
-    void client.settle(turn, client.replica.locks.request(name, { ttl, signal }, job));
+  for (const other of others) {
+    const name = `of ${run.newID(life.id)}`;
+    requestForMinutes(client, name, run.between(500, 2500));
+    other.process.deliver(run.between(10, 50), () => requestForMinutes(other, name, 0));
   }
+}
+
+function requestForMinutes(client: Client, name: string, jobMs: number): void {
+  const ttl = client.run.between(LONG_TTL_MS, 5 * LONG_TTL_MS);
+  const turn = beginTurn(client, { kind: 'request', name }, ttl);
+  const task = () => client.process.sleep(jobMs);
+  const job = (lock: Lock) => work(client, turn, lock.signal, lock, task);
+  const signal = client.signalAtEnd(turn);
+  void client.settle(turn, client.replica.locks.request(name, { ttl, signal }, job));
 }
 
 /** Runs a job that makes more writes at once than the journals apply within its ttl. */

@@ -10,7 +10,7 @@ import type {
 import { type Application, Client, errorWith } from './client.ts';
 import { Journal, type Troubles } from './journal.ts';
 import { Listeners } from './listeners.ts';
-import { once, request, requestForBurst, requestForMinutes, whileLeader } from './locks.ts';
+import { handOver, once, request, requestForBurst, whileLeader } from './locks.ts';
 import { makeMistake } from './mistakes.ts';
 import { isServing, type Key, type Life, NEVER, newLife } from './model/history.ts';
 import { IDLE_MS, mayHaveLongLease } from './model/lock-rules.ts';
@@ -59,7 +59,7 @@ export class Workload implements ReplicaWorkload {
 
   constructor(world: ReplicaWorld) {
     this.#run = new RunState(world);
-    this.#actions = drawActions(this.#run);
+    this.#actions = drawActions(this.#run, (client) => this.#othersOf(client));
     const { inFlightCommands, inFlightBytes } = world.limits;
     // A renewal waits for the commands in flight, so there must be few of them.
     this.#isBurstDue = inFlightCommands <= 4 || inFlightBytes <= 200;
@@ -147,6 +147,11 @@ export class Workload implements ReplicaWorkload {
     };
   }
 
+  #othersOf(client: Client): Client[] {
+    const clients = [...this.#members.values()].flatMap((member) => member.client ?? []);
+    return clients.filter((other) => other !== client && isServing(other.life, client.now()));
+  }
+
   /** One replica begins with the oldest code. Most later starts are updates, some rollbacks. */
   #drawCode(id: string): number {
     const run = this.#run;
@@ -226,6 +231,7 @@ export class Workload implements ReplicaWorkload {
 
 function drawTroubles(run: RunState, life: Life, process: SimProcess): Troubles {
   const slowShare = run.oneOf([0, 0.3, 0.8]);
+  const failShare = run.oneOf([0, 0, 0.7]);
   return {
     delay() {
       if (run.isBusy) return process.sleep(BUSY_MS);
@@ -234,7 +240,7 @@ function drawTroubles(run: RunState, life: Life, process: SimProcess): Troubles 
       return process.sleep(run.chance(0.12) ? run.between(700, 2400) : run.between(0, 30));
     },
     afterItem() {
-      if (run.isWindingDown || !run.chance(life.readyAt < NEVER ? 0.3 : 0.05)) return;
+      if (run.isWindingDown || !run.chance(life.readyAt < NEVER ? failShare : 0.05)) return;
       life.hasFailedRestore = true;
       run.world.write(life.id, 'the restore of the journal throws');
       throw errorWith('ERR_RESTORE');
@@ -243,9 +249,8 @@ function drawTroubles(run: RunState, life: Life, process: SimProcess): Troubles 
 }
 
 /** Each run has its own mix of calls. An action is in the list once for each unit of weight. */
-function drawActions(run: RunState): Action[] {
+function drawActions(run: RunState, othersOf: (client: Client) => Client[]): Action[] {
   const bookmarks: Bookmark[] = [];
-  const offers = new Map<string, Life>();
   const burst = (act: () => void): void => {
     for (let left = run.between(3, 10); left > 0; left -= 1) act();
   };
@@ -259,8 +264,8 @@ function drawActions(run: RunState): Action[] {
     [3, (client) => watch(client, bookmarks)],
     [7, (client) => request(client)],
     [1, (client) => burst(() => request(client, 'x'))],
-    // After the death of such a holder the log is never idle, so half of the runs have none.
-    [run.oneOf([0, 5]), (client) => requestForMinutes(client, offers)],
+    // After the death of such a holder the log is never idle, so a third of the runs have none.
+    [run.oneOf([0, 4, 4]), (client) => run.isWindingDown || handOver(client, othersOf(client))],
     [2, query],
     [2, whileLeader],
     [5, once],
