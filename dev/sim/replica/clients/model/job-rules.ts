@@ -19,7 +19,8 @@ function isRightResult(history: History, turn: Turn): boolean {
   if (settledAt < endedAt) return false;
   if (turn.hasThrown) return outcome === 'ERR_JOB';
   if (outcome === 'ok') return result === id;
-  return kind === 'once' && !isLeaseSafe(history, turn, startedAt, settledAt);
+  const isCutShort = settledAt > life.closeLimitAt - 1;
+  return kind === 'once' && (isCutShort || !isLeaseSafe(history, turn, startedAt, settledAt));
 }
 
 /** The turns that may have recorded the job which this call of `once` takes for done. */

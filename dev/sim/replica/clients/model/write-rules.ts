@@ -71,7 +71,9 @@ export function* versionInForce(history: History): Iterable<string> {
     if ((onlyVersion ?? version) !== version) yield `${write.id} was applied under ${version}`;
     if (version < (before?.version ?? 0)) yield `the version falls to ${version} at ${index}`;
     if (version > (before?.version ?? 0)) {
-      const behind = history.voters.find((id) => !mayHaveAnnounced(history, id, before, step));
+      // For the first command, only those count that have announced their code.
+      const voters = history.voters.filter((id) => before !== null || wasReady(history, id, step));
+      const behind = voters.find((id) => !mayHaveAnnounced(history, id, before, step));
       if (behind !== undefined) yield `the version is ${version} at ${index}, without ${behind}`;
     }
     before = step;
@@ -81,6 +83,10 @@ export function* versionInForce(history: History): Iterable<string> {
   for (const { life, version } of last) {
     if (version !== lowestCode) yield `${life.id} ends with ${version}, all have ${lowestCode}`;
   }
+}
+
+function wasReady({ lives }: History, id: string, { seenAt }: Step): boolean {
+  return lives.some((life) => life.id === id && life.readyAt < seenAt);
 }
 
 /**
