@@ -32,6 +32,8 @@ const RENEWED_MS = 200;
 const CALM_MS = 1500;
 /** The model says what is still awaited this long after the faults. */
 const PATIENCE_MS = 45_000;
+/** If ticks go on, the run ends this long after one: all listeners have been told by then. */
+const BETWEEN_TICKS_MS = 100;
 /** What a command takes in a busy journal. Those in flight must take less than a third of a ttl. */
 const BUSY_MS = 30;
 
@@ -224,8 +226,8 @@ export class Workload implements ReplicaWorkload {
       if (client !== null) process.deliver(0, () => requestForBurst(client));
       return 'a burst';
     }
-    if (mayHaveLongLease(history)) return null;
-    return nowAt > (history.steps.at(-1)?.seenAt ?? 0) + IDLE_MS ? null : 'an idle log';
+    const quietMs = mayHaveLongLease(history) ? BETWEEN_TICKS_MS : IDLE_MS;
+    return nowAt > (history.steps.at(-1)?.seenAt ?? 0) + quietMs ? null : 'an idle log';
   }
 }
 
