@@ -23,7 +23,7 @@ const config = (changes: Partial<Config>) =>
   validateConfig({ ...defaultConfig(), localID: 'a', ...changes });
 const servers = (count: number) =>
   Array.from({ length: count }, (_, i) => ({ id: `${i}`, address: `${i}:1` }));
-const values = (count: number) => fsm.encode(new Array(count - 1).fill(0));
+const values = (count: number) => fsm.encode(new Array(count).fill(0));
 
 function add(count: number): void {
   const change = { command: ConfigurationChangeCommand.AddNonvoter, prevIndex: 0 };
@@ -37,14 +37,17 @@ const rows: Readonly<Record<string, readonly (readonly [() => unknown, () => unk
     [() => refused(command(2 ** 23)), () => refused(command(2 ** 23 + 1))],
     [() => config({ maxCommandSize: 2 ** 27 }), () => config({ maxCommandSize: 2 ** 27 + 1 })],
   ],
-  'levels of arrays and objects in a command of a `typedFSM`': [
+  'levels of arrays and objects in a command of a `typedFSM` or a replica': [
     [
       () => fsm.checkCommand(fsm.encode(nested(1000))),
       () => fsm.checkCommand(fsm.encode(nested(1001))),
     ],
   ],
-  'values in a command of a `typedFSM`': [
+  'parts of such a command': [
     [() => fsm.checkCommand(values(1e6)), () => fsm.checkCommand(values(1e6 + 1))],
+  ],
+  'a key of an object in it': [
+    [() => fsm.encode({ ['k'.repeat(16_000)]: 1 }), () => fsm.encode({ ['k'.repeat(16_001)]: 1 })],
   ],
   'id of a server': [
     [() => config({ localID: 'i'.repeat(512) }), () => config({ localID: 'i'.repeat(513) })],

@@ -49,7 +49,7 @@ describe('reloading', () => {
       { trailingLogs: undefined },
       'trailingLogs must be a finite number, got undefined',
     ],
-    ['a text', { snapshotThreshold: '7' }, 'snapshotThreshold must be a finite number, got 7'],
+    ['a text', { snapshotThreshold: '7' }, 'snapshotThreshold must be a finite number, got "7"'],
   ])('with %s changes nothing (S8, test 14)', async (_what, changes, message) => {
     const { nodes, leader, raft } = await led(1);
     const before = raft.reloadableConfig();
