@@ -16,19 +16,22 @@ export interface MapHeader {
   readonly position: string;
 }
 
-/** Every other item. It has many entries, because each item costs a start several promises. */
-interface Page {
-  readonly entries: readonly PageEntry[];
+/**
+ * Every other item. It has many entries, because each item costs a start several promises. It has
+ * a list for each field, because an array for each entry would have to be made and collected.
+ */
+interface Page<Values = Uint8Array> {
+  readonly keys: MapKey[];
+  readonly sizesBytes: number[];
+  readonly revisions: number[];
+  readonly endsMs: (number | null)[];
   /** The encoded values, one after the other. */
-  readonly values: Uint8Array;
+  readonly values: Values;
 }
 
-type PageEntry = readonly [
-  key: MapKey,
-  valueBytes: number,
-  revision: number,
-  endsMs: number | null,
-];
+const newPage = (): Page<PackedBytes[]> => {
+  return { keys: [], sizesBytes: [], revisions: [], endsMs: [], values: [] };
+};
 
 /** The items of a snapshot. Values are copied as bytes. */
 export function* itemsOf(
@@ -36,18 +39,20 @@ export function* itemsOf(
   all: Iterable<[MapKey, Stored]>,
 ): Generator<MapHeader | Page, void> {
   yield header;
-  let entries: PageEntry[] = [];
-  let values: PackedBytes[] = [];
+  let page = newPage();
   let sizeBytes = 0;
   for (const [key, { bytes, revision, endsMs }] of all) {
-    entries.push([key, bytes.length, revision, endsMs]);
-    values.push(bytes);
+    page.keys.push(key);
+    page.sizesBytes.push(bytes.length);
+    page.revisions.push(revision);
+    page.endsMs.push(endsMs);
+    page.values.push(bytes);
     sizeBytes += ENTRY_BYTES + textOf(key).length + bytes.length;
     if (sizeBytes < PAGE_BYTES) continue;
-    yield { entries, values: join(values) };
-    [entries, values, sizeBytes] = [[], [], 0];
+    yield { ...page, values: join(page.values) };
+    [page, sizeBytes] = [newPage(), 0];
   }
-  if (entries.length > 0) yield { entries, values: join(values) };
+  if (page.keys.length > 0) yield { ...page, values: join(page.values) };
 }
 
 function join(values: readonly PackedBytes[]): Uint8Array {
@@ -70,8 +75,8 @@ export async function readItems(
   const store = new MapStore();
   let header: MapHeader = { revision: 0, position: '' };
   for await (const item of items) {
-    const { revision, position, entries, values }: Record<string, unknown> = Object(item);
-    if (Array.isArray(entries) && values instanceof Uint8Array) readPage(store, entries, values);
+    const { revision, position }: Record<string, unknown> = Object(item);
+    if (isPage(item)) readPage(store, item);
     else if (typeof revision === 'number' && typeof position === 'string') {
       header = { revision, position };
     } else throw malformed();
@@ -79,26 +84,27 @@ export async function readItems(
   return { ...header, store };
 }
 
-function readPage(store: MapStore, entries: readonly unknown[], values: Uint8Array): void {
+function readPage(store: MapStore, page: Page): void {
   let start = 0;
-  for (const entry of entries) {
-    if (!isPageEntry(entry)) throw malformed();
-    const [key, valueBytes, revision, endsMs] = entry;
-    store.set(key, { bytes: pack(values, start, valueBytes), revision, endsMs });
-    start += valueBytes;
-  }
-  if (start !== values.length) throw malformed();
+  page.keys.forEach((key, at) => {
+    const [sizeBytes, revision] = [page.sizesBytes[at] ?? 0, page.revisions[at] ?? 0];
+    const bytes = pack(page.values, start, sizeBytes);
+    store.set(key, { bytes, revision, endsMs: page.endsMs[at] ?? null });
+    start += sizeBytes;
+  });
+  if (start !== page.values.length) throw malformed();
 }
 
-function isPageEntry(entry: unknown): entry is PageEntry {
-  if (!Array.isArray(entry)) return false;
-  const [key, valueBytes, revision, endsMs] = entry;
+function isPage(item: unknown): item is Page {
+  const { keys, sizesBytes, revisions, endsMs, values }: Record<string, unknown> = Object(item);
+  const isList = (list: unknown, fits: (field: unknown) => boolean): boolean =>
+    Array.isArray(list) && list.length === Object(keys).length && list.every(fits);
   return (
-    (typeof key === 'string' || typeof key === 'number') &&
-    Number.isSafeInteger(valueBytes) &&
-    valueBytes > 0 &&
-    typeof revision === 'number' &&
-    (endsMs === null || typeof endsMs === 'number')
+    values instanceof Uint8Array &&
+    isList(keys, (key) => typeof key === 'string' || typeof key === 'number') &&
+    isList(sizesBytes, (size) => Number.isSafeInteger(size) && Number(size) > 0) &&
+    isList(revisions, (revision) => typeof revision === 'number') &&
+    isList(endsMs, (end) => end === null || typeof end === 'number')
   );
 }
 
