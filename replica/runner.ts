@@ -288,6 +288,8 @@ export class ReplicaRunner {
     await this.#readNewest();
     const members = this.#raft?.getConfiguration().configuration() ?? new Configuration();
     if (!inConfiguration(members, this.#parts.id)) throw removed(this.#parts.id);
+    // The next step of a rolling update follows `ready`, and must find this one's versions counted.
+    if (!this.#session.isOpen) throw new Error('its versions are not announced yet');
   }
 
   /** Tells a map its limits, and when its watches end. */

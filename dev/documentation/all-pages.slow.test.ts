@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -43,7 +43,8 @@ describe('the examples', () => {
   async function printed(example: Example): Promise<string> {
     const args = ['--input-type=module', '--eval', javascriptOf(example)];
     const { stdout } = await run(process.execPath, args, {
-      cwd: directory,
+      // Each has data of its own, and finds the packages in the folder above.
+      cwd: await mkdtemp(join(directory, 'example-')),
       timeout: HANG_LIMIT_MS,
     });
     return stdout;

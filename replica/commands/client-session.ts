@@ -142,6 +142,11 @@ export class ClientSession {
     this.#id = randomName(this.#random);
   }
 
+  /** True once the log has this process's session, and so its versions. */
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
   /** Commands whose callers wait. */
   get pendingCommands(): number {
     return this.#pending.size;

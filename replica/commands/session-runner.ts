@@ -69,6 +69,11 @@ export class SessionRunner {
     this.#options = options;
   }
 
+  /** See {@link ClientSession.isOpen}. */
+  get isOpen(): boolean {
+    return this.#options.session.isOpen;
+  }
+
   /** Applies a command; see `Replica.apply`. */
   async apply(command: Command, timeout: Timeout): Promise<unknown> {
     const { timeoutMs, signal } = parseTimeout(timeout);

@@ -118,14 +118,6 @@ describe('a hunt finds a state machine that', () => {
     ],
     ['counts outside of its snapshot', outside, 'got its state from the snapshot of entry'],
     [
-      'changes the bytes that it was given',
-      mapWith((entries, { key }, { data }) => {
-        entries.set(key, data?.length);
-        data?.fill(0);
-      }),
-      /apply\(\) of entry \d+ changed the bytes of entry \d+ \(\{"key"/,
-    ],
-    [
       'shows later entries in a snapshot',
       mapWith(set, (entries) => entries.entries()),
       'shows what was applied later',
@@ -158,6 +150,17 @@ describe('a hunt finds a state machine that', () => {
     ['is one for all servers', () => one, 'fsm() returned the same state machine twice'],
   ])('%s', async (_title, fsm, expected) => {
     expect(await failureOf(hunt(fsm, 100))).toMatch(expected);
+  });
+
+  it('changes the bytes that it was given', async () => {
+    class Erasing extends MockFSM {
+      override apply(log: Log): number {
+        log.data?.fill(0);
+        return super.apply(log);
+      }
+    }
+    const run = huntClusters({ fsm: () => new Erasing(), command: () => utf8(command().key) });
+    expect(await failureOf(run)).toMatch(/apply\(\) of entry \d+ changed the bytes of entry/);
   });
 });
 

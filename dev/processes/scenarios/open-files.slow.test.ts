@@ -16,9 +16,8 @@ const STRANGERS = 400;
 
 /** A server with an HTTP port. Answers each line of its input with one. */
 const PROGRAM = `
-import { createServer } from 'node:http';
 import { createInterface } from 'node:readline';
-import { limitConnections } from './examples/http-guard.ts';
+import { limitedServer } from './examples/http-guard.ts';
 import { bootstrapCluster, Configuration, defaultConfig, newRaft, typedFSM } from './index.ts';
 import { newFileSnapshotStore } from './snapshot/index.ts';
 import { newWALStore } from './store/wal/index.ts';
@@ -59,8 +58,7 @@ const members = new Configuration(servers);
 // Fails when the server has data already.
 await bootstrapCluster(config, store, store, snapshots, transport, members).catch(() => {});
 const raft = await newRaft(config, fsm, store, store, snapshots, transport);
-const server = createServer((_request, response) => response.end());
-limitConnections(server);
+const server = limitedServer((_request, response) => response.end());
 server.listen(Number(http), '127.0.0.1');
 
 const command = fsm.encode('x'.repeat(100_000));

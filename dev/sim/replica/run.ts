@@ -1,5 +1,6 @@
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
 import { FaultInjector } from '../../../testing/sim/faults/fault-injector.ts';
+import { damageFaults } from '../../../testing/sim/faults/fault-kinds.ts';
 import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
@@ -61,10 +62,12 @@ class ReplicaRun {
     });
     const own = faultsOfReplicas(this.#cluster, (running) => this.#close(running));
     this.#areFaultsEarly = random.next() < EARLY_SHARE;
-    // A stranger without a cluster ID gives an empty founder a term. The others then take it for a
-    // member of an existing cluster, and nobody founds one until an operator empties its disk.
+    // Both would keep a cluster from working for good. A stranger gives an empty
+    // founder a term, and after a restart the others take it for a member. A disk rots while
+    // another founder has no data yet, and so a majority has none.
+    const notEarly: readonly unknown[] = ['stranger', ...damageFaults];
     const kinds = drawFaults(random, own).filter(
-      (kind) => !this.#areFaultsEarly || kind !== 'stranger',
+      (kind) => !this.#areFaultsEarly || !notEarly.includes(kind),
     );
     const everyMs = oneOf(random, [300, 600, 1200]);
     const faults = randomFor('faults');
