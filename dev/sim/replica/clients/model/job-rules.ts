@@ -20,7 +20,10 @@ function isRightResult(history: History, turn: Turn): boolean {
   if (turn.hasThrown) return outcome === 'ERR_JOB';
   if (outcome === 'ok') return result === id;
   const isCutShort = settledAt > life.closeLimitAt - 1;
-  return kind === 'once' && (isCutShort || !isLeaseSafe(history, turn, startedAt, settledAt));
+  // After a fault, a snapshot may bring the record without its answer, while the lease lasts.
+  const isUnconfirmed = outcome === 'ERR_OUTCOME_UNKNOWN' && endedAt < history.calmAt;
+  const isLost = !isLeaseSafe(history, turn, startedAt, settledAt);
+  return kind === 'once' && (isCutShort || isUnconfirmed || isLost);
 }
 
 /** The turns that may have recorded the job which this call of `once` takes for done. */
