@@ -2,6 +2,18 @@ import type { Channel } from '../internal/channel.ts';
 import type { ReloadableConfig } from './config.ts';
 import type { Configuration, ServerAddress, ServerID } from './configuration.ts';
 import type {
+  ErrAbortedByRestore,
+  ErrCantBootstrap,
+  ErrEnqueueTimeout,
+  ErrLeadershipLost,
+  ErrLeadershipTransferInProgress,
+  ErrNothingNewToSnapshot,
+  ErrNotLeader,
+  ErrNotVoter,
+  ErrRaftShutdown,
+  ErrUnsupportedProtocol,
+} from './errors.ts';
+import type {
   ApplyFuture,
   ConfigurationFuture,
   Future,
@@ -58,11 +70,14 @@ export interface RaftNode {
    *
    * @param timeout how long the command may wait in the queue, in milliseconds; 0 for no limit. To
    *   limit the whole call, pass an `AbortSignal`
-   * @returns After these errors the command was not applied, and never will be: `ErrNotLeader`,
-   *   `ErrLeadershipTransferInProgress`, `ErrEnqueueTimeout`, `ERR_COMMAND_TOO_LARGE`,
-   *   `ERR_INVALID_COMMAND` (see {@link CheckingFSM}). After `ErrLeadershipLost`,
-   *   `ErrAbortedByRestore` or the error that stopped the node it may have been. After
-   *   `ErrRaftShutdown` and `ERR_ABORTED`, ask `outcome()`. Throws `ERR_INVALID_ARGUMENT`
+   * @returns the result of the FSM. Errors, by what became of the command:
+   * - not applied, and never will be: {@link ErrNotLeader},
+   *   {@link ErrLeadershipTransferInProgress}, {@link ErrEnqueueTimeout}, `ERR_COMMAND_TOO_LARGE`,
+   *   `ERR_INVALID_COMMAND` (see {@link CheckingFSM})
+   * - may have been applied: {@link ErrLeadershipLost}, {@link ErrAbortedByRestore}, the error that
+   *   stopped the node
+   * - ask `outcome()`: {@link ErrRaftShutdown}, `ERR_ABORTED`
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   apply(command: Uint8Array, timeout?: Timeout): ApplyFuture;
 
@@ -79,8 +94,11 @@ export interface RaftNode {
 
   /**
    * Confirms with a quorum of the voters that this node still leads, by requests sent after the
-   * call (thesis §6.4). Fails with `ErrNotLeader`, `ErrLeadershipLost`, `ErrRaftShutdown`, and with
-   * `ErrEnqueueTimeout` if too many requests are waiting. Go: `Raft.VerifyLeader`.
+   * call (thesis §6.4). Go: `Raft.VerifyLeader`.
+   *
+   * @returns resolves when a quorum has answered. Errors:
+   * - {@link ErrNotLeader}, {@link ErrLeadershipLost}, {@link ErrRaftShutdown}
+   * - {@link ErrEnqueueTimeout}: too many requests are waiting
    */
   verifyLeader(): Future;
 
@@ -90,9 +108,11 @@ export interface RaftNode {
    * the call (thesis §6.4). Needs no log entry. Beyond Go.
    *
    * @param timeout limit for the whole call, in milliseconds; 0 for none
-   * @returns fails with `ErrNotLeader`, `ErrLeadershipLost`, `ErrRaftShutdown`, `ERR_READ_TIMEOUT`,
-   *   `ERR_ABORTED`, or `ErrEnqueueTimeout` when too many requests wait already. Throws
-   *   `ERR_INVALID_ARGUMENT`
+   * @returns the applied index. Errors:
+   * - {@link ErrNotLeader}, {@link ErrLeadershipLost}, {@link ErrRaftShutdown}
+   * - `ERR_READ_TIMEOUT`, `ERR_ABORTED`: the timeout or the signal ended the call
+   * - {@link ErrEnqueueTimeout}: too many requests are waiting
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   readIndex(timeout?: Timeout): Future<number>;
 
@@ -102,8 +122,9 @@ export interface RaftNode {
    * restart this also waits until a leader has confirmed the restored state. Beyond Go.
    *
    * @param timeout limit for the whole call, in milliseconds; 0 for none
-   * @returns fails with `ERR_READ_TIMEOUT`, `ERR_ABORTED` or `ErrRaftShutdown`. Throws
-   *   `ERR_INVALID_ARGUMENT`
+   * @returns resolves when the entry is applied. Errors:
+   * - `ERR_READ_TIMEOUT`, `ERR_ABORTED`, {@link ErrRaftShutdown}
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   untilApplied(index: number, timeout?: Timeout): Future;
 
@@ -117,9 +138,12 @@ export interface RaftNode {
    * Writes the first configuration of a cluster: on one of its servers, or the same one on all. Go:
    * `Raft.BootstrapCluster`.
    *
-   * @returns fails with `ErrCantBootstrap` once the node has an entry, a snapshot, a vote or a term
-   *   above 1, or is no follower; with `ErrNotVoter` if the configuration gives it no vote; with
-   *   `ERR_INVALID_CONFIGURATION` or `ErrRaftShutdown`. Throws `ERR_INVALID_ARGUMENT`
+   * @returns resolves when the configuration is stored. Errors:
+   * - {@link ErrCantBootstrap}: the node has an entry, a snapshot, a vote or a term above 1, or is
+   *   no follower
+   * - {@link ErrNotVoter}: the configuration gives this node no vote
+   * - `ERR_INVALID_CONFIGURATION`, {@link ErrRaftShutdown}
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   bootstrapCluster(configuration: Configuration): Future;
 
@@ -127,7 +151,7 @@ export interface RaftNode {
    * Adds a voter whose id is its address. Only for protocol versions 1 and 2. Go: `Raft.AddPeer`.
    *
    * @deprecated by {@link RaftNode.addVoter}
-   * @returns fails with `ErrUnsupportedProtocol` from version 3 on, else like `addVoter()`
+   * @returns fails with {@link ErrUnsupportedProtocol} from version 3 on, else like `addVoter()`
    */
   addPeer(peer: ServerAddress): Future;
 
@@ -135,7 +159,8 @@ export interface RaftNode {
    * Removes a server by its address. Only for protocol versions 1 and 2. Go: `Raft.RemovePeer`.
    *
    * @deprecated by {@link RaftNode.removeServer}
-   * @returns fails with `ErrUnsupportedProtocol` from version 3 on, else like `removeServer()`
+   * @returns fails with {@link ErrUnsupportedProtocol} from version 3 on, else like
+   *   `removeServer()`
    */
   removePeer(peer: ServerAddress): Future;
 
@@ -149,12 +174,13 @@ export interface RaftNode {
    * @param timeout how long the leader may take to begin, in milliseconds; 0 for no limit. A signal
    *   ends the attempt. `{ unchecked: true }` adds the server at once and without a check, as Go
    *   does
-   * @returns resolves when the change is committed; `index()` is its index. After
-   *   `ErrLeadershipLost`, `ErrRaftShutdown` and `ERR_ABORTED` it may still be committed. After
-   *   these errors nothing has changed: `ERR_SERVER_NOT_READY` (the text says why), `ErrNotLeader`,
-   *   `ErrEnqueueTimeout`, `ErrUnsupportedProtocol`, `ErrLeadershipTransferInProgress`,
-   *   `ERR_CONFIGURATION_CHANGED` (see `prevIndex`) and `ERR_INVALID_CONFIGURATION` (an id or
-   *   address is empty or in use, or no voter is left). Throws `ERR_INVALID_ARGUMENT`
+   * @returns resolves when the change is committed; `index()` is its index. Errors:
+   * - nothing has changed: `ERR_SERVER_NOT_READY` (the text says why), {@link ErrNotLeader},
+   *   {@link ErrEnqueueTimeout}, {@link ErrUnsupportedProtocol},
+   *   {@link ErrLeadershipTransferInProgress}, `ERR_CONFIGURATION_CHANGED` (see `prevIndex`),
+   *   `ERR_INVALID_CONFIGURATION` (an id or address is empty or in use, or no voter is left)
+   * - may still be committed: {@link ErrLeadershipLost}, {@link ErrRaftShutdown}, `ERR_ABORTED`
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   addVoter(
     id: ServerID,
@@ -195,10 +221,11 @@ export interface RaftNode {
    * (thesis §3.10). Until this succeeds or fails, the node rejects requests. Needs protocol version
    * 3. Go: `Raft.LeadershipTransfer`.
    *
-   * @returns resolves when this node is no longer the leader. After `ERR_NO_TRANSFER_TARGET`,
-   *   `ERR_TIMEOUT_NOW_FAILED`, `ERR_LEADERSHIP_TRANSFER_TIMEOUT` (each of two steps may take one
-   *   election timeout) and `ErrLeadershipTransferInProgress` it still leads. Also fails with
-   *   `ErrUnsupportedProtocol`, `ErrNotLeader` or `ErrRaftShutdown`
+   * @returns resolves when this node is no longer the leader. Errors:
+   * - it still leads: `ERR_NO_TRANSFER_TARGET`, `ERR_TIMEOUT_NOW_FAILED`,
+   *   `ERR_LEADERSHIP_TRANSFER_TIMEOUT` (each of two steps may take one election timeout),
+   *   {@link ErrLeadershipTransferInProgress}
+   * - {@link ErrUnsupportedProtocol}, {@link ErrNotLeader}, {@link ErrRaftShutdown}
    */
   leadershipTransfer(): Future;
 
@@ -206,8 +233,9 @@ export interface RaftNode {
    * Transfers the leadership to one server. Go: `Raft.LeadershipTransferToServer`.
    *
    * @param address where to reach it; may differ from the one in the configuration
-   * @returns fails like {@link RaftNode.leadershipTransfer}, and with `ERR_TRANSFER_TO_SELF`,
-   *   `ERR_UNKNOWN_PEER` or `ERR_TRANSFER_TO_NONVOTER`. Throws `ERR_INVALID_ARGUMENT`
+   * @returns as {@link RaftNode.leadershipTransfer}, with its errors and these:
+   * - `ERR_TRANSFER_TO_SELF`, `ERR_UNKNOWN_PEER`, `ERR_TRANSFER_TO_NONVOTER`
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   leadershipTransferToServer(id: ServerID, address: ServerAddress): Future;
 
@@ -226,27 +254,30 @@ export interface RaftNode {
   /**
    * Takes a snapshot now, on any node (§7). Go: `Raft.Snapshot`.
    *
-   * @returns resolves when the snapshot is durable; `open()` opens it once. Fails with
-   *   `ErrNothingNewToSnapshot` if this process has not applied a command yet, `ERR_SNAPSHOT` if
-   *   the FSM or the snapshot store fails, `ERR_SNAPSHOT_TOO_EARLY` if no command after the newest
-   *   configuration is applied, or `ErrRaftShutdown`
+   * @returns resolves when the snapshot is durable; `open()` opens it once. Errors:
+   * - {@link ErrNothingNewToSnapshot}: this process has not applied a command yet
+   * - `ERR_SNAPSHOT`: the FSM or the snapshot store failed
+   * - `ERR_SNAPSHOT_TOO_EARLY`: no command after the newest configuration is applied
+   * - {@link ErrRaftShutdown}
    */
   snapshot(): SnapshotFuture;
 
   /**
    * Replaces the state of the whole cluster by a snapshot, for disaster recovery. Only on the
    * leader. Resolves when a quorum has the snapshot. Commands in flight fail with
-   * `ErrAbortedByRestore`; new ones wait for the end of the restore, up to their own timeouts. The
-   * members stay the same, whatever the snapshot contains (§7). Go: `Raft.Restore`.
+   * {@link ErrAbortedByRestore}; new ones wait for the end of the restore, up to their own timeouts.
+   * The members stay the same, whatever the snapshot contains (§7). Go: `Raft.Restore`.
    *
    * @param meta version, index and size in bytes of the snapshot, as `open()` gave them
    * @param reader the `meta.size` bytes of the snapshot; read once, and only by a leader
    * @param timeout how long the request may wait in the queue, in milliseconds; 0 for no limit
-   * @returns After `ErrLeadershipLost` and `ErrRaftShutdown` the state may be replaced. After these
-   *   errors it is unchanged: `ErrNotLeader`, `ErrEnqueueTimeout`,
-   *   `ErrLeadershipTransferInProgress`, `ERR_RESTORE_IN_PROGRESS`, `ERR_RESTORE_TOO_EARLY` (a
-   *   configuration is not committed yet), `ERR_UNSUPPORTED_SNAPSHOT`, `ERR_SNAPSHOT_SIZE` and
-   *   `ERR_SNAPSHOT` (the copy failed). Throws `ERR_INVALID_ARGUMENT`
+   * @returns a future. Errors, by what became of the state:
+   * - unchanged: {@link ErrNotLeader}, {@link ErrEnqueueTimeout},
+   *   {@link ErrLeadershipTransferInProgress}, `ERR_RESTORE_IN_PROGRESS`, `ERR_RESTORE_TOO_EARLY`
+   *   (a configuration is not committed yet), `ERR_UNSUPPORTED_SNAPSHOT`, `ERR_SNAPSHOT_SIZE`,
+   *   `ERR_SNAPSHOT` (the copy failed)
+   * - may be replaced: {@link ErrLeadershipLost}, {@link ErrRaftShutdown}
+   * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   restore(meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>, timeout?: Timeout): Future;
 
@@ -257,8 +288,9 @@ export interface RaftNode {
    *
    * @param options `{ transferLeadership: false }` stops a leader at once. Otherwise the transfer
    *   takes one election timeout at most
-   * @returns resolves when all work has ended. Fails with `ERR_SHUTDOWN_INCOMPLETE`, which names
-   *   the work that has not ended after 10 seconds, or with the error of closing the transport
+   * @returns resolves when all work has ended. Errors:
+   * - `ERR_SHUTDOWN_INCOMPLETE`: names the work that has not ended after 10 seconds
+   * - the error of closing the transport
    */
   shutdown(options?: ShutdownOptions): Future;
 
@@ -286,20 +318,6 @@ export interface RaftNode {
    * Two nodes may believe that they lead: a leader that others cannot reach notices that it was
    * replaced after `leaderLeaseTimeout` at the latest. So what must not happen twice has to be a
    * command.
-   *
-   * @example
-   * ```ts
-   * import { makeCluster } from 'quorate/testing';
-   *
-   * await using cluster = await makeCluster(1);
-   * const raft = await cluster.leader();
-   * setTimeout(() => raft.shutdown(), 10);
-   * for await (const isLeader of raft.leaderCh()) console.log(isLeader ? 'leads' : 'follows');
-   * ```
-   * ```text
-   * leads
-   * follows
-   * ```
    */
   leaderCh(): Channel<boolean>;
 
@@ -309,16 +327,6 @@ export interface RaftNode {
   /**
    * The ID that tells this cluster from all others; '' until this node knows it, and in a cluster
    * that has none because only Go has led it. Never waits or throws. Beyond Go.
-   *
-   * @example
-   * ```ts
-   * import { makeCluster } from 'quorate/testing';
-   *
-   * await using cluster = await makeCluster(1);
-   * const raft = await cluster.leader();
-   * await raft.barrier();
-   * console.log(raft.clusterID() !== ''); // true
-   * ```
    */
   clusterID(): string;
 
@@ -341,28 +349,6 @@ export interface RaftNode {
    * Sends observations to `observer` from now on. Go: `Raft.RegisterObserver`.
    *
    * @param observer see `newObserver`; registering it again changes nothing
-   *
-   * @example
-   * ```ts
-   * import { Channel, type Observation } from 'quorate';
-   * import { newObserver } from 'quorate/observer';
-   * import { makeCluster } from 'quorate/testing';
-   *
-   * await using cluster = await makeCluster(1);
-   * const raft = await cluster.leader();
-   * const channel = new Channel<Observation>(64);
-   * raft.registerObserver(newObserver(channel, false, null));
-   * setTimeout(() => raft.removeServer('nobody'), 10);
-   * setTimeout(() => raft.addNonvoter('z', 'z:1'), 20);
-   * for await (const { data } of channel) {
-   *   if (data.kind !== 'PeerObservation') continue;
-   *   console.log(data.removed ? 'gone' : 'new', data.peer.id);
-   *   channel.close();
-   * }
-   * ```
-   * ```text
-   * new z
-   * ```
    */
   registerObserver(observer: ObservationSink): void;
 
@@ -377,20 +363,6 @@ export interface RaftNode {
    * {@link RaftNode.fatal}), with `null` after `shutdown()` or its own removal. All its work has
    * ended then, unless `shutdown()` fails, which it does after 10 seconds. Never rejects. Beyond
    * Go.
-   *
-   * @example
-   * ```ts
-   * import { makeCluster } from 'quorate/testing';
-   *
-   * await using cluster = await makeCluster(1);
-   * const raft = await cluster.leader();
-   * setTimeout(() => raft.shutdown(), 10);
-   * const cause = await raft.stopped;
-   * console.log(cause === null ? 'as it was told to' : cause.message);
-   * ```
-   * ```text
-   * as it was told to
-   * ```
    */
   readonly stopped: Promise<Error | null>;
 }
