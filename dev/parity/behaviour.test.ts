@@ -10,7 +10,7 @@ function marksIn(text: string, pattern: string): string[] {
   return [...text.matchAll(new RegExp(pattern, 'gm'))].flatMap(([, it = '']) => it.split(', '));
 }
 
-/** The marks at the end of the titles of tests, and of the cases of conformance suites. */
+/** The marks at the end of the titles of tests. */
 function marksOfTitles({ ast }: Source): string[] {
   const found: string[] = [];
   const visit = (node: ts.Node): void => {
@@ -25,9 +25,12 @@ function marksOfTitles({ ast }: Source): string[] {
 
 const listed = marksIn(readText('docs/maintainers/behaviour.md'), `^\\| (${MARK}) \\|`);
 const excused = marksIn(readText('docs/differences-from-go.md'), `^- (${MARKS}): `);
-const tested = allSources()
-  .filter(({ path }) => isTest(path) || path.startsWith('testing/conformance/'))
-  .flatMap(marksOfTitles);
+const tested = allSources().flatMap((source) => {
+  if (isTest(source.path)) return marksOfTitles(source);
+  // Users read the names of conformance cases, so their marks stand in comments.
+  const isSuite = source.path.startsWith('testing/conformance/');
+  return isSuite ? marksIn(source.ast.text, `// Covers (${MARKS})$`) : [];
+});
 
 it('each rule, test and bug of hashicorp/raft has a test, or a reason why it has none', () => {
   expect(listed).toContain('S204');

@@ -6,6 +6,11 @@ import type { MaybePromise } from '../../raft/ports/log.ts';
 export interface ConformanceCase {
   /** The requirement. */
   readonly name: string;
+  /**
+   * True if a part that fails this case can lose or change committed data: do not run a cluster on
+   * it. False if the failure costs speed, availability, or a guard against a mistake of the user.
+   */
+  readonly neededForSafety: boolean;
   /** Runs the check; rejects with an `Error` that says what was expected and what happened. */
   run(): Promise<void>;
 }
@@ -26,11 +31,20 @@ export interface StoreFactory<S> {
 /** Checks of one contract, by what must hold. */
 export type Checks<Subject> = Readonly<Record<string, (subject: Subject) => Promise<void>>>;
 
-/** A case for each check. It gets a store of its own, which is closed however the case ends. */
-export function storeCases<S>(factory: StoreFactory<S>, checks: Checks<S>): ConformanceCase[] {
+/**
+ * A case for each check. It gets a store of its own, which is closed however the case ends.
+ *
+ * @param beyondSafety the names of the checks that safety does not need
+ */
+export function storeCases<S>(
+  factory: StoreFactory<S>,
+  checks: Checks<S>,
+  beyondSafety: readonly string[] = [],
+): ConformanceCase[] {
   checkMethods('factory', factory, ['open', 'close']);
   return Object.entries(checks).map(([name, check]) => ({
     name,
+    neededForSafety: !beyondSafety.includes(name),
     async run() {
       const store = await factory.open();
       try {

@@ -1,8 +1,8 @@
-import { assert } from '../../internal/assert.ts';
-import { bytesEqual, utf8 } from '../../internal/bytes.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import { type Log, type LogStore, LogType } from '../../raft/ports/log.ts';
+import { assertEqual } from './compare.ts';
 import { assertSame, failureOf } from './conformance.ts';
 
 export const NOW = new Timestamp(1_700_000_000, 123_456_789, 3600);
@@ -19,16 +19,10 @@ export function entries(first: number, last: number, term = 1): Log[] {
 }
 
 function assertEntry(actual: Log, expected: Log): void {
-  const what = `log ${expected.index}`;
-  assertSame(`${what}: index`, actual.index, expected.index);
-  assertSame(`${what}: term`, actual.term, expected.term);
-  assertSame(`${what}: type`, actual.type, expected.type);
-  assert(bytesEqual(actual.data, expected.data), `${what}: data ${actual.data}`);
-  assert(bytesEqual(actual.extensions, expected.extensions), `${what}: ${actual.extensions}`);
-  const [at, expectedAt] = [Timestamp.from(actual.appendedAt), expected.appendedAt];
-  assertSame(`${what}: appendedAt`, at.getTime(), expectedAt.getTime());
-  assertSame(`${what}: nanoseconds`, at.nanoseconds, expectedAt.nanoseconds);
-  assertSame(`${what}: zone`, at.zoneOffsetSeconds, expectedAt.zoneOffsetSeconds);
+  const what = `getLog(${expected.index})`;
+  assertEqual(what, actual, expected);
+  const zone = Timestamp.from(actual.appendedAt).zoneOffsetSeconds;
+  assertSame(`${what}.appendedAt.zoneOffsetSeconds`, zone, expected.appendedAt.zoneOffsetSeconds);
 }
 
 /** Fails unless the entry is missing. */

@@ -22,7 +22,8 @@ import {
 import { assertHolds, assertMissing, entries, entry, NOW } from './log-entries.ts';
 
 const reading: Checks<LogStore> = {
-  'an empty log has first and last index 0 and no entry (S167)': (store) => assertHolds(store, []),
+  // Covers S167
+  'an empty log has first and last index 0 and no entry': (store) => assertHolds(store, []),
 
   async 'what was stored is read back, one entry or many'(store) {
     await store.storeLog(entry(1));
@@ -32,7 +33,8 @@ const reading: Checks<LogStore> = {
     await assertMissing(store, 1_000_000);
   },
 
-  async 'a missing entry is exactly ErrLogNotFound (S167)'(store) {
+  // Covers S167
+  async 'a missing entry is exactly ErrLogNotFound'(store) {
     await assertMissing(store, 1);
     await store.storeLogs(entries(10, 12));
     await assertMissing(store, 9);
@@ -51,7 +53,8 @@ const reading: Checks<LogStore> = {
     await assertHolds(store, [entry(1, 1), ...entries(2, 3, 2)]);
   },
 
-  async 'types, null and empty bytes, times with nanoseconds and zone are kept (S200)'(store) {
+  // Covers S200
+  async 'types, null and empty bytes, times with nanoseconds and zone are kept'(store) {
     const times = [ZERO_TIME, NOW, new Timestamp(-1, 999_999_999), new Timestamp(5, 1, -12_600)];
     const bodies = [null, new Uint8Array(0), Uint8Array.of(0, 255, 128)];
     const logs = Object.values(LogType).flatMap((type, i) =>
@@ -97,7 +100,8 @@ const reading: Checks<LogStore> = {
 };
 
 const deleting: Checks<LogStore> = {
-  async 'deleteRange includes both ends: head, tail, one entry, everything (S167)'(store) {
+  // Covers S167
+  async 'deleteRange includes both ends: head, tail, one entry, everything'(store) {
     await store.storeLogs(entries(1, 20));
     await store.deleteRange(1, 5);
     await assertHolds(store, entries(6, 20));
@@ -132,7 +136,8 @@ const deleting: Checks<LogStore> = {
     await assertHolds(store, []);
   },
 
-  async 'a log may have a hole, unless the store says that it is monotonic (S167)'(store) {
+  // Covers S167
+  async 'a log may have a hole, unless the store says that it is monotonic'(store) {
     if (isMonotonicStore(store)) return;
     const far = 2 ** 40;
     await store.storeLogs(entries(1, 3));
@@ -164,7 +169,8 @@ const deleting: Checks<LogStore> = {
     await assertHolds(store, [...entries(4980, 4985, 2), ...entries(4991, 5000)]);
   },
 
-  async 'writes take effect in the order of the calls, awaited or not (S167)'(store) {
+  // Covers S167
+  async 'writes take effect in the order of the calls, awaited or not'(store) {
     const calls = [];
     for (let term = 1; term <= 20; term += 1) {
       if (isMonotonicStore(store)) calls.push(store.deleteRange(1, 10));
@@ -277,9 +283,13 @@ const abilities: Checks<LogStore> = {
   },
 };
 
+const BEYOND_SAFETY = [
+  'a batch with an index or a term that is no whole number is refused as a whole',
+];
+
 /** The contract of `LogStore`, as cases for any test runner. Run each one separately. */
 export function logStoreConformance(factory: StoreFactory<LogStore>): ConformanceCase[] {
-  const cases = storeCases(factory, { ...reading, ...deleting, ...abilities });
+  const cases = storeCases(factory, { ...reading, ...deleting, ...abilities }, BEYOND_SAFETY);
   const { reopen } = factory;
   if (reopen === undefined) return cases;
   return [...cases, ...reopenCases(factory, reopen)];
@@ -305,7 +315,8 @@ function reopenCases(
   const checks = {
     'an empty store is empty when it is opened again': () => inNewLife(async () => {}, []),
 
-    'what was answered is there when the store is opened again (S167)': () =>
+    // Covers S167
+    'what was answered is there when the store is opened again': () =>
       inNewLife(
         async (store) => {
           await store.storeLogs(entries(1, 2000));
@@ -327,5 +338,5 @@ function reopenCases(
       assertSame('getCommitIndex', committed, isTracking ? 3 : 0);
     },
   };
-  return Object.entries(checks).map(([name, run]) => ({ name, run }));
+  return Object.entries(checks).map(([name, run]) => ({ name, neededForSafety: true, run }));
 }

@@ -1,11 +1,12 @@
 import { assert } from '../../internal/assert.ts';
-import { bytesEqual, concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
+import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { Channel } from '../../internal/channel.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { encodePeers } from '../../raft/configuration-codec.ts';
 import type { SnapshotSink, SnapshotStore } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import { allBytes } from '../kit/all-bytes.ts';
+import { assertEqual } from './compare.ts';
 import {
   assertSame,
   type Checks,
@@ -81,11 +82,9 @@ const appearing: Checks<SnapshotStore> = {
       assertSame('term', term, 3);
       assertSame('configurationIndex', configurationIndex, 2);
       assertSame('size', size, 13);
-      const expected = encodePeers(configuration, addressTransport);
-      assert(bytesEqual(peers, expected), 'peers: expected the legacy encoding of the voters');
+      assertEqual('peers', peers, encodePeers(configuration, addressTransport));
     }
-    const servers = JSON.stringify(meta.configuration.servers);
-    assertSame('servers', servers, JSON.stringify(configuration.servers));
+    assertEqual('configuration.servers', meta.configuration.servers, configuration.servers);
     await assertHolds(store, sink.id(), 'first\nsecond\n');
   },
 
@@ -171,7 +170,7 @@ const writing: Checks<SnapshotStore> = {
     await sink.write(chunk.subarray(0, 1));
     await sink.close();
     const expected = concatBytes([chunk, chunk.subarray(0, 1)]);
-    assert(bytesEqual(await readAll(store, sink.id()), expected), 'content: expected the chunks');
+    assertEqual('content', await readAll(store, sink.id()), expected);
   },
 
   async 'has taken its bytes when a write has resolved'(store) {
@@ -232,6 +231,8 @@ const opening: Checks<SnapshotStore> = {
   },
 };
 
+const BEYOND_SAFETY = ['refuses versions that it cannot write'];
+
 function reopenCases(
   factory: StoreFactory<SnapshotStore>,
   reopen: NonNullable<StoreFactory<SnapshotStore>['reopen']>,
@@ -263,7 +264,7 @@ export function snapshotStoreConformance(
   { keeps = true }: SnapshotStoreTraits = {},
 ): ConformanceCase[] {
   const checks = keeps ? { ...taking, ...appearing, ...writing, ...opening } : taking;
-  const cases = storeCases(factory, checks);
+  const cases = storeCases(factory, checks, BEYOND_SAFETY);
   const { reopen } = factory;
   return reopen === undefined || !keeps ? cases : [...cases, ...reopenCases(factory, reopen)];
 }

@@ -1,5 +1,4 @@
-import { assert } from '../../internal/assert.ts';
-import { bytesEqual, utf8 } from '../../internal/bytes.ts';
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import {
   isAtomicStable,
   KEY_CURRENT_TERM,
@@ -9,6 +8,7 @@ import {
   readUint64,
   type StableStore,
 } from '../../raft/ports/stable.ts';
+import { assertEqual } from './compare.ts';
 import {
   assertSame,
   type Checks,
@@ -18,13 +18,18 @@ import {
   storeCases,
 } from './conformance.ts';
 
+/** A key as text if it is a word, else as the numbers of its bytes. */
+function nameOf(key: Uint8Array): string {
+  const text = utf8ToString(key);
+  return /^[a-z]+$/i.test(text) ? text : `[${key.join()}]`;
+}
+
 async function assertBytes(store: StableStore, key: Uint8Array, expected: Uint8Array | null) {
-  const actual = await readBytes(store, key);
-  assert(bytesEqual(actual, expected), `value of ${key}: expected ${expected}, got ${actual}`);
+  assertEqual(`get(${nameOf(key)})`, await readBytes(store, key), expected);
 }
 
 async function assertNumber(store: StableStore, key: Uint8Array, expected: number) {
-  assertSame(`number of ${key}`, await readUint64(store, key), expected);
+  assertSame(`getUint64(${nameOf(key)})`, await readUint64(store, key), expected);
 }
 
 const checks: Checks<StableStore> = {
@@ -105,13 +110,16 @@ const checks: Checks<StableStore> = {
   },
 };
 
+const BEYOND_SAFETY = ['keys are told apart by every byte, UTF-8 or not'];
+
 /** The contract of `StableStore`, as cases for any test runner. Run each one separately. */
 export function stableStoreConformance(factory: StoreFactory<StableStore>): ConformanceCase[] {
-  const cases = storeCases(factory, checks);
+  const cases = storeCases(factory, checks, BEYOND_SAFETY);
   const { reopen } = factory;
   if (reopen === undefined) return cases;
   const kept: ConformanceCase = {
     name: 'what was answered is there when the store is opened again',
+    neededForSafety: true,
     async run() {
       const before = await factory.open();
       await before.setUint64(KEY_CURRENT_TERM, 12);

@@ -8,7 +8,7 @@ import {
   type RPCReply,
 } from '../../raft/ports/messages.ts';
 import type { RPC, Transport } from '../../raft/ports/transport.ts';
-import { assertSame } from './conformance.ts';
+import { assertAlike } from './compare.ts';
 
 /** Two transports, the first of which can reach the second by its `localAddr()`. */
 export interface TransportPair {
@@ -58,26 +58,6 @@ export function appendResponse(lastLog: number): AppendEntriesResponse {
   return new AppendEntriesResponse({ rpcHeader, term: 4, lastLog, success: true });
 }
 
-/**
- * A value as text that is the same for equal values only. Times are the same when the moment is, to
- * the nanosecond; a zone may be lost on the way.
- */
-function textOf(value: unknown): string {
-  return JSON.stringify(value, function (this: object, key, part: unknown) {
-    const original: unknown = Reflect.get(this, key); // a Date is text already when it comes here
-    if (original instanceof Date) {
-      const { unixSeconds, nanoseconds } = Timestamp.from(original);
-      return `${unixSeconds} s, ${nanoseconds} ns`;
-    }
-    return part instanceof Uint8Array ? [...part] : part;
-  });
-}
-
-/** Fails unless the two have the same content. */
-export function assertEqual(what: string, actual: unknown, expected: unknown): void {
-  assertSame(what, textOf(actual), textOf(expected));
-}
-
 /** The next request that arrives. */
 export async function nextRequest(server: Transport): Promise<RPC> {
   const next = await server.consumer().receive();
@@ -107,8 +87,8 @@ export async function exchange<Q, A extends RPCReply>(
 ): Promise<void> {
   const answering = begun(answerNext(server, reply));
   const answer = await call(request);
-  assertEqual('request', await answering, request);
-  assertEqual('reply', answer, reply);
+  assertAlike('request', await answering, request);
+  assertAlike('reply', answer, reply);
 }
 
 /** What a snapshot's bytes come from. */

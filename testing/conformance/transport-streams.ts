@@ -1,15 +1,18 @@
 import { assert } from '../../internal/assert.ts';
-import { bytesEqual } from '../../internal/bytes.ts';
-import { asError, ErrPipelineShutdown } from '../../raft/errors.ts';
+import {
+  asError,
+  ErrPipelineReplicationNotSupported,
+  ErrPipelineShutdown,
+} from '../../raft/errors.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../raft/ports/messages.ts';
-import type { RPC } from '../../raft/ports/transport.ts';
+import type { AppendPipeline, RPC } from '../../raft/ports/transport.ts';
 import { allBytes } from '../kit/all-bytes.ts';
+import { assertAlike, assertEqual } from './compare.ts';
 import { assertSame, type Checks, failureOf } from './conformance.ts';
 import {
   answerNext,
   appendRequest,
   appendResponse,
-  assertEqual,
   begun,
   chunks,
   exchange,
@@ -32,7 +35,8 @@ async function shortage(rpc: RPC): Promise<Error> {
 
 /** Cases about snapshots. */
 export const snapshots: Checks<TransportPair> = {
-  async 'InstallSnapshot brings exactly its bytes (test 121, test 131)'({ caller, server }) {
+  // Covers test 121, test 131
+  async 'InstallSnapshot brings exactly its bytes'({ caller, server }) {
     for (const size of [0, 10, 3_000_000]) {
       const state = new Uint8Array(size).map((_, i) => i % 251);
       const half = Math.floor(size / 2);
@@ -51,17 +55,18 @@ export const snapshots: Checks<TransportPair> = {
         ),
       );
       const rpc = await nextRequest(server);
-      assertEqual('request', rpc.command, request);
+      assertAlike('request', rpc.command, request);
       assert(rpc.reader !== null, 'expected a reader, got none');
       const received = await allBytes(rpc.reader);
-      assert(bytesEqual(received, state), `the ${size} bytes came out changed`);
+      assertEqual('snapshot', received, state);
       const reply = new InstallSnapshotResponse({ rpcHeader, term: 10, success: true });
       rpc.respond(reply, null);
-      assertEqual('reply', await calling, reply);
+      assertAlike('reply', await calling, reply);
     }
   },
 
-  async 'a snapshot may be answered before it is read (S119)'({ caller, server }) {
+  // Covers S119
+  async 'a snapshot may be answered before it is read'({ caller, server }) {
     const request = new InstallSnapshotRequest({ rpcHeader, term: 10, size: 2_000_000 });
     const calling = begun(
       caller.installSnapshot(
@@ -74,10 +79,11 @@ export const snapshots: Checks<TransportPair> = {
     const rpc = await nextRequest(server);
     const reply = new InstallSnapshotResponse({ rpcHeader, term: 11 });
     rpc.respond(reply, null);
-    assertEqual('reply', await calling, reply);
+    assertAlike('reply', await calling, reply);
   },
 
-  async 'a snapshot of the wrong length is not taken for whole (#651)'({ caller, server }) {
+  // Covers #651
+  async 'a snapshot of the wrong length is not taken for whole'({ caller, server }) {
     for (const length of [8, 12]) {
       const request = new InstallSnapshotRequest({ rpcHeader, term: 10, size: 10 });
       const state = chunks(new Uint8Array(4), new Uint8Array(length - 4));
@@ -109,16 +115,25 @@ export const snapshots: Checks<TransportPair> = {
   },
 };
 
+/** A pipeline to the server; null if the transport has none. */
+async function openPipeline({ caller, server }: TransportPair): Promise<AppendPipeline | null> {
+  try {
+    return await caller.appendEntriesPipeline('id', server.localAddr());
+  } catch (error) {
+    if (error === ErrPipelineReplicationNotSupported) return null;
+    throw error;
+  }
+}
+
 /** Cases about pipelines. */
 export const pipelines: Checks<TransportPair> = {
-  'a pipeline answers ten requests in their order (test 119, test 129)': async ({
-    caller,
-    server,
-  }) => {
-    const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
+  // Covers test 119, test 129
+  'a pipeline answers ten requests in their order': async ({ caller, server }) => {
+    const pipeline = await openPipeline({ caller, server });
+    if (pipeline === null) return;
     const serving = (async () => {
       for (let i = 0; i < 10; i += 1) {
-        assertEqual('request', await answerNext(server, appendResponse(i)), appendRequest(i));
+        assertAlike('request', await answerNext(server, appendResponse(i)), appendRequest(i));
       }
     })();
     const consuming = (async () => {
@@ -127,7 +142,7 @@ export const pipelines: Checks<TransportPair> = {
         assert(next.done !== true, 'the consumer ended early');
         assertSame('error', await next.value.error(), null);
         assertSame('response', next.value.response().lastLog, i);
-        assertEqual('request', next.value.request(), appendRequest(i));
+        assertAlike('request', next.value.request(), appendRequest(i));
       }
     })();
     for (let i = 0; i < 10; i += 1) await pipeline.appendEntries(appendRequest(i));
@@ -135,8 +150,21 @@ export const pipelines: Checks<TransportPair> = {
     await pipeline.close();
   },
 
-  async 'closing a pipeline fails what is in flight (S192)'({ caller, server }) {
-    const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
+  async 'a pipeline does not take an error for a reply'({ caller, server }) {
+    const pipeline = await openPipeline({ caller, server });
+    if (pipeline === null) return;
+    const sending = begun(pipeline.appendEntries(appendRequest()));
+    (await nextRequest(server)).respond(appendResponse(1), new Error('and yet'));
+    begun(pipeline.consumer().receive());
+    const error = await (await sending).error();
+    assert(error instanceof Error, `error: expected an Error, got ${String(error)}`);
+    await pipeline.close();
+  },
+
+  // Covers S192
+  async 'closing a pipeline fails what is in flight'({ caller, server }) {
+    const pipeline = await openPipeline({ caller, server });
+    if (pipeline === null) return;
     const future = await pipeline.appendEntries(appendRequest());
     await pipeline.close();
     assertSame('error', await future.error(), ErrPipelineShutdown);
@@ -147,8 +175,10 @@ export const pipelines: Checks<TransportPair> = {
     await pipeline.close();
   },
 
-  async 'a pipeline tells which request failed, and goes on (S195)'({ caller, server }) {
-    const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
+  // Covers S195
+  async 'a pipeline tells which request failed, and goes on'({ caller, server }) {
+    const pipeline = await openPipeline({ caller, server });
+    if (pipeline === null) return;
     const outcomes: (string | undefined)[] = [];
     for (let i = 0; i < 3; i += 1) {
       const sending = pipeline.appendEntries(appendRequest(i));
@@ -164,8 +194,10 @@ export const pipelines: Checks<TransportPair> = {
     await pipeline.close();
   },
 
-  async 'a pipeline makes its sender wait when nobody answers (S189)'({ caller, server }) {
-    const pipeline = await caller.appendEntriesPipeline('id', server.localAddr());
+  // Covers S189
+  async 'a pipeline makes its sender wait when nobody answers'({ caller, server }) {
+    const pipeline = await openPipeline({ caller, server });
+    if (pipeline === null) return;
     let sent = 0;
     const sending = (async () => {
       for (; sent < 1000; sent += 1) await pipeline.appendEntries(appendRequest(sent));

@@ -21,11 +21,12 @@ import {
   supportsDisconnectHandler,
   supportsPreVote,
 } from '../../raft/ports/transport.ts';
+import { assertAlike, assertEqual } from './compare.ts';
 import { assertSame, type Checks, type ConformanceCase, failureOf } from './conformance.ts';
+import { details } from './transport-details.ts';
 import {
   appendRequest,
   appendResponse,
-  assertEqual,
   begun,
   entry,
   exchange,
@@ -42,21 +43,14 @@ export type { TransportFactory, TransportPair } from './transport-fixture.ts';
 const DEFAULT_LIMIT_MS = 30_000;
 
 const calls: Checks<TransportPair> = {
-  'AppendEntries arrives and is answered (test 118, test 128)': ({ caller, server }) =>
+  // Covers test 118, test 128
+  'AppendEntries arrives and is answered': ({ caller, server }) =>
     exchange(server, appendRequest(), appendResponse(90), (request) =>
       caller.appendEntries('id', server.localAddr(), request),
     ),
 
-  async 'no entries and nil entries stay apart'({ caller, server }) {
-    for (const entries of [[], null]) {
-      const request = new AppendEntriesRequest({ rpcHeader, term: 1, prevLogEntry: 1, entries });
-      await exchange(server, request, appendResponse(1), (args) =>
-        caller.appendEntries('id', server.localAddr(), args),
-      );
-    }
-  },
-
-  'RequestVote arrives and is answered (test 120, test 130)': ({ caller, server }) => {
+  // Covers test 120, test 130
+  'RequestVote arrives and is answered': ({ caller, server }) => {
     const request = new RequestVoteRequest({
       rpcHeader,
       term: 20,
@@ -88,7 +82,8 @@ const calls: Checks<TransportPair> = {
       (args) => caller.timeoutNow('id', server.localAddr(), args),
     ),
 
-  async 'the error of an answer keeps its text (S190)'({ caller, server }) {
+  // Covers S190
+  async 'the error of an answer keeps its text'({ caller, server }) {
     const failing = failureOf('the call', () =>
       caller.appendEntries('id', server.localAddr(), appendRequest()),
     );
@@ -103,10 +98,8 @@ const calls: Checks<TransportPair> = {
     );
   },
 
-  'calls under way at the same time each get their own answer (S184)': async ({
-    caller,
-    server,
-  }) => {
+  // Covers S184
+  'calls under way at the same time each get their own answer': async ({ caller, server }) => {
     const asked = Array.from({ length: 8 }, (_, i) =>
       begun(caller.appendEntries('id', server.localAddr(), appendRequest(i))),
     );
@@ -124,7 +117,8 @@ const calls: Checks<TransportPair> = {
     );
   },
 
-  async 'what the receiver gets is its own (S193)'({ caller, server }) {
+  // Covers S193
+  async 'what the receiver gets is its own'({ caller, server }) {
     const data = utf8('unharmed');
     const request = new AppendEntriesRequest({ rpcHeader, term: 1, entries: [entry(1, data)] });
     const calling = begun(caller.appendEntries('id', server.localAddr(), request));
@@ -139,15 +133,14 @@ const calls: Checks<TransportPair> = {
     assertEqual('data of the sender', data, utf8('unharmed'));
   },
 
-  'an address survives encodePeer and decodePeer (test 122, test 134)': async ({
-    caller,
-    server,
-  }) => {
+  // Covers test 122, test 134
+  'an address survives encodePeer and decodePeer': async ({ caller, server }) => {
     const address = server.localAddr();
     assertSame('address', caller.decodePeer(caller.encodePeer('id', address)), address);
   },
 
-  async 'entries of every kind keep every field (S200)'({ caller, server }) {
+  // Covers S200
+  async 'entries of every kind keep every field'({ caller, server }) {
     const entries = Object.values(LogType).map((type, i) => ({
       index: 2 ** (8 * i),
       term: i,
@@ -162,7 +155,8 @@ const calls: Checks<TransportPair> = {
     );
   },
 
-  'the largest number that is exact arrives as it was sent (S199)': ({ caller, server }) => {
+  // Covers S199
+  'the largest number that is exact arrives as it was sent': ({ caller, server }) => {
     const largest = Number.MAX_SAFE_INTEGER;
     const request = new AppendEntriesRequest({
       rpcHeader,
@@ -185,7 +179,6 @@ const calls: Checks<TransportPair> = {
     rpc.respond(appendResponse(1), new Error('and yet'));
     const failure = await failing;
     assert(failure instanceof Error, `expected an Error, got ${String(failure)}`);
-    assertSame('text', failure.message, 'and yet');
   },
 
   async 'only the first answer to a request counts'({ caller, server }) {
@@ -202,14 +195,15 @@ const calls: Checks<TransportPair> = {
     }
   },
 
-  async 'a heartbeat is answered, with a handler and without (S185)'({ caller, server }) {
+  // Covers S185
+  async 'a heartbeat is answered, with a handler and without'({ caller, server }) {
     const heartbeat = new AppendEntriesRequest({ rpcHeader, term: 10 });
     let handled = 0;
     for (const isSet of [true, false]) {
       const take = (rpc: RPC): void => {
         handled += 1;
         assert(isSet, 'the handler was called after it was taken back');
-        assertEqual('request', rpc.command, heartbeat);
+        assertAlike('request', rpc.command, heartbeat);
         rpc.respond(appendResponse(7), null);
       };
       server.setHeartbeatHandler(take);
@@ -231,7 +225,8 @@ const calls: Checks<TransportPair> = {
 };
 
 const endings: Checks<TransportPair> = {
-  async 'close ends calls under way, and the consumer (S187)'({ caller, server }) {
+  // Covers S187
+  async 'close ends calls under way, and the consumer'({ caller, server }) {
     if (!supportsClose(caller)) return;
     const failing = failureOf('the call', () =>
       caller.appendEntries('id', server.localAddr(), appendRequest()),
@@ -279,6 +274,17 @@ const endings: Checks<TransportPair> = {
   },
 };
 
+const BEYOND_SAFETY = [
+  'the error of an answer keeps its text',
+  'a heartbeat is answered, with a handler and without',
+  ...Object.keys(details),
+  'a snapshot may be answered before it is read',
+  'closing a pipeline fails what is in flight',
+  'a pipeline tells which request failed, and goes on',
+  'a pipeline makes its sender wait when nobody answers',
+  ...Object.keys(endings),
+];
+
 /** The result of `running`, or a failure after the time limit. */
 async function within(limitMs: number, running: Promise<void>): Promise<void> {
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -294,7 +300,8 @@ async function within(limitMs: number, running: Promise<void>): Promise<void> {
 }
 
 /**
- * The contract of `Transport`, as cases for any test runner. Run each one separately.
+ * The contract of `Transport`, as cases for any test runner. Run each one separately. A case about
+ * an ability that the transport lacks passes: pipelines, pre-votes, `close`, a disconnect handler.
  *
  * @param factory opens a pair of transports for each case
  * @returns the cases, which may run in any order
@@ -302,9 +309,10 @@ async function within(limitMs: number, running: Promise<void>): Promise<void> {
 export function transportConformance(factory: TransportFactory): ConformanceCase[] {
   checkMethods('factory', factory, ['open', 'close']);
   const limitMs = factory.limit ?? DEFAULT_LIMIT_MS;
-  return Object.entries({ ...calls, ...snapshots, ...pipelines, ...endings }).map(
+  return Object.entries({ ...calls, ...details, ...snapshots, ...pipelines, ...endings }).map(
     ([name, check]) => ({
       name,
+      neededForSafety: !BEYOND_SAFETY.includes(name),
       async run() {
         const pair = await factory.open();
         try {

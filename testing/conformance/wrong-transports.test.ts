@@ -171,7 +171,6 @@ function piped(change: (pipeline: AppendPipeline) => Partial<AppendPipeline>): W
 
 const faults: Record<string, Wrong> = {
   'AppendEntries arrives and is answered': altered(() => ({ leaderCommitIndex: 0 })),
-  'no entries and nil entries stay apart': altered(({ entries }) => ({ entries: entries ?? [] })),
   'RequestVote arrives and is answered': (caller) => ({
     caller: {
       requestVote: (id, target, args) =>
@@ -258,6 +257,19 @@ const faults: Record<string, Wrong> = {
       },
     };
   },
+  'no entries and nil entries stay apart': altered(({ entries }) => ({ entries: entries ?? [] })),
+  'no bytes and nil bytes stay apart in an entry': altered(({ entries }) => ({
+    entries: (entries ?? []).map((log) => ({ ...log, data: log.data ?? new Uint8Array(0) })),
+  })),
+  'the ID of the cluster arrives, in a request and in a reply': altered(({ rpcHeader }) => ({
+    rpcHeader: { ...rpcHeader, clusterID: null },
+  })),
+  'askFirst of TimeoutNow arrives': (caller) => ({
+    caller: {
+      timeoutNow: (id, target, { rpcHeader }) =>
+        caller.timeoutNow(id, target, new TimeoutNowRequest({ rpcHeader })),
+    },
+  }),
   'InstallSnapshot brings exactly its bytes': copied(async function* (data) {
     for await (const chunk of data) yield chunk.map((byte) => byte ^ 1);
   }),
@@ -282,6 +294,10 @@ const faults: Record<string, Wrong> = {
   'a snapshot whose source fails is not taken for whole': copied(ofSize),
   'a pipeline answers ten requests in their order': piped((pipeline) => ({
     appendEntries: (args) => pipeline.appendEntries(new AppendEntriesRequest({ ...args, term: 1 })),
+  })),
+  'a pipeline does not take an error for a reply': piped((pipeline) => ({
+    appendEntries: async (args) =>
+      Object.assign(await pipeline.appendEntries(args), { error: async () => null }),
   })),
   'closing a pipeline fails what is in flight': piped(() => ({ close: async () => {} })),
   'a pipeline tells which request failed, and goes on': piped((pipeline) => ({
@@ -310,9 +326,6 @@ const faults: Record<string, Wrong> = {
   }),
 };
 
-/** A case's name without the numbers of what it holds. */
-const plain = (name: string): string => name.replace(/ \(.*\)$/, '');
-
 /** Only a short limit ends these. With it, all the others could fail for being slow. */
 const HANGING = new Set([
   'calls under way at the same time each get their own answer',
@@ -328,7 +341,7 @@ describe('the transport suite', () => {
   const sound = transportConformance({ open: () => open(() => ({})), close: () => {} });
 
   it('has a wrong transport for each of its cases', () => {
-    expect(Object.keys(faults)).toEqual(sound.map(({ name }) => plain(name)));
+    expect(Object.keys(faults)).toEqual(sound.map(({ name }) => name));
   });
 
   it.each(sound.map(({ name, run }) => [name, run] as const))(
@@ -339,7 +352,7 @@ describe('the transport suite', () => {
   it.each(Object.entries(faults))('fails the wrong transport: %s', async (name, wrong) => {
     const limit = HANGING.has(name) ? 200 : GENEROUS_MS;
     const cases = transportConformance({ open: () => open(wrong), close: () => {}, limit });
-    const found = cases.find((one) => plain(one.name) === name);
+    const found = cases.find((one) => one.name === name);
     await expect(found?.run()).rejects.toThrow();
   });
 

@@ -1,0 +1,55 @@
+import { assert } from '../../internal/assert.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import { assertSame } from './conformance.ts';
+
+/**
+ * Fails unless the two have the same content, and names the first field that differs. A `Buffer`
+ * equals a `Uint8Array` with the same bytes. Times are equal when the moment is, to the nanosecond.
+ */
+export function assertEqual(what: string, actual: unknown, expected: unknown): void {
+  compare(what, actual, expected, () => false);
+}
+
+/** As {@link assertEqual}, but null equals no bytes and no entries, as it does in protobuf. */
+export function assertAlike(what: string, actual: unknown, expected: unknown): void {
+  compare(what, actual, expected, isEmpty);
+}
+
+type IsEmpty = (value: unknown) => boolean;
+
+function compare(path: string, actual: unknown, expected: unknown, isEmpty: IsEmpty): void {
+  if (isEmpty(actual) && isEmpty(expected)) return;
+  const shape = shapeOf(expected);
+  assert(shapeOf(actual) === shape, `${path}: expected ${shape}, got ${shapeOf(actual)}`);
+  if (actual instanceof Uint8Array && expected instanceof Uint8Array) {
+    const at = expected.findIndex((byte, i) => byte !== actual[i]);
+    if (at >= 0) assertSame(`${path}[${at}]`, actual[at], expected[at]);
+  } else if (isObject(actual) && isObject(expected)) {
+    for (const [key, part] of Object.entries(expected instanceof Date ? {} : expected)) {
+      const field = Array.isArray(expected) ? `${path}[${key}]` : `${path}.${key}`;
+      compare(field, Reflect.get(actual, key), part, isEmpty);
+    }
+  }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}
+
+function isEmpty(value: unknown): boolean {
+  if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0;
+  return value === null;
+}
+
+/** A value as text, without what it contains. */
+function shapeOf(value: unknown): string {
+  if (value instanceof Uint8Array) return `${value.length} bytes`;
+  if (Array.isArray(value)) return `a list of ${value.length}`;
+  if (value instanceof Date) {
+    const { unixSeconds, nanoseconds } = Timestamp.from(value);
+    return `the time ${unixSeconds} s, ${nanoseconds} ns`;
+  }
+  if (typeof value === 'string') return JSON.stringify(value);
+  if (typeof value === 'bigint') return `${value}n`;
+  return isObject(value) ? 'an object' : String(value);
+}
