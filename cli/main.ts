@@ -5,7 +5,7 @@
  * when all is well, with 1 when data are damaged, with 2 when it could not do what it was asked.
  */
 import process from 'node:process';
-import { asError } from '../raft/errors.ts';
+import { asError, hasCode } from '../raft/errors.ts';
 import { backUp } from './backup.ts';
 import { isSystemError } from './findings.ts';
 import { NotADataDirectory } from './places.ts';
@@ -54,7 +54,10 @@ async function main(args: readonly string[]): Promise<number> {
     if (code !== null) return code;
     console.error(`${USAGE}, got ${args.length === 0 ? 'nothing' : args.join(' ')}`);
   } catch (error) {
-    const isExpected = error instanceof NotADataDirectory || isSystemError(error);
+    const isExpected =
+      error instanceof NotADataDirectory ||
+      hasCode(error, 'ERR_STORE_FORMAT') ||
+      isSystemError(error);
     console.error(isExpected ? asError(error).message : asError(error).stack);
   }
   return 2;

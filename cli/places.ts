@@ -11,10 +11,18 @@ export const LOST_AND_FOUND = 'lost+found';
 /** The command cannot start: the path is not a data directory, or a node has it open. */
 export class NotADataDirectory extends Error {}
 
+/** The error for a directory with the data of more than one node. */
+export function severalNodes(directory: string, found: readonly string[]): NotADataDirectory {
+  const text = `expected the data directory of one node, got ${directory} with ${found.join(', ')}`;
+  return new NotADataDirectory(text);
+}
+
 /** The locations of a node's data. */
 export interface Places {
   /** The data file of its store; `null` when there is none. */
   readonly store: string | null;
+  /** The data file of a second store, as when log and stable store are apart; or `null`. */
+  readonly secondStore: string | null;
   /** The directory of its snapshots; `null` when there is none. */
   readonly snapshots: string | null;
   /** The errors of subdirectories that could not be searched: what is missing may be there. */
@@ -88,27 +96,24 @@ export async function findPlaces(directory: string): Promise<Places> {
     const beside = join(dirname(path), SNAPSHOTS);
     if (await isThere(beside, 'directory')) snapshots = [beside];
   }
-  for (const found of [stores, snapshots]) {
-    if (found.length <= 1) continue;
-    const all = found.join(', ');
-    throw new NotADataDirectory(
-      `expected the data directory of one node, got ${directory} with ${all}`,
-    );
-  }
-  const [store = null] = stores;
+  if (stores.length > 2) throw severalNodes(directory, stores);
+  if (snapshots.length > 1) throw severalNodes(directory, snapshots);
+  const [store = null, secondStore = null] = stores;
   if (store === null && snapshots.length === 0) {
     if (unreadable.length > 0) throw unreadable[0];
     const text = `expected ${DATA_FILE} or ${SNAPSHOTS} in ${directory} or below it, found neither`;
     throw new NotADataDirectory(`${text}: name the data directory of a node`);
   }
-  return { store, snapshots: snapshots[0] ?? null, unreadable };
+  return { store, secondStore, snapshots: snapshots[0] ?? null, unreadable };
 }
 
 /** Changes whenever a node writes to one of its files or takes a snapshot. */
-export async function lastWrites({ store, snapshots }: Places): Promise<string> {
-  const log = store === null ? '' : join(dirname(store), LOG_DIRECTORY);
-  const files = (await readdir(log).catch(() => [])).map((name) => join(log, name));
-  const paths = [store, snapshots, ...files].filter((path) => path !== null);
+export async function lastWrites({ store, secondStore, snapshots }: Places): Promise<string> {
+  const paths = snapshots === null ? [] : [snapshots];
+  for (const file of [store, secondStore].filter((path) => path !== null)) {
+    const log = join(dirname(file), LOG_DIRECTORY);
+    paths.push(file, ...(await readdir(log).catch(() => [])).map((name) => join(log, name)));
+  }
   const found = await Promise.all(paths.map((path) => stat(path).catch(() => null)));
   return found.map((one) => one?.mtimeMs).join();
 }

@@ -1,5 +1,7 @@
+import { dirname } from 'node:path';
+import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { type Finding, REMEDIES, remedyFor } from './findings.ts';
-import { findPlaces, lastWrites, NotADataDirectory } from './places.ts';
+import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
 import { readLog, type StoredLog } from './read-log.ts';
 import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
@@ -100,19 +102,47 @@ function describe(log: StoredLog | null, { good, bad, unfinished }: StoredSnapsh
   ];
 }
 
+/** Reads the store of a node, or joins its two: one has the entries, the other term and vote. */
+async function readStores(
+  directory: string,
+  { store, secondStore }: Places,
+  findings: Finding[],
+): Promise<{ path: string | null; log: StoredLog | null }> {
+  if (store === null) return { path: null, log: null };
+  const read = async (path: string) => ({
+    path,
+    log: await readLog(path, (one) => findings.push(one)),
+  });
+  const first = await read(store);
+  if (secondStore === null) return first;
+  const second = await read(secondStore);
+  if (first.log === null || second.log === null) return { path: store, log: null };
+  const isFirstTheLog = first.log.entries > 0 || (second.log.currentTerm ?? 0) > 0;
+  const [logs, stable] = isFirstTheLog ? [first.log, second.log] : [second.log, first.log];
+  if (stable.entries > 0 || (logs.currentTerm ?? 0) > 0) {
+    throw severalNodes(directory, [store, secondStore]);
+  }
+  const { currentTerm, voteTerm } = stable;
+  const log = { ...logs, currentTerm, voteTerm, isInUse: logs.isInUse || stable.isInUse };
+  return { path: isFirstTheLog ? store : secondStore, log };
+}
+
 /**
  * Reads a data directory and says what is wrong with it. Nothing is changed.
  *
  * @throws NotADataDirectory when there is nothing to read, or a node writes to it; the error of the
- *   system if a file may not be read
+ *   system if a file may not be read; `ERR_STORE_FORMAT` for the directory of a Go server
  */
 export async function verify(directory: string): Promise<Verdict> {
+  await refuseGoFiles(directory, 1);
   const places = await findPlaces(directory);
-  const { store: path, unreadable } = places;
-  if ((path === null || places.snapshots === null) && unreadable.length > 0) throw unreadable[0];
+  const { store, unreadable } = places;
+  // The files may also lie in a directory beside the one that was named.
+  if (places.snapshots !== null) await refuseGoFiles(dirname(places.snapshots), 1);
+  if ((store === null || places.snapshots === null) && unreadable.length > 0) throw unreadable[0];
   const findings: Finding[] = [];
   const before = await lastWrites(places);
-  const log = path === null ? null : await readLog(path, (one) => findings.push(one));
+  const { path, log } = await readStores(directory, places, findings);
   const snapshots: StoredSnapshots =
     places.snapshots === null
       ? { good: [], bad: [], unfinished: [] }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
@@ -18,6 +19,8 @@ const node: Platform = {
   config: () => ({}),
   async openStore({ data }) {
     if (data === undefined) throw invalid('expected a directory as data, or a store; got neither');
+    // Before the store is made: nothing is written into the directory of a Go server.
+    await refuseGoFiles(data, 1);
     const store = await newWALStore({ path: join(data, 'raft') });
     try {
       return Object.assign(store, {

@@ -1,3 +1,4 @@
+import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { type LineOutput, newLineLogger } from '../../internal/log/line-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
@@ -15,13 +16,15 @@ const workers: FileWorkers = {
 /**
  * Opens a file snapshot store that logs through `logger`, or that of the node when it is `null`.
  * See {@link FileSnapshotStore.open} for the other parameters and the errors.
+ * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`.
  * Go: `NewFileSnapshotStoreWithLogger`.
  */
-export function newFileSnapshotStoreWithLogger(
+export async function newFileSnapshotStoreWithLogger(
   base: string,
   retain: number,
   logger: Logger | null,
 ): Promise<FileSnapshotStore> {
+  await refuseGoFiles(base, 1);
   const init = { fileSystem: nodeFileSystem, logger: logger ?? undefined, workers };
   return FileSnapshotStore.open(base, retain, init);
 }
@@ -30,6 +33,7 @@ export function newFileSnapshotStoreWithLogger(
  * Opens a file snapshot store that logs to `logOutput`: a writable, a logger, or `null` for
  * the logger of the node.
  * See {@link FileSnapshotStore.open} for the other parameters and the errors.
+ * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`.
  * Go: `NewFileSnapshotStore`.
  */
 export function newFileSnapshotStore(

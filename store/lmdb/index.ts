@@ -22,7 +22,10 @@ import { readBinary, readError } from './lmdb-errors.ts';
 
 /** How to open an {@link LMDBStore}. */
 export interface LMDBStoreOptions {
-  /** The directory of the store; made when it does not exist. It must hold nothing else. */
+  /**
+   * The directory of the store; made when it does not exist. Files of BoltDB or raft-wal in it or
+   * beside it are refused: `npx quorate import` converts them.
+   */
   readonly path: string;
 }
 

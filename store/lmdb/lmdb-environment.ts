@@ -2,6 +2,7 @@ import { mkdir, realpath } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { throwInvalid } from '../arguments.ts';
 import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
@@ -97,6 +98,7 @@ export class LMDBEnvironment implements KeyDatabase {
       throwInvalid(`path must name a directory, got ${String(path)}`);
     let lock: DirectoryLock | null = null;
     try {
+      await refuseGoFiles(path, 1);
       await mkdir(path, { recursive: true });
       lock = await DirectoryLock.take(await realpath(path));
       await checkDirectory(lock.path);

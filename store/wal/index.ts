@@ -22,7 +22,10 @@ export { WALStore } from './wal-store.ts';
 
 /** How to open a {@link WALStore}. */
 export interface WALStoreOptions {
-  /** The directory of the store; made when it does not exist. It must hold nothing else. */
+  /**
+   * The directory of the store; made when it does not exist. Files of BoltDB or raft-wal in it or
+   * beside it are refused: `npx quorate import` converts them.
+   */
   readonly path: string;
   /**
    * Bytes of a file of the log, 1 MiB or more; a file of this size accepts no more entries. Space
