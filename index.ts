@@ -142,6 +142,7 @@ export {
   AppendEntriesResponse,
   InstallSnapshotRequest,
   InstallSnapshotResponse,
+  type MessageFields,
   type ProtocolVersion,
   ProtocolVersionMax,
   ProtocolVersionMin,

@@ -11,6 +11,7 @@
  *
  * @packageDocumentation
  */
+export type { WithLogger } from '../internal/log/part-logger.ts';
 export {
   type Counter,
   type InstrumentAdvice,

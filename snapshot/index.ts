@@ -14,6 +14,8 @@
 
 export type {
   DirectoryEntry,
+  EditableFile,
+  EditableFileSystem,
   FileSystem,
   ReadableFile,
   WritableFile,

@@ -78,6 +78,7 @@ export {
 } from './kit/mock-fsm.ts';
 export { MockMonotonicLogStore } from './kit/mock-monotonic-log-store.ts';
 export { newVirtualClock, VirtualClock } from './kit/virtual-clock.ts';
+export type { Violation } from './sim/checker/invariant-checker.ts';
 export { type FaultKind, faultKinds } from './sim/faults/fault-kinds.ts';
 export {
   type CommandOf,

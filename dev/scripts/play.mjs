@@ -1,17 +1,19 @@
 /**
  * Makes the playground, one page that needs nothing else, and serves it to this machine. With
  * `--build-only` it only makes the page; with `--pictures` also those of docs/playground.md.
+ * `--to FILE` says where the page goes.
  */
 import { execSync } from 'node:child_process';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import process from 'node:process';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { build } from 'esbuild';
 
 const PORT = 4173;
 const root = new URL('../../', import.meta.url);
-const target = new URL('dist/playground.html', root);
+const to = process.argv.indexOf('--to');
+const target = to < 0 ? new URL('dist/playground.html', root) : pathToFileURL(process.argv[to + 1]);
 
 async function bundle(name) {
   const { outputFiles } = await build({

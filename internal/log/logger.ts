@@ -22,10 +22,10 @@ export interface Logger {
 }
 
 /** The names of the log levels in hclog, lowest first. */
-export const logLevels = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF'] as const;
+export const logLevels: readonly LogLevel[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF'];
 
 /** Names of the log levels, in hclog's spelling. */
-export type LogLevel = (typeof logLevels)[number];
+export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERROR' | 'OFF';
 
 const methods = ['trace', 'debug', 'info', 'warn', 'error'] as const;
 

@@ -42,7 +42,9 @@ abstract class RPCMessage implements WithRPCHeader {
 }
 
 /** The fields of a message, each optional with Go's zero value. */
-type MessageFields<T> = { readonly [K in keyof T as K extends 'getRPCHeader' ? never : K]?: T[K] };
+export type MessageFields<T> = {
+  readonly [K in keyof T as K extends 'getRPCHeader' ? never : K]?: T[K];
+};
 
 /** Replicates entries; without entries it is a heartbeat (§5.3). Go: `AppendEntriesRequest`. */
 export class AppendEntriesRequest extends RPCMessage {

@@ -1,0 +1,54 @@
+import { join, posix } from 'node:path';
+import {
+  type Converter,
+  DocumentReflection,
+  MinimalSourceFile,
+  normalizePath,
+  type ProjectReflection,
+} from 'typedoc';
+import { allPaths, readText } from '../lint/source-tree.ts';
+import { ROOT } from '../root.ts';
+
+/** A Markdown file as a page of the site. */
+export interface Guide {
+  /** The path from docs/, without `.md`. */
+  readonly name: string;
+  readonly url: string;
+  readonly text: string;
+  readonly page: DocumentReflection;
+}
+
+const GUIDE_PATH = /^(docs\/.*|CHANGELOG|CONTRIBUTING|SECURITY)\.md$/;
+const LINK = /\[([^\]]+)\]\((?!\w+:|#)([^)#\s]+)[^)\s]*\)/g;
+const LINKED_PICTURE = /\[(!\[[^\]]*\]\([^)]*\))\]\([^)]*\)/g;
+
+/** Drops links to source files, which the site lacks, and around pictures, which typedoc misses. */
+function withoutDeadLinks(text: string): string {
+  return text
+    .replace(LINKED_PICTURE, '$1')
+    .replace(LINK, (link, label: string, target: string) =>
+      /\.(md|png|svg)$/.test(target) ? link : label,
+    );
+}
+
+/** Makes the README the first page, and a page of each guide, named by its heading. */
+export function addGuides(converter: Converter, project: ProjectReflection): Guide[] {
+  const read = (path: string) => {
+    const text = withoutDeadLinks(readText(path));
+    const file = new MinimalSourceFile(text, normalizePath(join(ROOT, path)));
+    return { text, file, content: converter.parseRawComment(file, project.files).content };
+  };
+  const readme = read('README.md');
+  project.readme = readme.content;
+  project.files.registerReflectionPath(readme.file.fileName, project);
+
+  const paths = allPaths().filter((path) => GUIDE_PATH.test(path));
+  return paths.map((path) => {
+    const { text, file, content } = read(path);
+    const name = posix.relative('docs', path).replace(/\.md$/, '');
+    const page = new DocumentReflection(text.match(/^# (.*)/)?.[1] ?? name, project, content, {});
+    project.addChild(page);
+    project.registerReflection(page, undefined, file.fileName);
+    return { name, url: `guides/${posix.basename(name).toLowerCase()}.html`, text, page };
+  });
+}

@@ -1,0 +1,121 @@
+import {
+  type Application,
+  Converter,
+  type DefaultThemeRenderContext,
+  IndexEvent,
+  JSX,
+  KindRouter,
+  PageEvent,
+  type ProjectReflection,
+  type Reflection,
+  ReflectionKind,
+  RendererEvent,
+  type Router,
+  type RouterTarget,
+} from 'typedoc';
+import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
+import { groupByTask } from './groups.ts';
+import { addGuides, type Guide } from './guides.ts';
+import { anchorErrorRows, linkNames } from './links.ts';
+import { errorRows, extendSearch } from './search.ts';
+
+/** Where the playground is in the site. */
+export const PLAYGROUND = 'playground.html';
+
+const ERRORS_GUIDE = 'when-things-go-wrong';
+/** Handlers of higher priority run first; typedoc's own have more than this. */
+const AFTER_TYPEDOC = -10_000;
+/** Above the navigation of every page. */
+const SHORTCUTS = {
+  newRaft: 'functions/quorate.newRaft.html',
+  Raft: 'classes/quorate.Raft.html',
+  startReplica: 'functions/quorate_replica.startReplica.html',
+  Playground: PLAYGROUND,
+};
+
+function links(context: DefaultThemeRenderContext, targets: Record<string, string>): JSX.Element {
+  const anchors = Object.entries(targets).map(([text, url]) =>
+    JSX.createElement('a', { href: context.relativeURL(url) }, text),
+  );
+  return JSX.createElement('div', { class: 'shortcuts' }, anchors);
+}
+
+/** What a name in backticks links to: error codes, Go's errors, and paths of guides. */
+function linkTargets(project: ProjectReflection, guides: readonly Guide[], router: Router) {
+  const targets = new Map<string, string>();
+  for (const symbol of project.getReflectionsByKind(ReflectionKind.SomeExport)) {
+    const url = () => router.getFullUrl(symbol);
+    if (/^Err[A-Z]/.test(symbol.name)) targets.set(symbol.name, url());
+    if (!symbol.isDeclaration() || symbol.name !== 'GossipErrorCode') continue;
+    for (const code of String(symbol.type).match(/ERR_\w+/g) ?? []) targets.set(code, url());
+  }
+  for (const { name, url, text } of guides) {
+    targets.set(`docs/${name}.md`, url);
+    if (name !== ERRORS_GUIDE) continue;
+    for (const { title, anchor } of errorRows(text)) targets.set(title, `${url}#${anchor}`);
+  }
+  return targets;
+}
+
+/** typedoc takes only text for the anchor of a heading. This makes it take code too, as GitHub. */
+function keepCodeInHeadings(app: Application): void {
+  app.options.setValue('markdownItLoader', (parser) => {
+    parser.core.ruler.push('code-as-text', ({ tokens, Token }) => {
+      for (const token of tokens.flatMap(({ children }) => children ?? [])) {
+        if (token.type !== 'code_inline') continue;
+        token.children = [Object.assign(new Token('text', '', 0), { content: token.content })];
+      }
+    });
+  });
+}
+
+/** Makes typedoc build our site. The result gets the URLs of guides and of their sections. */
+export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> {
+  const { converter, renderer } = app;
+  const urls = new Map<RouterTarget, string>();
+  let guides: Guide[] = [];
+  let goNames: GoNames = new Map();
+  let targets = new Map<string, string>();
+
+  class SiteRouter extends KindRouter {
+    protected override getIdealBaseName(reflection: Reflection): string {
+      return urls.get(reflection)?.replace(/\.html$/, '') ?? super.getIdealBaseName(reflection);
+    }
+    override getFullUrl(target: RouterTarget): string {
+      return urls.get(target) ?? super.getFullUrl(target);
+    }
+  }
+  renderer.defineRouter('site', SiteRouter);
+  app.options.setValue('router', 'site');
+  keepCodeInHeadings(app);
+
+  converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    for (const module of project.children ?? []) {
+      module.name = `quorate/${module.name}`.replace(/\/index$/, '');
+    }
+  });
+  const complete = ({ project }: { project: ProjectReflection }) => {
+    guides = addGuides(converter, project);
+    for (const { page, url } of guides) urls.set(page, url);
+    groupByTask(project, guides);
+    goNames = findGoNames(project);
+    addGoNotes(project, goNames);
+  };
+  converter.on(Converter.EVENT_RESOLVE_END, complete, AFTER_TYPEDOC);
+
+  renderer.on(RendererEvent.BEGIN, ({ project }) => {
+    if (renderer.router) targets = linkTargets(project, guides, renderer.router);
+  });
+  renderer.on(IndexEvent.PREPARE_INDEX, (index) => extendSearch(index, guides, goNames, urls));
+  renderer.hooks.on('sidebar.begin', (context) => links(context, SHORTCUTS));
+  renderer.hooks.on('content.begin', (context) => {
+    const isItsGuide = context.page.url === `guides/${PLAYGROUND}`;
+    return links(context, isItsGuide ? { 'Open the playground': PLAYGROUND } : {});
+  });
+  renderer.on(PageEvent.END, (page) => {
+    // typedoc links to the README by its folder, which shows no page without a web server.
+    const html = (page.contents ?? '').replace(/href="((?:\.\.?\/)+)(?=[#"])/g, '$&index.html');
+    page.contents = linkNames(page.url, anchorErrorRows(html), targets);
+  });
+  return urls;
+}

@@ -1,0 +1,63 @@
+import { DocumentReflection, type IndexEvent, type RouterTarget, Slugger } from 'typedoc';
+import type { GoNames } from './go-names.ts';
+import type { Guide } from './guides.ts';
+
+/** A part of a guide that the search leads to. */
+export interface Place {
+  readonly title: string;
+  readonly anchor: string;
+  readonly text: string;
+}
+
+/** The rows of a table of error codes. The anchor of a row is its code. */
+export function errorRows(markdown: string): Place[] {
+  const rows = markdown.matchAll(/^\| `(ERR_\w+)` \|.*/gm);
+  return [...rows].map(([text, code = '']) => ({ title: code, anchor: code, text }));
+}
+
+/** The text under each heading, beginning with the title of the page. */
+export function sections(markdown: string): Place[] {
+  const slugger = new Slugger({ lowercase: true });
+  const headings = [...markdown.matchAll(/^```[\s\S]*?^```|^#+ (.*)/gm)].filter(([, it]) => it);
+  return headings.map(({ 1: heading = '', index }, at) => {
+    const title = heading.replace(/\[(.*?)\]\(.*?\)/g, '$1').replaceAll('`', '');
+    const text = markdown.slice(index, headings[at + 1]?.index);
+    return { title, anchor: slugger.slug(title), text };
+  });
+}
+
+/**
+ * Adds Go's names to the search, and lets it lead to the section of a guide or the row of an error
+ * code. typedoc finds only reflections, so each place gets one, whose address goes into `urls`.
+ */
+export function extendSearch(
+  index: IndexEvent,
+  guides: readonly Guide[],
+  goNames: GoNames,
+  urls: Map<RouterTarget, string>,
+): void {
+  const add = (result: IndexEvent['searchResults'][number], fields: Record<string, string>) => {
+    index.searchResults.push(result);
+    index.searchFields.push(fields);
+  };
+  const symbols = index.searchResults.splice(0).filter((result) => result.isDeclaration());
+  index.searchFields.length = 0;
+  Object.assign(index.searchFieldWeights, { go: 5, values: 1 });
+  for (const symbol of symbols) {
+    // A name means the method or function more often than a field or a constant of the same name.
+    if (symbol.signatures) symbol.relevanceBoost = 2;
+    if (symbol.inheritedFrom || symbol.implementationOf) symbol.relevanceBoost = 0.3;
+    if (symbol.parent?.name === 'Raft') symbol.relevanceBoost = 4;
+    const values = symbol.type?.type === 'union' ? String(symbol.type) : '';
+    add(symbol, { go: goNames.get(symbol) ?? '', values });
+  }
+  for (const { page, url, text } of guides) {
+    const [top, ...others] = sections(text);
+    add(page, { document: top?.text ?? text });
+    for (const place of [...others, ...errorRows(text)]) {
+      const result = new DocumentReflection(place.title, page, [], {});
+      urls.set(result, `${url}#${place.anchor}`);
+      add(result, { document: place.text });
+    }
+  }
+}

@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest';
+import { arrange } from './contents.ts';
+import { anchorErrorRows, brokenLinks, linkNames } from './links.ts';
+import { errorRows, sections } from './search.ts';
+
+it('a name goes into the first group that has it, in the order of the table', () => {
+  const table = { Start: 'newRaft Raft', Empty: 'none', Errors: 'Err* Raft*' };
+  expect(arrange(table, ['ErrA', 'Log', 'Raft', 'RaftError', 'newRaft'], String)).toEqual({
+    groups: [
+      ['Start', ['newRaft', 'Raft']],
+      ['Errors', ['ErrA', 'RaftError']],
+    ],
+    rest: ['Log'],
+  });
+});
+
+it('reports links to no file, to no anchor and to Markdown, also those of the search', () => {
+  const links = ['../b.html#b', 'https://go.dev', '../c.html', '#b', '../d.md'];
+  const files = new Map([
+    ['guides/a.html', links.map((link) => `<a href="${link}">a</a>`).join('')],
+    ['b.html', '<h2 id="b">b</h2>'],
+    ['d.md', ''],
+  ]);
+  expect(brokenLinks(files, ['b.html#b', 'b.html#c'])).toEqual([
+    'guides/a.html: ../c.html leads to no file',
+    'guides/a.html: #b leads to no anchor',
+    'guides/a.html: ../d.md leads to a raw file',
+    'search: b.html#c leads to no anchor',
+  ]);
+});
+
+it('an error code links to its row, unless it is in a link already', () => {
+  const targets = new Map([['ERR_A', 'guides/errors.html#ERR_A']]);
+  const rest = '<a href="x"><code>ERR_A</code></a><code>ERR_B</code>';
+  expect(linkNames('classes/Raft.html', `<code>ERR_A</code>${rest}`, targets)).toBe(
+    `<a href="../guides/errors.html#ERR_A"><code>ERR_A</code></a>${rest}`,
+  );
+  expect(anchorErrorRows('<tr>\n<td><code>ERR_A</code></td>')).toContain('<tr id="ERR_A">');
+});
+
+it('the search gets each section and each error code, and no comment of a program', () => {
+  const page = '# Title\n```sh\n# comment\n```\n## If `apply` throws\n| `ERR_A` | text |\n';
+  expect(sections(page).map(({ anchor }) => anchor)).toEqual(['title', 'if-apply-throws']);
+  expect(errorRows(page)).toEqual([
+    { title: 'ERR_A', anchor: 'ERR_A', text: '| `ERR_A` | text |' },
+  ]);
+});
