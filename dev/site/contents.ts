@@ -6,13 +6,13 @@ export type Groups = Readonly<Record<string, string>>;
 /** Pages, by their path from docs/ without `.md`. */
 export const GUIDES: Groups = {
   'Get started': 'first-cluster first-replica playground',
-  'Coming from Go': 'porting-from-go mixed-clusters import* differences-from-go api-parity',
+  'Coming from Go': 'porting-from-go mixed-clusters differences-from-go api-parity',
   'Build on Raft': `your-own-transport-or-store stream-layers snapshots-in-workers autopilot
     discovery testing`,
   'Build on replicas': 'replicas map locks changing-code browser',
   'Run a cluster': `deploy ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
-  'Look up': 'guarantees limits formats performance performance/* ../CHANGELOG',
+  'Look up': 'examples/* guarantees limits formats performance performance/* ../CHANGELOG',
 };
 
 /** Pages that follow the modules. */
@@ -88,6 +88,17 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Linearizability: `checkLinearizable CheckOptions Linearizability* SequentialModel Operation Step
       Answer keyValueModel KeyValue*`,
   },
+};
+
+/** What the search shows first for these words: symbols by their path, sections by their title. */
+export const KEYWORDS: Readonly<Record<string, string>> = {
+  'quorate.Raft.addVoter': 'add voter join member',
+  'quorate.Raft.apply': 'apply errors propose command',
+  'quorate.LogStore': 'log store implement',
+  'quorate.FSM': 'state machine implement',
+  'quorate/observer.newObserver': 'filter observations events',
+  'A log store': 'log store write own',
+  "Import a Go server's data": 'move migrate boltdb files',
 };
 
 /** Puts each item into the first group that names it, in the order of the names. */

@@ -1,4 +1,5 @@
 import { DocumentReflection, type IndexEvent, type RouterTarget, Slugger } from 'typedoc';
+import { KEYWORDS } from './contents.ts';
 import type { GoNames } from './go-names.ts';
 import type { Guide } from './guides.ts';
 
@@ -37,17 +38,19 @@ export function extendSearch(
   urls: Map<RouterTarget, string>,
 ): void {
   const add = (result: IndexEvent['searchResults'][number], fields: Record<string, string>) => {
+    const keywords = KEYWORDS[result.isDocument() ? result.name : result.getFullName()];
+    if (keywords !== undefined) result.relevanceBoost = 6;
     index.searchResults.push(result);
-    index.searchFields.push(fields);
+    index.searchFields.push({ ...fields, keywords: keywords ?? '' });
   };
   const symbols = index.searchResults.splice(0).filter((result) => result.isDeclaration());
   index.searchFields.length = 0;
-  Object.assign(index.searchFieldWeights, { go: 5, values: 1 });
+  Object.assign(index.searchFieldWeights, { go: 5, values: 1, keywords: 100 });
   for (const symbol of symbols) {
-    // A name means the method or function more often than a field or a constant of the same name.
-    if (symbol.signatures) symbol.relevanceBoost = 2;
+    // Of symbols with one name, that of `Raft` comes first, and those that only repeat it last.
+    if (symbol.signatures) symbol.relevanceBoost = 1.2;
     if (symbol.inheritedFrom || symbol.implementationOf) symbol.relevanceBoost = 0.3;
-    if (symbol.parent?.name === 'Raft') symbol.relevanceBoost = 4;
+    if (symbol.parent?.name === 'Raft') symbol.relevanceBoost = 2;
     const values = symbol.type?.type === 'union' ? String(symbol.type) : '';
     add(symbol, { go: goNames.get(symbol) ?? '', values });
   }
@@ -56,6 +59,7 @@ export function extendSearch(
     add(page, { document: top?.text ?? text });
     for (const place of [...others, ...errorRows(text)]) {
       const result = new DocumentReflection(place.title, page, [], {});
+      result.relevanceBoost = 2;
       urls.set(result, `${url}#${place.anchor}`);
       add(result, { document: place.text });
     }
