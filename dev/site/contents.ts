@@ -12,7 +12,7 @@ export const GUIDES: Groups = {
   'Build on replicas': 'replicas map locks changing-code browser',
   'Run a cluster': `deploy ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
-  'Look up': 'examples/* guarantees limits formats performance performance/* ../CHANGELOG',
+  'Look up': 'guarantees limits formats performance performance/* ../CHANGELOG',
 };
 
 /** Pages that follow the modules. */

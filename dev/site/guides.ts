@@ -35,12 +35,13 @@ function withoutDeadLinks(text: string): string {
 export function addGuides(converter: Converter, project: ProjectReflection): Guide[] {
   const read = (path: string) => {
     const text = withoutDeadLinks(readText(path));
-    const file = new MinimalSourceFile(text, normalizePath(join(ROOT, path)));
-    return { text, file, content: converter.parseRawComment(file, project.files).content };
+    const file = normalizePath(join(ROOT, path));
+    const source = new MinimalSourceFile(text, file);
+    return { text, file, content: converter.parseRawComment(source, project.files).content };
   };
   const readme = read('README.md');
   project.readme = readme.content;
-  project.files.registerReflectionPath(readme.file.fileName, project);
+  project.files.registerReflectionPath(readme.file, project);
 
   const paths = allPaths().filter((path) => GUIDE_PATH.test(path));
   return paths.map((path) => {
@@ -48,7 +49,7 @@ export function addGuides(converter: Converter, project: ProjectReflection): Gui
     const name = posix.relative('docs', path).replace(/\.md$/, '');
     const page = new DocumentReflection(text.match(/^# (.*)/)?.[1] ?? name, project, content, {});
     project.addChild(page);
-    project.registerReflection(page, undefined, file.fileName);
+    project.registerReflection(page, undefined, file);
     return { name, url: `guides/${posix.basename(name).toLowerCase()}.html`, text, page };
   });
 }

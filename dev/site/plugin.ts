@@ -57,16 +57,21 @@ function linkTargets(project: ProjectReflection, guides: readonly Guide[], route
   return targets;
 }
 
+/** A token of markdown-it, which has no types of its own. */
+interface Token {
+  readonly type: string;
+  readonly content: string;
+  children?: Token[] | null;
+}
+
 /** typedoc takes only text for the anchor of a heading. This makes it take code too, as GitHub. */
 function keepCodeInHeadings(app: Application): void {
-  app.options.setValue('markdownItLoader', (parser) => {
-    parser.core.ruler.push('code-as-text', ({ tokens, Token }) => {
-      for (const token of tokens.flatMap(({ children }) => children ?? [])) {
-        if (token.type !== 'code_inline') continue;
-        token.children = [Object.assign(new Token('text', '', 0), { content: token.content })];
-      }
-    });
-  });
+  const addText = ({ tokens }: { tokens: Token[] }) => {
+    for (const token of tokens.flatMap(({ children }) => children ?? [])) {
+      if (token.type === 'code_inline') token.children = [{ type: 'text', content: token.content }];
+    }
+  };
+  app.options.setValue('markdownItLoader', (parser) => parser.core.ruler.push('code', addText));
 }
 
 /** Makes typedoc build our site. The result gets the URLs of guides and of their sections. */
