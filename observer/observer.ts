@@ -1,5 +1,5 @@
 import type { Channel } from '../internal/channel.ts';
-import { checkMethods } from '../internal/checks.ts';
+import { checkMethods, throwInvalid } from '../internal/checks.ts';
 import type { FilterFn, Observation, ObservationSink } from '../raft/observation.ts';
 
 /** Observations in the queue of a blocking observer. */
@@ -20,6 +20,10 @@ export class Observer implements ObservationSink {
   /** See {@link newObserver}. */
   constructor(channel: Channel<Observation> | null, blocking: boolean, filter: FilterFn | null) {
     if (channel !== null) checkMethods('channel', channel, ['send', 'trySend']);
+    if (typeof blocking !== 'boolean') throwInvalid('blocking', 'a boolean', blocking);
+    if ((filter ?? null) !== null && typeof filter !== 'function') {
+      throwInvalid('filter', 'a function or null', filter);
+    }
     this.#channel = channel;
     this.#blocking = blocking;
     this.#filter = filter ?? null;

@@ -12,7 +12,11 @@ const mistakes: [keyof Raft, unknown[], string][] = [
   ['apply', [[1, 2]], 'command must be a Uint8Array, got an array'],
   ['applyLog', [{ data: 'x' }], 'data must be a Uint8Array, got "x"'],
   ['applyLog', [{ extensions: {} }], 'extensions must be a Uint8Array, got an object'],
-  ['applyLog', [null], 'log must be an object with data and extensions, got null'],
+  [
+    'applyLog',
+    [null],
+    'log must be an object with any of data, extensions, index, term, type, appendedAt, got null',
+  ],
   ['addVoter', [7, 'b:1'], 'id must be a string, got 7'],
   ['addVoter', ['b'], 'address must be a string, got undefined'],
   ['addVoter', ['b', 'b:1', -1], 'prevIndex must be a whole number from 0 to 2^53 - 1, got -1'],

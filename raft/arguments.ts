@@ -1,7 +1,14 @@
 import { utf8, utf8ToString } from '../internal/bytes.ts';
-import { checkMethods, describe, throwInvalid } from '../internal/checks.ts';
+import { checkMethods, describe, readOptions, throwInvalid } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { Configuration, MAX_SERVERS, type Server, ServerSuffrage } from './configuration.ts';
+import {
+  Configuration,
+  type ConfigurationChange,
+  MAX_SERVERS,
+  type Server,
+  ServerSuffrage,
+} from './configuration.ts';
+import type { Log } from './ports/log.ts';
 
 /** The error for a user's store that returned something impossible. */
 export function invalidAnswer(call: string, expected: string, answer: unknown): RaftError {
@@ -10,7 +17,7 @@ export function invalidAnswer(call: string, expected: string, answer: unknown): 
 }
 
 /** Throws unless `timeout` is a valid number of milliseconds. */
-export function checkTimeout(timeout: unknown): void {
+export function checkTimeout(timeout: unknown): asserts timeout is number {
   if (typeof timeout === 'number' && timeout >= 0 && timeout < Number.POSITIVE_INFINITY) return;
   throwInvalid('timeout', 'a number of milliseconds, 0 to wait for ever', timeout);
 }
@@ -22,6 +29,26 @@ export function isUnchecked(options: unknown): boolean {
   return typeof unchecked === 'boolean'
     ? unchecked
     : throwInvalid('unchecked', 'a boolean', unchecked);
+}
+
+/** Reads the options of `shutdown`; throws unless they are valid. */
+export function wantsTransfer(options: unknown): boolean {
+  const { transferLeadership = true } = readOptions('options', options, ['transferLeadership']);
+  return typeof transferLeadership === 'boolean'
+    ? transferLeadership
+    : throwInvalid('transferLeadership', 'a boolean', transferLeadership);
+}
+
+function bytesOrNull(name: string, value: unknown = null): Uint8Array | null {
+  if (value === null || value instanceof Uint8Array) return value;
+  return throwInvalid(name, 'a Uint8Array', value);
+}
+
+/** Reads the argument of `applyLog`. As in Go it may be a whole entry, of which two fields count. */
+export function readLogInput(log: unknown): Pick<Log, 'data' | 'extensions'> {
+  const keys = ['data', 'extensions', 'index', 'term', 'type', 'appendedAt'];
+  const { data, extensions } = readOptions('log', log, keys);
+  return { data: bytesOrNull('data', data), extensions: bytesOrNull('extensions', extensions) };
 }
 
 const stateMachine = ['apply', 'snapshot', 'restore'];
@@ -67,6 +94,13 @@ export function checkName(name: string, value: unknown): void {
   if (typeof value !== 'string') return throwInvalid(name, 'a string', value);
   const expected = nameFault(value);
   if (expected !== null) throwInvalid(name, expected, value);
+}
+
+/** Throws unless a caller's change of the configuration has a valid form. */
+export function checkChange({ serverID, serverAddress, prevIndex }: ConfigurationChange): void {
+  checkName('id', serverID);
+  checkName('address', serverAddress);
+  checkIndex('prevIndex', prevIndex);
 }
 
 /** True for a whole number from 0 to 2^53 - 1. */

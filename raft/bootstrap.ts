@@ -1,5 +1,5 @@
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
-import { checkParts, serversOf } from './arguments.ts';
+import { checkParts, copyConfiguration } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
 import { configurationProposal } from './core/membership/configuration-entries.ts';
@@ -66,12 +66,12 @@ export async function bootstrapCluster(
   stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
-  configuration: Configuration,
+  configuration: Pick<Configuration, 'servers'>,
 ): Promise<void> {
   validateConfig(conf);
   checkParts({ logs, stable, snaps, trans });
-  serversOf(configuration);
-  checkConfiguration(configuration);
+  const members = copyConfiguration(configuration);
+  checkConfiguration(members);
   const step = <T>(failure: string, work: () => MaybePromise<T>): Promise<T> =>
     performStep('ERR_BOOTSTRAP', failure, work);
   const hasState = await step('failed to check for existing state', () =>
@@ -79,7 +79,7 @@ export async function bootstrapCluster(
   );
   if (hasState) throw ErrCantBootstrap;
   await step('failed to save current term', () => stable.setUint64(KEY_CURRENT_TERM, 1));
-  const proposal = configurationProposal(configuration, trans, conf.protocolVersion < 3);
+  const proposal = configurationProposal(members, trans, conf.protocolVersion < 3);
   await step('failed to append configuration entry to log', () =>
     logs.storeLog({ index: 1, term: 1, ...proposal, appendedAt: ZERO_TIME }),
   );

@@ -4,16 +4,17 @@ import type { OpenSnapshot } from './ports/snapshot.ts';
 
 /**
  * The result of an operation. `error()` is Go's: it resolves with the error or `null` and never
- * rejects. A future can also be awaited, which returns the result or throws. A failure that is not
- * read causes no unhandled rejection. Go: `Future`.
+ * rejects. A future is also a promise of its result: it has `then`, `catch` and `finally`, and can
+ * be awaited. A failure that is not read causes no unhandled rejection. The type `Future` without
+ * an argument holds a future of any kind. Go: `Future`.
  */
-export interface Future<T = void> extends PromiseLike<T> {
+export interface Future<T = unknown> extends Promise<T> {
   /** Waits for the end: `null` after success, else the error. Never rejects. Go: `Future.Error`. */
   error(): Promise<Error | null>;
 }
 
 /** A future of a log entry. Go: `IndexFuture`. */
-export interface IndexFuture<T = void> extends Future<T> {
+export interface IndexFuture<T = unknown> extends Future<T> {
   /**
    * The index of the entry, 0 if it was not appended; throws before the future is done. Go:
    * `IndexFuture.Index`.
@@ -55,7 +56,7 @@ export interface SnapshotFuture extends Future<void> {
 }
 
 /** A future of a leadership transfer. Go: `LeadershipTransferFuture`. */
-export interface LeadershipTransferFuture extends Future {}
+export interface LeadershipTransferFuture extends Future<void> {}
 
 /** The error for a future that is read too early. */
 function notDone(): Error {
@@ -143,6 +144,18 @@ export class SettableFuture<T> implements IndexFuture<T> {
       });
     });
     return result.then(onDone, onFailed);
+  }
+
+  catch<B = never>(onFailed?: ((reason: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {
+    return this.then(null, onFailed);
+  }
+
+  finally(onSettled?: (() => void) | null): Promise<T> {
+    return this.then().finally(onSettled);
+  }
+
+  get [Symbol.toStringTag](): string {
+    return 'Future';
   }
 }
 

@@ -90,7 +90,7 @@ export interface RaftNode {
    *
    * @param timeout how long it may wait in the queue, in milliseconds; 0 for no limit
    */
-  barrier(timeout?: Timeout): Future;
+  barrier(timeout?: Timeout): Future<void>;
 
   /**
    * Confirms with a quorum of the voters that this node still leads, by requests sent after the
@@ -100,7 +100,7 @@ export interface RaftNode {
    * - {@link ErrNotLeader}, {@link ErrLeadershipLost}, {@link ErrRaftShutdown}
    * - {@link ErrEnqueueTimeout}: too many requests are waiting
    */
-  verifyLeader(): Future;
+  verifyLeader(): Future<void>;
 
   /**
    * Makes the next read of the local FSM linearizable: resolves with the applied index, after a
@@ -126,7 +126,7 @@ export interface RaftNode {
    * - `ERR_READ_TIMEOUT`, `ERR_ABORTED`, {@link ErrRaftShutdown}
    * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
-  untilApplied(index: number, timeout?: Timeout): Future;
+  untilApplied(index: number, timeout?: Timeout): Future<void>;
 
   /**
    * The latest configuration, committed or not, and the index at which it was written. Never waits.
@@ -145,7 +145,7 @@ export interface RaftNode {
    * - `ERR_INVALID_CONFIGURATION`, {@link ErrRaftShutdown}
    * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
-  bootstrapCluster(configuration: Configuration): Future;
+  bootstrapCluster(configuration: Pick<Configuration, 'servers'>): Future<void>;
 
   /**
    * Adds a voter whose id is its address. Only for protocol versions 1 and 2. Go: `Raft.AddPeer`.
@@ -153,7 +153,7 @@ export interface RaftNode {
    * @deprecated by {@link RaftNode.addVoter}
    * @returns fails with {@link ErrUnsupportedProtocol} from version 3 on, else like `addVoter()`
    */
-  addPeer(peer: ServerAddress): Future;
+  addPeer(peer: ServerAddress): Future<void>;
 
   /**
    * Removes a server by its address. Only for protocol versions 1 and 2. Go: `Raft.RemovePeer`.
@@ -162,7 +162,7 @@ export interface RaftNode {
    * @returns fails with {@link ErrUnsupportedProtocol} from version 3 on, else like
    *   `removeServer()`
    */
-  removePeer(peer: ServerAddress): Future;
+  removePeer(peer: ServerAddress): Future<void>;
 
   /**
    * Adds a voter, gives a nonvoter a vote, or changes the address of a voter (§6, thesis chapter
@@ -186,8 +186,8 @@ export interface RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex?: number,
-    timeout?: number | AddVoterOptions,
-  ): IndexFuture;
+    timeout?: Timeout | AddVoterOptions,
+  ): IndexFuture<void>;
 
   /**
    * Adds a server without a vote, or changes the address of a member. A server that does not answer
@@ -199,22 +199,22 @@ export interface RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex?: number,
-    timeout?: number | AddVoterOptions,
-  ): IndexFuture;
+    timeout?: Timeout | AddVoterOptions,
+  ): IndexFuture<void>;
 
   /**
    * Takes the vote of a server. A demoted leader steps down and continues as a follower. Needs
    * protocol version 3. Parameters and errors as for {@link RaftNode.addVoter}. Go:
    * `Raft.DemoteVoter`.
    */
-  demoteVoter(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture;
+  demoteVoter(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture<void>;
 
   /**
    * Removes a server; does nothing if it is no member. A removed leader steps down, and shuts down
    * unless `shutdownOnRemove` is false. Needs protocol version 2. Parameters and errors as for
    * {@link RaftNode.addVoter}. Go: `Raft.RemoveServer`.
    */
-  removeServer(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture;
+  removeServer(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture<void>;
 
   /**
    * Transfers the leadership to the voter that lacks the fewest entries, of those that answer
@@ -227,7 +227,7 @@ export interface RaftNode {
    *   {@link ErrLeadershipTransferInProgress}
    * - {@link ErrUnsupportedProtocol}, {@link ErrNotLeader}, {@link ErrRaftShutdown}
    */
-  leadershipTransfer(): Future;
+  leadershipTransfer(): Future<void>;
 
   /**
    * Transfers the leadership to one server. Go: `Raft.LeadershipTransferToServer`.
@@ -237,7 +237,7 @@ export interface RaftNode {
    * - `ERR_TRANSFER_TO_SELF`, `ERR_UNKNOWN_PEER`, `ERR_TRANSFER_TO_NONVOTER`
    * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
-  leadershipTransferToServer(id: ServerID, address: ServerAddress): Future;
+  leadershipTransferToServer(id: ServerID, address: ServerAddress): Future<void>;
 
   /**
    * Changes the config while the node runs. A shorter heartbeat timeout takes effect at once, a
@@ -279,7 +279,7 @@ export interface RaftNode {
    * - may be replaced: {@link ErrLeadershipLost}, {@link ErrRaftShutdown}
    * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
-  restore(meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>, timeout?: Timeout): Future;
+  restore(meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>, timeout?: Timeout): Future<void>;
 
   /**
    * Stops the node and closes its transport; the stores stay open. Further calls return the same
@@ -292,7 +292,7 @@ export interface RaftNode {
    * - `ERR_SHUTDOWN_INCOMPLETE`: names the work that has not ended after 10 seconds
    * - the error of closing the transport
    */
-  shutdown(options?: ShutdownOptions): Future;
+  shutdown(options?: ShutdownOptions): Future<void>;
 
   /** Whether the node is leader, follower or candidate, or has shut down. Go: `Raft.State`. */
   state(): RaftState;

@@ -1,6 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
-import { checkBytes, checkObject, checkStream } from '../internal/checks.ts';
-import { checkedMeta, copyConfiguration } from './arguments.ts';
+import { checkBytes, checkStream } from '../internal/checks.ts';
+import { checkedMeta, copyConfiguration, readLogInput, wantsTransfer } from './arguments.ts';
 import {
   type Config,
   guardTimers,
@@ -61,19 +61,16 @@ export class Raft implements RaftNode {
   }
 
   applyLog(log: LogInput, timeout: Timeout = 0): ApplyFuture {
-    checkObject('log', 'an object with data and extensions', log);
-    const { data = null, extensions = null } = log;
-    if (data !== null) checkBytes('data', data);
-    if (extensions !== null) checkBytes('extensions', extensions);
-    return this.#runner.requests.propose({ type: LogType.LogCommand, data, extensions }, timeout);
+    const entry = { type: LogType.LogCommand, ...readLogInput(log) };
+    return this.#runner.requests.propose(entry, timeout);
   }
 
-  barrier(timeout: Timeout = 0): Future {
+  barrier(timeout: Timeout = 0): Future<void> {
     const entry = { type: LogType.LogBarrier, data: null, extensions: null };
     return this.#runner.requests.propose(entry, timeout);
   }
 
-  verifyLeader(): Future {
+  verifyLeader(): Future<void> {
     return this.#runner.reader.verifyLeader();
   }
 
@@ -81,7 +78,7 @@ export class Raft implements RaftNode {
     return this.#runner.reader.readIndex(timeout);
   }
 
-  untilApplied(index: number, timeout: Timeout = 0): Future {
+  untilApplied(index: number, timeout: Timeout = 0): Future<void> {
     return this.#runner.reader.untilApplied(index, timeout);
   }
 
@@ -100,17 +97,17 @@ export class Raft implements RaftNode {
     return new KnownConfiguration(latest.clone(), latestIndex);
   }
 
-  bootstrapCluster(configuration: Configuration): Future {
+  bootstrapCluster(configuration: Pick<Configuration, 'servers'>): Future<void> {
     return this.#runner.requests.bootstrap(copyConfiguration(configuration));
   }
 
   /** @deprecated @inheritDoc */
-  addPeer(peer: ServerAddress): Future {
+  addPeer(peer: ServerAddress): Future<void> {
     return this.#runner.requests.changePeer(ConfigurationChangeCommand.AddVoter, peer);
   }
 
   /** @deprecated @inheritDoc */
-  removePeer(peer: ServerAddress): Future {
+  removePeer(peer: ServerAddress): Future<void> {
     return this.#runner.requests.changePeer(ConfigurationChangeCommand.RemoveServer, peer);
   }
 
@@ -118,8 +115,8 @@ export class Raft implements RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex = 0,
-    timeout: number | AddVoterOptions = 0,
-  ): IndexFuture {
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.AddVoter;
     const change = { command, serverID: id, serverAddress: address, prevIndex };
     return this.#runner.requests.change(2, change, timeout);
@@ -129,30 +126,30 @@ export class Raft implements RaftNode {
     id: ServerID,
     address: ServerAddress,
     prevIndex = 0,
-    timeout: number | AddVoterOptions = 0,
-  ): IndexFuture {
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.AddNonvoter;
     const change = { command, serverID: id, serverAddress: address, prevIndex };
     return this.#runner.requests.change(3, change, timeout);
   }
 
-  demoteVoter(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture {
+  demoteVoter(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
     const command = ConfigurationChangeCommand.DemoteVoter;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
     return this.#runner.requests.change(3, change, timeout);
   }
 
-  removeServer(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture {
+  removeServer(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
     const command = ConfigurationChangeCommand.RemoveServer;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
     return this.#runner.requests.change(2, change, timeout);
   }
 
-  leadershipTransfer(): Future {
+  leadershipTransfer(): Future<void> {
     return this.#runner.requests.transfer(null);
   }
 
-  leadershipTransferToServer(id: ServerID, address: ServerAddress): Future {
+  leadershipTransferToServer(id: ServerID, address: ServerAddress): Future<void> {
     return this.#runner.requests.transfer({ id, address });
   }
 
@@ -168,15 +165,19 @@ export class Raft implements RaftNode {
     return this.#runner.snapshots.take();
   }
 
-  restore(meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>, timeout: Timeout = 0): Future {
+  restore(
+    meta: SnapshotMeta,
+    reader: AsyncIterable<Uint8Array>,
+    timeout: Timeout = 0,
+  ): Future<void> {
     checkStream('reader', reader);
     return this.#runner.requests.restore(checkedMeta(meta), reader, timeout);
   }
 
-  shutdown({ transferLeadership = true }: ShutdownOptions = {}): Future {
+  shutdown(options: ShutdownOptions = {}): Future<void> {
     const { requests } = this.#runner;
     const stop = (): Promise<void> => this.#runner.shutdown();
-    const transfer = transferLeadership ? requests.transferBeforeShutdown() : undefined;
+    const transfer = wantsTransfer(options) ? requests.transferBeforeShutdown() : undefined;
     return futureOf(transfer?.then(stop) ?? stop());
   }
 

@@ -1,6 +1,6 @@
 import { RaftError } from '../internal/raft-error.ts';
 import { SkippedEntries } from './apply-failure.ts';
-import { checkParts, serversOf } from './arguments.ts';
+import { checkParts, copyConfiguration } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
 import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
@@ -8,7 +8,7 @@ import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state-parts.ts';
 import { hasCode, performStep, wrapError } from './errors.ts';
 import { checkSnapshot, type FSM } from './ports/fsm.ts';
-import { type Log, type LogStore, LogType, type MaybePromise } from './ports/log.ts';
+import { copyLog, type Log, type LogStore, LogType, type MaybePromise } from './ports/log.ts';
 import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './ports/snapshot.ts';
 import {
   KEY_CAMPAIGN_INDEX,
@@ -74,7 +74,7 @@ async function replay(
     const failure = `failed to get log at index ${index}`;
     const entry: Log = await step(failure, () => logs.getLog(index));
     if (entry.type === LogType.LogCommand && !skipped.has(entry)) {
-      await step(`failed to apply log at index ${index}`, () => fsm.apply(entry));
+      await step(`failed to apply log at index ${index}`, () => fsm.apply(copyLog(entry)));
     }
     at = entry;
   }
@@ -161,12 +161,12 @@ export async function recoverCluster(
   stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
-  configuration: Configuration,
+  configuration: Pick<Configuration, 'servers'>,
 ): Promise<void> {
   validateConfig(conf);
   checkParts({ fsm, logs, stable, snaps, trans });
-  serversOf(configuration);
-  checkConfiguration(configuration);
+  const members = copyConfiguration(configuration);
+  checkConfiguration(members);
   const checkedLogs = new CheckedLogs(logs);
   const hasState = await step('failed to check for existing state', () =>
     hasExistingState(logs, stable, snaps),
@@ -186,8 +186,8 @@ export async function recoverCluster(
   const skipped = new SkippedEntries(conf.skipEntries ?? [], log);
   const last = await replay(fsm, checkedLogs, snaps, snapshots[0] ?? null, skipped);
   const old = await step('failed to read cluster ID', () => readOldClusterID(stable, snapshots));
-  const clusterID = recoveredClusterID(old, configuration);
-  await writeSnapshot(fsm, snaps, trans, configuration, clusterID, last);
+  const clusterID = recoveredClusterID(old, members);
+  await writeSnapshot(fsm, snaps, trans, members, clusterID, last);
   await raiseTerm(stable, last.term);
   await allowCampaigns(stable);
   await dropLog(checkedLogs);

@@ -1,5 +1,5 @@
 import { onAbort } from '../internal/abort.ts';
-import { describe } from '../internal/checks.ts';
+import { describe, readOptions } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { checkTimeout } from './arguments.ts';
 
@@ -32,10 +32,11 @@ export interface TimeoutOptions {
 }
 
 /**
- * A time limit in milliseconds as in Go, 0 for none; or an object with an `AbortSignal`, which Go
- * does not have.
+ * A time limit in milliseconds as in Go, 0 for none; an `AbortSignal`, which Go does not have; or
+ * an object with both. A negative number or an unknown key throws `ERR_INVALID_ARGUMENT`, so pass
+ * the time until a deadline as `Math.max(1, deadline - Date.now())`.
  */
-export type Timeout = number | TimeoutOptions;
+export type Timeout = number | AbortSignal | TimeoutOptions;
 
 /** A validated timeout. */
 export interface ParsedTimeout {
@@ -44,17 +45,24 @@ export interface ParsedTimeout {
   readonly signal: AbortSignal | undefined;
 }
 
-function isAbortSignal(value: unknown): value is AbortSignal {
+/** True also for a signal of another realm, or of a polyfill. */
+export function isAbortSignal(value: unknown): value is AbortSignal {
   return 'aborted' in Object(value) && 'addEventListener' in Object(value);
 }
 
-/** Validates a timeout; throws `ERR_INVALID_ARGUMENT`. */
-export function parseTimeout(timeout: Timeout): ParsedTimeout {
+/**
+ * Validates a timeout; throws `ERR_INVALID_ARGUMENT`.
+ *
+ * @param otherKeys more options that the object may have
+ */
+export function parseTimeout(timeout: Timeout, ...otherKeys: string[]): ParsedTimeout {
   if (typeof timeout !== 'object' || timeout === null) {
     checkTimeout(timeout);
     return { timeoutMs: timeout, signal: undefined };
   }
-  const { timeout: timeoutMs = 0, signal } = timeout;
+  if (isAbortSignal(timeout)) return { timeoutMs: 0, signal: timeout };
+  const keys = ['timeout', 'signal', ...otherKeys];
+  const { timeout: timeoutMs = 0, signal } = readOptions('options', timeout, keys);
   checkTimeout(timeoutMs);
   if (signal !== undefined && !isAbortSignal(signal)) {
     const text = `signal must be an AbortSignal, got ${describe(signal)}`;

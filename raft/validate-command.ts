@@ -2,7 +2,7 @@ import { RaftError } from '../internal/raft-error.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from './config.ts';
 import { wrapError } from './errors.ts';
 import { type FSM, isCheckingFSM } from './ports/fsm.ts';
-import type { Log } from './ports/log.ts';
+import { copyCommand, type Log } from './ports/log.ts';
 
 /** Validates the size of a command: an error, or null. */
 export function validateCommandSize(
@@ -29,7 +29,7 @@ export function validateCommand(
   if (tooLarge !== null) return tooLarge;
   if (!isCheckingFSM(fsm)) return null;
   try {
-    fsm.checkCommand(data);
+    fsm.checkCommand(copyCommand(data));
     return null;
   } catch (thrown) {
     return wrapError('ERR_INVALID_COMMAND', 'the state machine refuses the command', thrown);

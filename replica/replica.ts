@@ -59,11 +59,11 @@ export interface Applier<M extends Machine> {
   /** See {@link Replica.version}. */
   readonly version: number;
   /** See {@link Replica.apply}. */
-  apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>>;
+  apply(command: CommandOf<M>, options?: Timeout | ApplyOptions): Promise<ResponseOf<M>>;
   /** The same for a transaction of a map. */
   apply(
     command: TransactionOf<M>,
-    options?: number | ApplyOptions,
+    options?: Timeout | ApplyOptions,
   ): Promise<TransactionResultOf<M>>;
 }
 
@@ -122,7 +122,7 @@ export class Replica<
       get version() {
         return runner.versionOf(name);
       },
-      apply: (command: unknown, options?: number | ApplyOptions) =>
+      apply: (command: unknown, options?: Timeout | ApplyOptions) =>
         this.#apply(name, command, options),
     });
     // The names are those of `Others`, and each applier gives its commands to that state machine.
@@ -148,17 +148,17 @@ export class Replica<
    *   will be; after `ERR_OUTCOME_UNKNOWN` it may have been applied, or may be in a moment.
    *   If `lock` is no longer held, the cause of `ERR_NOT_APPLIED` is `ERR_LOCK_LOST`
    */
-  apply(command: CommandOf<M>, options?: number | ApplyOptions): Promise<ResponseOf<M>>;
+  apply(command: CommandOf<M>, options?: Timeout | ApplyOptions): Promise<ResponseOf<M>>;
   /** The same for a transaction of a map. If a check fails, it resolves with `ok: false`. */
   apply(
     command: TransactionOf<M>,
-    options?: number | ApplyOptions,
+    options?: Timeout | ApplyOptions,
   ): Promise<TransactionResultOf<M>>;
-  apply(command: unknown, options?: number | ApplyOptions): Promise<unknown> {
+  apply(command: unknown, options?: Timeout | ApplyOptions): Promise<unknown> {
     return this.#apply('', command, options);
   }
 
-  async #apply(name: string, command: unknown, options?: number | ApplyOptions): Promise<unknown> {
+  async #apply(name: string, command: unknown, options?: Timeout | ApplyOptions): Promise<unknown> {
     const timeout = readTimeout(options, 'lock');
     // `lock: undefined` is refused: the caller believes that the command is fenced.
     const token =

@@ -19,6 +19,16 @@ These rules apply to every name:
 
 `;
 
+/** Names of Go that need no export here. */
+const WITHOUT_EXPORT = `## Names of v1.8.0 that need no counterpart
+
+| Go | here |
+| --- | --- |
+| \`MakeClusterCustomWithErr\` | \`makeClusterCustom\`, which rejects with the error |
+| \`MakeClusterOpts.PropagateError\` | always so: there is no \`*testing.T\` that could fail the test |
+| \`Raft.RestoreCommittedLogs\` | a copy of the setting; read \`restoreCommittedLogs\` of your \`Config\` |
+`;
+
 function row(go: string, { signature, since, name, difference }: Member, from: string): string {
   const newer = since === undefined ? undefined : `in Go since commit ${since}`;
   const notes = [newer, difference].filter((note) => note !== undefined).join('; ');
@@ -53,6 +63,7 @@ export function parityPage({ source, functions, errors, constants, types }: Surf
       table('Types', types.flatMap(typeRows)),
       table('Constants', rows(constants)),
       table('Errors', rows(errors)),
+      WITHOUT_EXPORT,
     ].join('\n')
   );
 }

@@ -2,7 +2,7 @@ import { describe } from '../../internal/checks.ts';
 import { hasMethod } from '../../internal/has-method.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Configuration } from '../configuration.ts';
-import type { Log, MaybePromise } from './log.ts';
+import { type Log, LogType, type MaybePromise } from './log.ts';
 import type { SnapshotSink } from './snapshot.ts';
 
 /**
@@ -13,9 +13,10 @@ import type { SnapshotSink } from './snapshot.ts';
 export interface FSM {
   /**
    * Applies one committed command. The result, or that of its promise, becomes
-   * `ApplyFuture.response()`. It must depend only on the state and the entry (§5.3). The FSM may
-   * keep the bytes of the entry, but not change them or move them to another thread: the node may
-   * still send them to followers. Throwing or rejecting stops the node. Go: `FSM.Apply`.
+   * `ApplyFuture.response()`. It must depend only on the state and the entry (§5.3). The entry
+   * is a copy, which the FSM may keep or change. It is the same on every server and after a
+   * restart: `data` is a plain `Uint8Array` with a buffer of its own, and `appendedAt` is in UTC.
+   * Throwing or rejecting stops the node. Go: `FSM.Apply`.
    */
   apply(log: Log): unknown;
   /**
@@ -28,7 +29,8 @@ export interface FSM {
    * Replaces the whole state by the one in `reader`. No other method runs meanwhile, but a snapshot
    * may still be written. It fails if it throws, rejects, returns an error, or ignores a failed
    * read of `reader`. Then the operation that needed it fails: the start, the installation of a
-   * leader's snapshot, or a user's restore. Go: `FSM.Restore`.
+   * leader's snapshot, or a user's restore. Each chunk is a plain `Uint8Array`; chunks need not end
+   * where the writes of `persist` ended. Go: `FSM.Restore`.
    */
   restore(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
 }
@@ -46,7 +48,8 @@ export interface BatchingFSM extends FSM {
 /** Optional ability: receives every committed configuration. Go: `ConfigurationStore`. */
 export interface ConfigurationStore extends FSM {
   /**
-   * Receives a committed configuration, in log order with the commands. Go:
+   * Receives a committed configuration, in log order with the commands. As in Go, a
+   * {@link BatchingFSM} gets it in `applyBatch` instead. Go:
    * `ConfigurationStore.StoreConfiguration`.
    *
    * @param index its index in the log, from 1
@@ -95,6 +98,17 @@ export function isCheckingFSM(fsm: FSM): fsm is CheckingFSM {
 /** True when `fsm` receives configurations. */
 export function isConfigurationStore(fsm: FSM): fsm is ConfigurationStore {
   return hasMethod(fsm, 'storeConfiguration');
+}
+
+/** Throws `ERR_FSM_RESPONSES` unless `applyBatch` returned one result for each entry. */
+export function checkResponses(logs: readonly Log[], results: unknown): void {
+  const count = Array.isArray(results) ? results.length : describe(results);
+  if (count === logs.length) return;
+  const text = `invalid number of responses: expected ${logs.length}, got ${count}`;
+  const reason = logs.some(({ type }) => type === LogType.LogConfiguration)
+    ? ': applyBatch() also gets entries of type LogConfiguration, and must return a result for each'
+    : '';
+  throw new RaftError('ERR_FSM_RESPONSES', text + reason);
 }
 
 /** Checks the snapshot that an FSM returned; throws `ERR_FSM_ANSWER` if it is invalid. */

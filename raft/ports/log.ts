@@ -1,5 +1,5 @@
 import { hasMethod } from '../../internal/has-method.ts';
-import type { Timestamp } from '../../internal/time/timestamp.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
 
 /**
  * The type of a log entry. The numbers are Go's; they are in messages and on disk. Go: `LogType`.
@@ -49,14 +49,39 @@ export interface Log {
   readonly index: number;
   /** Term of the leader that wrote it. */
   readonly term: number;
-  /** Its type: the FSM gets only commands. */
+  /** Its type. `FSM.apply` gets only commands; `BatchingFSM.applyBatch` also gets configurations. */
   readonly type: LogType;
-  /** The command; meaningful to the FSM only. `null` is Go's nil slice. */
+  /**
+   * The command; meaningful to the FSM only. `null` is Go's nil slice. An FSM never gets `null` or
+   * a `Buffer`: for Go's `string(l.Data)`, use a `TextDecoder` and not `toString()`.
+   */
   readonly data: Uint8Array | null;
-  /** Opaque bytes beside the command, for middleware. `null` is Go's nil slice. */
+  /** Opaque bytes beside the command, for middleware. An FSM gets `null` if there are none. */
   readonly extensions: Uint8Array | null;
   /** When the leader appended it, by the leader's clock. Go's zero time when never set. */
   readonly appendedAt: Timestamp;
+}
+
+/** A command as an FSM gets it: a plain `Uint8Array` that has its whole buffer to itself. */
+export function copyCommand(data: Uint8Array | null): Uint8Array {
+  return data === null ? new Uint8Array() : new Uint8Array(data);
+}
+
+/**
+ * An entry as an FSM gets it, the same on every server. The copy has nothing that depends on the
+ * caller, the transport or the store: the class of the bytes, their place in a larger buffer,
+ * `null` or no bytes, the time zone, further fields.
+ */
+export function copyLog({ index, term, type, data, extensions, appendedAt }: Log): Log {
+  const { unixSeconds, nanoseconds } = Timestamp.from(appendedAt);
+  return {
+    index,
+    term,
+    type,
+    data: copyCommand(data),
+    extensions: extensions?.length ? new Uint8Array(extensions) : null,
+    appendedAt: new Timestamp(unixSeconds, nanoseconds),
+  };
 }
 
 /** A result, now or later. Synchronous results are not delayed. */

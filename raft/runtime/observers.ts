@@ -1,3 +1,5 @@
+import { throwInvalid } from '../../internal/checks.ts';
+import { hasMethod } from '../../internal/has-method.ts';
 import type { Observation, ObservationSink } from '../observation.ts';
 
 function tell(sink: ObservationSink, observation: Observation): Promise<void> | undefined {
@@ -12,8 +14,11 @@ function tell(sink: ObservationSink, observation: Observation): Promise<void> | 
 export class Observers {
   readonly #sinks = new Set<ObservationSink>();
 
-  /** Adds an observer; adding it again changes nothing. */
+  /** Adds an observer; adding it again changes nothing. Throws `ERR_INVALID_ARGUMENT`. */
   register(observer: ObservationSink): void {
+    if (!hasMethod(observer, 'observe')) {
+      throwInvalid('observer', 'made by newObserver(), or an object with observe()', observer);
+    }
     this.#sinks.add(observer);
   }
 

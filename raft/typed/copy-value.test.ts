@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { typedFSM } from '../../index.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
-import type { Log } from '../ports/log.ts';
 import { copyValue } from './copy-value.ts';
 
 class OutOfStock extends Error {
@@ -54,26 +53,20 @@ describe('a copy', () => {
 });
 
 it.each(['apply', 'an async apply', 'applyBatch'])(
-  '%s of a typedFSM shares neither its response nor its log entry',
+  '%s of a typedFSM does not share its response',
   async (kind) => {
     const state = { count: 1 };
-    const apply = (_command: number, log: Log) => {
-      log.data?.fill(0);
-      log.appendedAt.setTime(0);
-      return kind === 'an async apply' ? Promise.resolve(state) : state;
-    };
+    const apply = () => (kind === 'an async apply' ? Promise.resolve(state) : state);
     const fsm = typedFSM<number, unknown, never>({
       apply,
-      applyBatch: (logs) => logs.map(({ command, log }) => apply(command, log)),
+      applyBatch: (logs) => logs.map(apply),
       snapshot: () => [],
       restore() {},
     });
-    const entry = () => ({ ...logOf(1, 1), data: fsm.encode(7), appendedAt: new Timestamp(9, 0) });
-    const log = entry();
+    const log = { ...logOf(1, 1), data: fsm.encode(7) };
     const responses =
       kind === 'applyBatch' ? await fsm.applyBatch?.([log]) : [await fsm.apply(log)];
     state.count = 2;
     expect(responses).toEqual([{ count: 1 }]);
-    expect(log).toEqual(entry());
   },
 );

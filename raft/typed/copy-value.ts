@@ -1,17 +1,4 @@
-import { copyBytes } from '../../internal/bytes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
-import type { Log } from '../ports/log.ts';
-
-/** A log entry that shares nothing with the one that the node caches and sends to followers. */
-export function copyLog(log: Log): Log {
-  const { data, extensions } = log;
-  return {
-    ...log,
-    data: data && copyBytes(data),
-    extensions: extensions && copyBytes(extensions),
-    appendedAt: copyTime(log.appendedAt),
-  };
-}
 
 function copyTime(time: Date): Timestamp {
   const { unixSeconds, nanoseconds, zoneOffsetSeconds } = Timestamp.from(time);

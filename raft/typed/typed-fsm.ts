@@ -9,7 +9,7 @@ import type { RaftNode } from '../node.ts';
 import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from '../ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../ports/log.ts';
 import type { Timeout } from '../timeout.ts';
-import { copyLog, copyValue } from './copy-value.ts';
+import { copyValue } from './copy-value.ts';
 import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
 import { checkParsed } from './parsed.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
@@ -54,7 +54,7 @@ export interface TypedStateMachine<Command, Response, Item> {
   readonly immutableItems?: boolean;
   /** Replaces the whole state by the items of a snapshot. */
   restore(items: AsyncIterable<Item>): MaybePromise<void>;
-  /** Optional: receives every committed configuration. */
+  /** Optional: receives every committed configuration, unless the machine has `applyBatch`. */
   storeConfiguration?(index: number, configuration: Configuration): MaybePromise<void>;
   /**
    * Optional: validates a decoded value and returns it as a command; throws if it is invalid. The
@@ -126,8 +126,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
 
   /** Decodes and applies. Throws `ERR_MALFORMED_COMMAND`, which stops the node. */
   apply(log: Log): MaybePromise<Response> {
-    const own = copyLog(log);
-    const response = this.#machine.apply(this.#decode(own), own);
+    const response = this.#machine.apply(this.#decode(log), log);
     return isPromiseLike(response)
       ? Promise.resolve(response).then(copyValue)
       : copyValue(response);
@@ -159,7 +158,6 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   async #applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {
     const commands = logs
       .filter(({ type }) => type === LogType.LogCommand)
-      .map(copyLog)
       .map((log) => ({ command: this.#decode(log), log }));
     const responses = (await this.#machine.applyBatch?.(commands)) ?? [];
     if (responses.length !== commands.length) {

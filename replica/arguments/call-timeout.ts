@@ -1,19 +1,21 @@
 import { readOptions } from '../../internal/checks.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import { parseTimeout, type Timeout, type TimeoutOptions } from '../../raft/timeout.ts';
+import {
+  isAbortSignal,
+  parseTimeout,
+  type Timeout,
+  type TimeoutOptions,
+} from '../../raft/timeout.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
 
 /**
- * Checks and copies the timeout of a call. An object without `timeout` keeps the default: a caller
+ * Checks and copies the timeout of a call. A signal without `timeout` keeps the default: a caller
  * who adds a signal does not ask to wait for ever. Throws `ERR_INVALID_ARGUMENT`.
  *
  * @param otherKeys more options that the object may have
  */
 export function readTimeout(given: Timeout = DEFAULT_TIMEOUT_MS, ...otherKeys: string[]): Timeout {
   if (typeof given !== 'object') return parseTimeout(given).timeoutMs;
-  if (given instanceof AbortSignal) {
-    throw new RaftError('ERR_INVALID_ARGUMENT', 'expected { signal }, got the AbortSignal itself');
-  }
+  if (isAbortSignal(given)) return { timeout: DEFAULT_TIMEOUT_MS, signal: given };
   const keys = ['timeout', 'signal', ...otherKeys];
   const { timeout = DEFAULT_TIMEOUT_MS, signal } = readOptions('options', given, keys);
   const copy = { timeout, signal } as TimeoutOptions;

@@ -211,7 +211,6 @@ describe('a call of a replica', () => {
     ['refuses the command: no such word: left', 'apply', ['left']],
     ['has no key "timout", did you mean timeout?', 'apply', ['up', { timout: 1 }]],
     ['did you mean lock?', 'apply', ['up', { lok: 1 }]],
-    ['expected { signal }', 'sync', [signal]],
     ['timeout must be a number', 'sync', ['1000']],
     ['signal must be an AbortSignal, got null', 'sync', [{ signal: null }]],
     ['address must be a string, got undefined', 'join', []],
@@ -233,6 +232,7 @@ describe('a call of a replica', () => {
   });
 
   it('keeps its default limit when it gets a signal', () => {
+    expect(readTimeout(signal)).toEqual({ timeout: 10_000, signal });
     expect(readTimeout({ signal })).toEqual({ timeout: 10_000, signal });
     expect(readTimeout({ signal, timeout: 0 })).toEqual({ timeout: 0, signal });
   });

@@ -21,7 +21,7 @@ export class AppliedIndex {
   }
 
   /** See `RaftNode.untilApplied`. */
-  until(index: number, timeout: Timeout): Future {
+  until(index: number, timeout: Timeout): Future<void> {
     checkIndex('index', index);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const future = new SettableFuture<void>();

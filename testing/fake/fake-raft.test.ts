@@ -180,8 +180,12 @@ describe('FakeRaft', () => {
     const raft = new FakeRaft(fsm);
     expect(await raft.apply(utf8('good'))).toBe('as a batch');
     expect(await raft.apply(utf8('bad')).error()).toBe(error);
+    // As on a node, a state machine with applyBatch() gets configurations there.
     await raft.addVoter('b', 'b:1');
-    expect(configurations).toEqual([4]);
+    expect(configurations).toEqual([]);
+    const { applyBatch: _, ...oneByOne } = fsm;
+    await new FakeRaft(oneByOne).addVoter('b', 'b:1');
+    expect(configurations).toEqual([2]);
   });
 
   it('writes a snapshot as it is, and lets go of it', async () => {

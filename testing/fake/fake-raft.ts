@@ -1,8 +1,22 @@
-import { Channel, overrideNotify } from '../../internal/channel.ts';
-import { isPromiseLike, newDeferred } from '../../internal/deferred.ts';
-import { systemClock } from '../../internal/time/clock.ts';
-import { checkParts } from '../../raft/arguments.ts';
-import { defaultConfig, type ReloadableConfig, reloadableOf } from '../../raft/config.ts';
+import type { Channel } from '../../internal/channel.ts';
+import { checkBytes, checkStream } from '../../internal/checks.ts';
+import { newDeferred } from '../../internal/deferred.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import {
+  checkChange,
+  checkedMeta,
+  checkParts,
+  copyConfiguration,
+  isUnchecked,
+  readLogInput,
+  wantsTransfer,
+} from '../../raft/arguments.ts';
+import {
+  defaultConfig,
+  type ReloadableConfig,
+  reloadableOf,
+  validateConfig,
+} from '../../raft/config.ts';
 import {
   Configuration,
   ConfigurationChangeCommand,
@@ -11,19 +25,18 @@ import {
   type ServerID,
   ServerSuffrage,
 } from '../../raft/configuration.ts';
+import { encodeConfiguration } from '../../raft/configuration-codec.ts';
 import {
   asError,
   ErrCantBootstrap,
   ErrLeadershipLost,
-  ErrNotLeader,
   ErrRaftShutdown,
   ErrUnsupportedProtocol,
-  throwIfError,
 } from '../../raft/errors.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,
-  EntryFuture,
+  type EntryFuture,
   type Future,
   type IndexFuture,
   KnownConfiguration,
@@ -31,25 +44,32 @@ import {
   SettableFuture,
   type SnapshotFuture,
 } from '../../raft/future.ts';
-import type { LeaderInfo, LogInput, RaftNode } from '../../raft/node.ts';
-import type { ObservationData, ObservationSink } from '../../raft/observation.ts';
-import { type FSM, isBatchingFSM, isConfigurationStore } from '../../raft/ports/fsm.ts';
+import type {
+  AddVoterOptions,
+  LeaderInfo,
+  LogInput,
+  RaftNode,
+  ShutdownOptions,
+} from '../../raft/node.ts';
+import type { ObservationSink } from '../../raft/observation.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
-import type { Timeout } from '../../raft/timeout.ts';
+import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
-import { AppliedIndex } from './applied-index.ts';
+import { afterwards, applyEntry } from './fake-calls.ts';
+import { FakeLog, type NewEntry } from './fake-log.ts';
+import { FakeRole, NOBODY } from './fake-role.ts';
 import { FakeSnapshot, persisted } from './fake-snapshot.ts';
-import { InOrder } from './in-order.ts';
 import type { FakeRaftOptions } from './options.ts';
-
-const NOBODY: LeaderInfo = { id: '', address: '' };
 
 /**
  * A node without a cluster, for tests of code that uses a `RaftNode`. It passes every command to
  * the state machine at once, without log, disk, network or timers. It starts as the leader; after
- * {@link FakeRaft.loseLeadership} it rejects requests as a follower does.
+ * {@link FakeRaft.loseLeadership} it rejects requests as a follower does. It checks arguments and
+ * obeys signals as a node does, and the state machine gets the same entries.
  *
  * @example
  * ```ts
@@ -72,20 +92,12 @@ export class FakeRaft implements RaftNode {
   readonly stopped: Promise<Error | null> = this.#ended.promise;
   readonly #fsm: FSM;
   readonly #self: LeaderInfo;
-  readonly #leaderCh = new Channel<boolean>(1);
-  readonly #observers = new Set<ObservationSink>();
-  readonly #inFlight = new Set<EntryFuture>();
-  #state: RaftState;
-  #leader: LeaderInfo;
-  #term = 1;
-  #lastIndex = 1;
-  readonly #applied = new AppliedIndex();
+  readonly #role = new FakeRole(this);
+  readonly #log = new FakeLog();
   #snapshotIndex = 0;
   #configuration: Configuration;
   #configurationIndex = 1;
   #reloadable = reloadableOf(defaultConfig());
-  /** Calls to the state machine, in order. */
-  readonly #work = new InOrder();
 
   /** @param fsm gets every command in order, one at a time */
   constructor(fsm: FSM, options: FakeRaftOptions = {}) {
@@ -93,10 +105,8 @@ export class FakeRaft implements RaftNode {
     checkParts({ fsm });
     this.#fsm = fsm;
     this.#self = self;
-    this.#state = leads ? RaftState.Leader : RaftState.Follower;
-    this.#leader = leads ? self : NOBODY;
     this.#configuration = new Configuration([{ ...self, suffrage: ServerSuffrage.Voter }]);
-    if (leads) overrideNotify(this.#leaderCh, true);
+    if (leads) this.#role.become(RaftState.Leader, self);
   }
 
   /**
@@ -105,55 +115,46 @@ export class FakeRaft implements RaftNode {
    * applied.
    */
   loseLeadership(leader: LeaderInfo = NOBODY): void {
-    if (this.#state === RaftState.Shutdown) return;
-    const led = this.#state === RaftState.Leader;
-    for (const future of this.#inFlight) future.lost(ErrLeadershipLost);
-    this.#inFlight.clear();
-    this.#become(RaftState.Follower, leader);
-    if (led) overrideNotify(this.#leaderCh, false);
+    if (this.#role.state === RaftState.Shutdown) return;
+    this.#log.failInFlight(ErrLeadershipLost);
+    this.#role.become(RaftState.Follower, leader);
   }
 
   /** Makes this node the leader of the next term. */
   gainLeadership(): void {
-    if (this.#state === RaftState.Shutdown || this.#state === RaftState.Leader) return;
-    this.#term += 1;
-    // A new leader appends an entry of its own.
-    this.#lastIndex += 1;
-    if (this.#work.isIdle) this.#applied.advance(this.#lastIndex);
-    this.#become(RaftState.Leader, this.#self);
-    overrideNotify(this.#leaderCh, true);
+    if (this.#role.state === RaftState.Shutdown || this.#role.state === RaftState.Leader) return;
+    this.#log.beginTerm();
+    this.#role.become(RaftState.Leader, this.#self);
   }
 
-  apply(command: Uint8Array): ApplyFuture {
-    return this.applyLog({ data: command });
+  apply(command: Uint8Array, timeout: Timeout = 0): ApplyFuture {
+    checkBytes('command', command);
+    return this.applyLog({ data: command }, timeout);
   }
 
-  applyLog({ data = null, extensions = null }: LogInput): ApplyFuture {
-    const error = validateCommand(this.#fsm, { data, extensions });
+  applyLog(log: LogInput, timeout: Timeout = 0): ApplyFuture {
+    const entry = { type: LogType.LogCommand, ...readLogInput(log) };
+    const { signal } = parseTimeout(timeout);
+    const error = validateCommand(this.#fsm, entry);
     if (error !== null) return rejectedFuture(error);
-    const copies = { data: data?.slice() ?? null, extensions: extensions?.slice() ?? null };
-    return this.#propose(LogType.LogCommand, copies, (log) => {
-      if (!isBatchingFSM(this.#fsm)) return this.#fsm.apply(log);
-      const results = this.#fsm.applyBatch([log]);
-      return isPromiseLike(results) ? results.then(([first]) => first) : results[0];
-    });
+    return this.#propose(entry, signal, (copy) => applyEntry(this.#fsm, copy));
   }
 
-  barrier(): Future {
-    return this.#propose(LogType.LogBarrier, {}, () => {});
+  barrier(timeout: Timeout = 0): Future<void> {
+    return this.#propose({ type: LogType.LogBarrier }, parseTimeout(timeout).signal, () => {});
   }
 
-  verifyLeader(): Future {
+  verifyLeader(): Future<void> {
     return this.#answer(() => undefined);
   }
 
-  readIndex(): Future<number> {
-    const index = this.#lastIndex;
-    return this.#answer(() => index);
+  readIndex(timeout: Timeout = 0): Future<number> {
+    const index = this.#log.lastIndex;
+    return this.#answer(() => index, parseTimeout(timeout).signal);
   }
 
-  untilApplied(index: number, timeout: Timeout = 0): Future {
-    return this.#applied.until(index, timeout);
+  untilApplied(index: number, timeout: Timeout = 0): Future<void> {
+    return this.#log.applied.until(index, timeout);
   }
 
   getConfiguration(): ConfigurationFuture {
@@ -161,36 +162,47 @@ export class FakeRaft implements RaftNode {
   }
 
   /** Fails with `ErrCantBootstrap`: it starts as a cluster of one. */
-  bootstrapCluster(): Future {
+  bootstrapCluster(configuration: Pick<Configuration, 'servers'>): Future<void> {
+    copyConfiguration(configuration);
     return rejectedFuture(ErrCantBootstrap);
   }
 
-  addPeer(): Future {
+  addPeer(_peer: ServerAddress): Future<void> {
     return rejectedFuture(ErrUnsupportedProtocol);
   }
 
-  removePeer(): Future {
+  removePeer(_peer: ServerAddress): Future<void> {
     return rejectedFuture(ErrUnsupportedProtocol);
   }
 
-  addVoter(id: ServerID, address: ServerAddress, prevIndex = 0): IndexFuture {
-    return this.#change(ConfigurationChangeCommand.AddVoter, id, address, prevIndex);
+  addVoter(
+    id: ServerID,
+    address: ServerAddress,
+    prevIndex = 0,
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
+    return this.#change(ConfigurationChangeCommand.AddVoter, id, address, prevIndex, timeout);
   }
 
-  addNonvoter(id: ServerID, address: ServerAddress, prevIndex = 0): IndexFuture {
-    return this.#change(ConfigurationChangeCommand.AddNonvoter, id, address, prevIndex);
+  addNonvoter(
+    id: ServerID,
+    address: ServerAddress,
+    prevIndex = 0,
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
+    return this.#change(ConfigurationChangeCommand.AddNonvoter, id, address, prevIndex, timeout);
   }
 
-  demoteVoter(id: ServerID, prevIndex = 0): IndexFuture {
-    return this.#change(ConfigurationChangeCommand.DemoteVoter, id, '', prevIndex);
+  demoteVoter(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
+    return this.#change(ConfigurationChangeCommand.DemoteVoter, id, '', prevIndex, timeout);
   }
 
-  removeServer(id: ServerID, prevIndex = 0): IndexFuture {
-    return this.#change(ConfigurationChangeCommand.RemoveServer, id, '', prevIndex);
+  removeServer(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
+    return this.#change(ConfigurationChangeCommand.RemoveServer, id, '', prevIndex, timeout);
   }
 
   /** Transfers the leadership to the first other voter, if there is one. */
-  leadershipTransfer(): Future {
+  leadershipTransfer(): Future<void> {
     const other = this.#configuration.servers.find(
       ({ id, suffrage }) => id !== this.#self.id && suffrage === ServerSuffrage.Voter,
     );
@@ -199,12 +211,19 @@ export class FakeRaft implements RaftNode {
     return this.leadershipTransferToServer(other.id, other.address);
   }
 
-  leadershipTransferToServer(id: ServerID, address: ServerAddress): Future {
+  leadershipTransferToServer(id: ServerID, address: ServerAddress): Future<void> {
     return this.#answer(() => this.loseLeadership({ id, address }));
   }
 
   reloadConfig(config: ReloadableConfig): void {
-    this.#reloadable = { ...config };
+    const reloaded = reloadableOf(config);
+    validateConfig({
+      ...defaultConfig(),
+      localID: this.#self.id,
+      leaderLeaseTimeout: 5,
+      ...reloaded,
+    });
+    this.#reloadable = reloaded;
   }
 
   reloadableConfig(): ReloadableConfig {
@@ -213,37 +232,42 @@ export class FakeRaft implements RaftNode {
 
   snapshot(): SnapshotFuture {
     const future = new FakeSnapshot();
-    if (this.#state === RaftState.Shutdown) future.fail(ErrRaftShutdown);
-    const index = this.#lastIndex;
-    this.#work.settle(
+    if (this.#role.state === RaftState.Shutdown) future.fail(ErrRaftShutdown);
+    const index = this.#log.lastIndex;
+    this.#log.work.settle(
       async () => persisted(await this.#fsm.snapshot()),
       (bytes) => {
         this.#snapshotIndex = index;
         const configuration = this.#configuration.clone();
         const configurationIndex = this.#configurationIndex;
-        future.taken({ index, term: this.#term, configuration, configurationIndex }, bytes);
+        future.taken({ index, term: this.#log.term, configuration, configurationIndex }, bytes);
       },
       (error) => future.fail(asError(error)),
     );
     return future;
   }
 
-  restore(_meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>): Future {
-    return this.#propose(LogType.LogNoop, {}, async () => {
-      throwIfError(await this.#fsm.restore(reader));
-    });
+  restore(
+    meta: SnapshotMeta,
+    reader: AsyncIterable<Uint8Array>,
+    timeout: Timeout = 0,
+  ): Future<void> {
+    checkStream('reader', reader);
+    checkedMeta(meta);
+    return this.#propose({ type: LogType.LogNoop }, parseTimeout(timeout).signal, () =>
+      restoreFsm({ fsm: this.#fsm, log: silentLogger }, { meta, reader }),
+    );
   }
 
-  shutdown(): Future {
+  shutdown(options: ShutdownOptions = {}): Future<void> {
+    wantsTransfer(options);
     const future = new SettableFuture<void>();
-    if (this.#state !== RaftState.Shutdown) {
-      for (const waiting of this.#inFlight) waiting.lost(ErrRaftShutdown);
-      this.#inFlight.clear();
-      this.#become(RaftState.Shutdown, NOBODY);
-      this.#leaderCh.close();
-      this.#applied.close();
+    if (this.#role.state !== RaftState.Shutdown) {
+      this.#log.failInFlight(ErrRaftShutdown);
+      this.#role.become(RaftState.Shutdown, NOBODY);
+      this.#log.applied.close();
     }
-    this.#work.run(() => {
+    this.#log.work.run(() => {
       this.#ended.resolve(null);
       future.succeed();
     });
@@ -251,28 +275,28 @@ export class FakeRaft implements RaftNode {
   }
 
   state(): RaftState {
-    return this.#state;
+    return this.#role.state;
   }
 
   leader(): ServerAddress {
-    return this.#leader.address;
+    return this.#role.leader.address;
   }
 
   leaderWithID(): LeaderInfo {
-    return this.#leader;
+    return this.#role.leader;
   }
 
   leaderCh(): Channel<boolean> {
-    return this.#leaderCh;
+    return this.#role.leaderCh;
   }
 
   stats(): Record<string, string> {
     return {
-      state: raftStateToString(this.#state),
-      term: String(this.#term),
-      last_log_index: String(this.#lastIndex),
-      commit_index: String(this.#lastIndex),
-      applied_index: String(this.#applied.index),
+      state: raftStateToString(this.#role.state),
+      term: String(this.#log.term),
+      last_log_index: String(this.#log.lastIndex),
+      commit_index: String(this.#log.lastIndex),
+      applied_index: String(this.#log.applied.index),
       last_snapshot_index: String(this.#snapshotIndex),
     };
   }
@@ -287,58 +311,36 @@ export class FakeRaft implements RaftNode {
   }
 
   lastIndex(): number {
-    return this.#lastIndex;
+    return this.#log.lastIndex;
   }
 
   commitIndex(): number {
-    return this.#lastIndex;
+    return this.#log.lastIndex;
   }
 
   appliedIndex(): number {
-    return this.#applied.index;
+    return this.#log.applied.index;
   }
 
   currentTerm(): number {
-    return this.#term;
+    return this.#log.term;
   }
 
   registerObserver(observer: ObservationSink): void {
-    this.#observers.add(observer);
+    this.#role.observers.register(observer);
   }
 
   deregisterObserver(observer: ObservationSink): void {
-    this.#observers.delete(observer);
-  }
-
-  #problem(): Error | null {
-    if (this.#state === RaftState.Shutdown) return ErrRaftShutdown;
-    return this.#state === RaftState.Leader ? null : ErrNotLeader;
+    this.#role.observers.deregister(observer);
   }
 
   #propose<Response>(
-    type: LogType,
-    { data = null, extensions = null }: Partial<Pick<Log, 'data' | 'extensions'>>,
+    entry: NewEntry,
+    signal: AbortSignal | undefined,
     run: (log: Log) => MaybePromise<Response>,
   ): EntryFuture<Response> {
-    const problem = this.#problem();
-    if (problem !== null) return rejectedFuture(problem);
-    const future = new EntryFuture<Response>();
-    this.#lastIndex += 1;
-    const [index, term] = [this.#lastIndex, this.#term];
-    const log: Log = { index, term, type, data, extensions, appendedAt: systemClock.wallTime() };
-    future.setIndex(index);
-    this.#inFlight.add(future);
-    const finish = (response: Response): void => {
-      this.#applied.advance(index);
-      this.#inFlight.delete(future);
-      future.applied(response);
-    };
-    const giveUp = (error: unknown): void => {
-      this.#inFlight.delete(future);
-      future.lost(asError(error));
-    };
-    this.#work.settle(() => run(log), finish, giveUp);
-    return future;
+    const problem = this.#problem(signal);
+    return problem === null ? this.#log.append(entry, signal, run) : rejectedFuture(problem);
   }
 
   #change(
@@ -346,45 +348,38 @@ export class FakeRaft implements RaftNode {
     serverID: ServerID,
     serverAddress: ServerAddress,
     prevIndex: number,
-  ): IndexFuture {
-    const problem = this.#problem();
+    timeout: Timeout,
+  ): IndexFuture<void> {
+    const change = { command, serverID, serverAddress, prevIndex, unchecked: isUnchecked(timeout) };
+    checkChange(change);
+    const { signal } = parseTimeout(timeout, 'unchecked');
+    const problem = this.#problem(signal);
     if (problem !== null) return rejectedFuture(problem);
     let next: Configuration;
     try {
-      const change = { command, serverID, serverAddress, prevIndex };
       next = nextConfiguration(this.#configuration, this.#configurationIndex, change);
     } catch (error) {
       return rejectedFuture(asError(error));
     }
-    const future = this.#propose(LogType.LogConfiguration, {}, ({ index }) => {
-      if (isConfigurationStore(this.#fsm)) this.#fsm.storeConfiguration(index, next.clone());
-    });
+    const entry = { type: LogType.LogConfiguration, data: encodeConfiguration(next) };
+    const future = this.#propose(entry, signal, (log) =>
+      afterwards(applyEntry(this.#fsm, log), () => {}),
+    );
     this.#configuration = next;
-    this.#configurationIndex = this.#lastIndex;
+    this.#configurationIndex = this.#log.lastIndex;
     return future;
   }
 
-  #answer<T>(act: () => T): Future<T> {
+  #answer<T>(act: () => T, signal?: AbortSignal): Future<T> {
     const future = new SettableFuture<T>();
+    giveUpOn(signal, future, (error) => future.fail(error));
     const problem = this.#problem();
     if (problem !== null) future.fail(problem);
-    else this.#work.run(() => void future.succeed(act()));
+    else this.#log.work.run(() => void future.succeed(act()));
     return future;
   }
 
-  #become(state: RaftState, leader: LeaderInfo): void {
-    const before = this.#leader;
-    this.#leader = leader;
-    if (state !== this.#state) {
-      this.#state = state;
-      this.#tell({ kind: 'RaftState', state });
-    }
-    const { id: leaderID, address: leaderAddr } = leader;
-    if (leaderID === before.id && leaderAddr === before.address) return;
-    this.#tell({ kind: 'LeaderObservation', leader: leaderAddr, leaderAddr, leaderID });
-  }
-
-  #tell(data: ObservationData): void {
-    for (const observer of this.#observers) void observer.observe({ raft: this, data });
+  #problem(signal?: AbortSignal): Error | null {
+    return signal?.aborted ? abortedBy(signal) : this.#role.problem;
   }
 }

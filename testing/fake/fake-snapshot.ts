@@ -1,4 +1,4 @@
-import { concatBytes } from '../../internal/bytes.ts';
+import { concatBytes, copyBytes } from '../../internal/bytes.ts';
 import { SettableFuture, type SnapshotFuture } from '../../raft/future.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { OpenSnapshot, SnapshotMeta, SnapshotSink } from '../../raft/ports/snapshot.ts';
@@ -11,7 +11,7 @@ export async function persisted(snapshot: FSMSnapshot): Promise<Uint8Array> {
     const sink: SnapshotSink = {
       id: () => 'fake',
       write: async (chunk) => {
-        chunks.push(chunk.slice());
+        chunks.push(copyBytes(chunk));
         return chunk.length;
       },
       close: async () => {},

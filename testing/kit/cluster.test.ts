@@ -272,7 +272,7 @@ describe('what a cluster waits for in vain', () => {
     };
     const opts = { peers: 1, bootstrap: true, conf: virtual(), makeFSMFunc: () => silent };
     await using cluster = await makeClusterCustom(opts);
-    await expect(cluster.ensureSame()).rejects.toThrow('expected a MockFSM');
+    await expect(cluster.waitForReplication(1)).rejects.toThrow('expected a MockFSM');
   });
 
   it('is a node that does not end', async () => {

@@ -12,7 +12,8 @@ import { RaftState, raftStateToString } from '../../raft/state.ts';
 import type { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 import type { InmemStore } from '../../store/inmem-store.ts';
 import type { InmemTransport } from '../../transport/inmem-transport.ts';
-import { difference, mockFSMOf } from './differences.ts';
+import { difference, mockFSMOf, snapshotDifference } from './differences.ts';
+import { getMockFSM } from './mock-fsm.ts';
 import { Observations } from './observations.ts';
 
 /** The parts of one node of a {@link Cluster}. */
@@ -281,13 +282,29 @@ export class Cluster {
     });
   }
 
-  /** Waits until all {@link MockFSM}s have the same content. Go: `EnsureSame`. */
+  /**
+   * Waits until all {@link MockFSM}s have the same content. Other state machines must write equal
+   * snapshots once they have applied the whole log; let your writes end first. Go: `EnsureSame`.
+   */
   async ensureSame(): Promise<void> {
+    if (this.fsms.some((fsm) => getMockFSM(fsm) === null)) return this.#ensureSameSnapshots();
     await this.#until(() => {
       const [first, ...others] = this.fsms.map(mockFSMOf);
       if (first === undefined) return null;
       return others.map((other) => difference(first, other)).find((text) => text !== null) ?? null;
     });
+  }
+
+  async #ensureSameSnapshots(): Promise<void> {
+    const lastIndex = () => Math.max(...this.rafts.map((raft) => raft.lastIndex()));
+    await this.#until(() => {
+      const behind = this.rafts.find((raft) => raft.appliedIndex() < lastIndex());
+      return behind === undefined ? null : `${behind} has not applied entry ${lastIndex()}`;
+    });
+    const index = lastIndex();
+    await Promise.all(this.rafts.map((raft) => raft.untilApplied(index, this.longstopTimeout)));
+    const wrong = await snapshotDifference(this.#nodes);
+    if (wrong !== null) throw this.#failure(wrong);
   }
 
   /** The latest configuration that a node knows. Go: `getConfiguration`. */

@@ -1,3 +1,4 @@
+import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { typedFSM } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
@@ -152,15 +153,14 @@ describe('a hunt finds a state machine that', () => {
     expect(await failureOf(hunt(fsm, 100))).toMatch(expected);
   });
 
-  it('changes the bytes that it was given', async () => {
-    class Erasing extends MockFSM {
-      override apply(log: Log): number {
-        log.data?.fill(0);
-        return super.apply(log);
+  it('expects a snapshot in the chunks that it wrote', async () => {
+    class OneChunk extends MockFSM {
+      override async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+        for await (const chunk of reader) await super.restore(Readable.from([chunk]));
       }
     }
-    const run = huntClusters({ fsm: () => new Erasing(), command: () => utf8(command().key) });
-    expect(await failureOf(run)).toMatch(/apply\(\) of entry \d+ changed the bytes of entry/);
+    const run = huntClusters({ fsm: () => new OneChunk(), command: () => utf8(command().key) });
+    expect(await failureOf(run)).toMatch('restore() threw on');
   });
 });
 

@@ -1,5 +1,4 @@
 import { assert } from '../../../internal/assert.ts';
-import { describe } from '../../../internal/checks.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -9,13 +8,14 @@ import { decodeConfiguration } from '../../configuration-codec.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, wrapError } from '../../errors.ts';
 import {
   type BatchingFSM,
+  checkResponses,
   checkSnapshot,
   type FSM,
   type FSMSnapshot,
   isBatchingFSM,
   isConfigurationStore,
 } from '../../ports/fsm.ts';
-import { isLogType, type Log, LogType } from '../../ports/log.ts';
+import { copyLog, isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
@@ -288,7 +288,7 @@ export class FsmLoop {
     };
     let results: ReturnType<typeof fsm.applyBatch>;
     try {
-      results = fsm.applyBatch(wanted);
+      results = fsm.applyBatch(wanted.map(copyLog));
     } catch (thrown) {
       return failed(thrown);
     }
@@ -301,13 +301,7 @@ export class FsmLoop {
     wanted: readonly Log[],
     results: readonly unknown[],
   ): undefined {
-    const count = Array.isArray(results) ? results.length : describe(results);
-    if (count !== wanted.length) {
-      throw new RaftError(
-        'ERR_FSM_RESPONSES',
-        `invalid number of responses: expected ${wanted.length}, got ${count}`,
-      );
-    }
+    checkResponses(wanted, results);
     let next = 0;
     for (const log of logs) {
       const isWanted = log === wanted[next];
@@ -359,7 +353,8 @@ export class FsmLoop {
   #callFSM(log: Log): unknown {
     const fsm = this.#fsm;
     try {
-      if (log.type === LogCommand) return this.#skipped.has(log) ? undefined : fsm.apply(log);
+      if (log.type === LogCommand)
+        return this.#skipped.has(log) ? undefined : fsm.apply(copyLog(log));
       if (log.type !== LogConfiguration || !isConfigurationStore(fsm)) return undefined;
       const configuration = decodeConfiguration(log.data ?? new Uint8Array());
       const stored = fsm.storeConfiguration(log.index, configuration);

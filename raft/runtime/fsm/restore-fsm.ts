@@ -13,6 +13,12 @@ import type {
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
 
+/** The same from every store: no `Buffer`, and no part of a larger buffer. */
+function plainChunk(chunk: Uint8Array): Uint8Array {
+  const { buffer } = chunk;
+  return chunk.length === buffer.byteLength ? new Uint8Array(buffer) : new Uint8Array(chunk);
+}
+
 /**
  * The stream from which an FSM reads its state. Counts bytes, and gives access to the store's own
  * stream.
@@ -44,8 +50,9 @@ class CountedReader implements CountingReader, ReadCloserWrapper {
       next: async () => {
         try {
           const next = await iterator.next();
-          if (next.done !== true) this.#progress.count(next.value.length);
-          return next;
+          if (next.done === true) return next;
+          this.#progress.count(next.value.length);
+          return { done: false, value: plainChunk(next.value) };
         } catch (thrown) {
           this.failure ??= asError(thrown);
           throw thrown;

@@ -187,7 +187,9 @@ export class Inbound {
       if (isHeartbeat(request)) telemetry.took('raft.rpc.processHeartbeat', startMs);
     } else if (request instanceof InstallSnapshotRequest) {
       telemetry.took('raft.rpc.installSnapshot', startMs);
-    } else if (!(request instanceof TimeoutNowRequest)) {
+    } else if (request instanceof RequestPreVoteRequest) {
+      telemetry.took('raft.rpc.requestPreVote', startMs);
+    } else if (request instanceof RequestVoteRequest) {
       telemetry.took('raft.rpc.requestVote', startMs);
     }
   }

@@ -31,7 +31,7 @@ export class LinearReader {
   }
 
   /** Confirms with a quorum that this node still leads. */
-  verifyLeader(): Future {
+  verifyLeader(): Future<void> {
     this.#context.telemetry.instruments['raft.verify_leader'].add(1);
     const future = new SettableFuture<void>();
     this.#verifications.ask(future);
@@ -63,7 +63,7 @@ export class LinearReader {
   }
 
   /** Waits until the FSM has applied an index that may not be in the log yet. */
-  untilApplied(index: number, timeout: Timeout): Future {
+  untilApplied(index: number, timeout: Timeout): Future<void> {
     checkIndex('index', index);
     const future = new SettableFuture<void>();
     this.#limit(future, timeout, (limitMs) => {

@@ -2,7 +2,7 @@ import { checkString } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { sliceOf } from '../../../internal/slab.ts';
 import { isWithin } from '../../../internal/time/wait.ts';
-import { checkIndex, checkName, isUnchecked } from '../../arguments.ts';
+import { checkChange, checkName, isUnchecked } from '../../arguments.ts';
 import { type ReloadableConfig, reloadableOf, validateConfig } from '../../config.ts';
 import {
   type Configuration,
@@ -90,13 +90,11 @@ export class Requests {
   change(
     minimumVersion: number,
     wanted: ConfigurationChange,
-    timeout: number | AddVoterOptions,
-  ): IndexFuture {
+    timeout: Timeout | AddVoterOptions,
+  ): IndexFuture<void> {
     const change = { ...wanted, unchecked: isUnchecked(timeout) };
-    checkName('id', change.serverID);
-    checkName('address', change.serverAddress);
-    checkIndex('prevIndex', change.prevIndex);
-    const { timeoutMs, signal } = parseTimeout(timeout);
+    checkChange(change);
+    const { timeoutMs, signal } = parseTimeout(timeout, 'unchecked');
     const { node, pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>();
     this.#main.flush(); // The node may stop during this call.
@@ -131,7 +129,7 @@ export class Requests {
   }
 
   /** Requests a change in a cluster whose servers are identified by address. */
-  changePeer(command: ConfigurationChangeCommand, address: ServerAddress): Future {
+  changePeer(command: ConfigurationChangeCommand, address: ServerAddress): Future<void> {
     checkName('peer', address);
     const change = { command, serverID: address, serverAddress: address, prevIndex: 0 };
     if (this.#context.node.config.protocolVersion > 2)
@@ -157,7 +155,7 @@ export class Requests {
   }
 
   /** Requests a leadership transfer to `target`, or to a server that the core chooses. */
-  transfer(target: PeerName | null): Future {
+  transfer(target: PeerName | null): Future<void> {
     if (target !== null) {
       checkString('id', target.id);
       checkString('address', target.address);
@@ -204,7 +202,7 @@ export class Requests {
   }
 
   /** Requests a user restore; `meta` was validated before. */
-  restore(meta: RestoredMeta, reader: AsyncIterable<Uint8Array>, timeout: Timeout): Future {
+  restore(meta: RestoredMeta, reader: AsyncIterable<Uint8Array>, timeout: Timeout): Future<void> {
     this.#context.telemetry.instruments['raft.restore'].add(1);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const { pendingReplies, post } = this.#context;
@@ -225,12 +223,12 @@ export class Requests {
   }
 
   /** Requests the first configuration of a cluster. */
-  bootstrap(configuration: Configuration): Future {
+  bootstrap(configuration: Configuration): Future<void> {
     return this.#ask((requestID) => ({ kind: 'bootstrap', configuration, requestID }));
   }
 
   /** Posts a request whose result has no value. */
-  #ask(input: (requestID: RequestID) => MainInput): Future {
+  #ask(input: (requestID: RequestID) => MainInput): Future<void> {
     const future = new SettableFuture<void>();
     const settle = (): void => void future.succeed(undefined);
     const fail = (error: Error): void => void future.fail(error);

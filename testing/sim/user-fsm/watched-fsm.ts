@@ -1,6 +1,6 @@
-import { bytesEqual, copyBytes } from '../../../internal/bytes.ts';
+import { bytesEqual } from '../../../internal/bytes.ts';
 import { isPromiseLike } from '../../../internal/deferred.ts';
-import { randomInteger } from '../../../internal/random.ts';
+import { type Random, randomInteger } from '../../../internal/random.ts';
 import type { Configuration, ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import {
@@ -14,17 +14,17 @@ import {
   isCheckingFSM,
   isConfigurationStore,
 } from '../../../raft/ports/fsm.ts';
-import type { Log, MaybePromise } from '../../../raft/ports/log.ts';
+import { copyLog, type Log, type MaybePromise } from '../../../raft/ports/log.ts';
 import { persisted } from '../../fake/fake-snapshot.ts';
 import { allBytes } from '../../kit/all-bytes.ts';
 import { enterPlatform, type SimPlatform } from '../world/platform.ts';
-import { firstDifference, readable } from './first-difference.ts';
+import { firstDifference } from './first-difference.ts';
 import { type MachineState, nameOf, type StateComparison } from './state-comparison.ts';
 
 /** A snapshot is written at most this much later, so that entries are applied in between. */
 const MAX_WRITE_DELAY_MS = 30;
-/** So many of the last entries must keep their bytes. */
-const MAX_WATCHED_ENTRIES = 64;
+/** `restore` gets a snapshot in this many chunks, which end at random places. */
+const RESTORE_CHUNKS = 4;
 
 const INSTEAD_OF_THROW =
   'Return errors as values: what apply() throws stops this server, and then all others.';
@@ -36,10 +36,14 @@ function describeError(thrown: unknown): string {
   return `${name}: ${message}${line === undefined ? '' : ` ${line.trim()}`}`;
 }
 
-/** An entry as it was given to the state machine, and a copy of what it was then. */
-interface GivenLog {
-  readonly log: Log;
-  readonly copy: Log;
+/** The bytes as a store may give them: it does not keep the chunks that were written. */
+async function* inChunks(bytes: Uint8Array, random: Random): AsyncIterable<Uint8Array> {
+  let start = 0;
+  for (let left = RESTORE_CHUNKS; start < bytes.length; left -= 1) {
+    const end = left === 1 ? bytes.length : randomInteger(random, start + 1, bytes.length);
+    yield bytes.slice(start, end);
+    start = end;
+  }
 }
 
 /** A snapshot that a node has taken and not yet written. */
@@ -102,7 +106,6 @@ export class WatchedFSM implements FSM {
   /** What it has last done, for people. */
   #last = (): string => 'begun';
   #lastIndex = 0;
-  #given: GivenLog[] = [];
   #open: OpenSnapshot | null = null;
   /** What was called and has not answered yet. */
   #running: (() => string) | null = null;
@@ -167,9 +170,7 @@ export class WatchedFSM implements FSM {
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     const bytes = await allBytes(reader);
     await this.#checkUnchanged();
-    const stream = (async function* () {
-      yield copyBytes(bytes);
-    })();
+    const stream = inChunks(bytes, this.#platform.random);
     await this.#call(
       () => 'restore()',
       () => this.#fsm.restore(stream),
@@ -197,12 +198,7 @@ export class WatchedFSM implements FSM {
 
   async #change<T>(method: string, logs: readonly Log[], act: () => MaybePromise<T>): Promise<T> {
     await this.#checkUnchanged();
-    const given = logs.map((log) => ({
-      log,
-      copy: { ...log, data: log.data === null ? null : copyBytes(log.data) },
-    }));
-    this.#given = [...this.#given, ...given].slice(-MAX_WATCHED_ENTRIES);
-    const copies = given.map(({ copy }) => copy);
+    const copies = logs.map(copyLog);
     this.#platform.used.clear();
     const response = await this.#call(
       () => `${method} of ${nameOf(copies)}`,
@@ -213,25 +209,10 @@ export class WatchedFSM implements FSM {
     this.#last = () => `applied ${nameOf(copies)}`;
     this.#comparison.uses(method, this.#platform.used, this.#lastIndex);
     const state = this.#describe(await this.#look());
-    this.#checkBytes(`${method} of entry ${this.#lastIndex}`);
     this.#comparison.applied(state, copies);
     const results = method === 'applyBatch()' && Array.isArray(response) ? response : [response];
     for (const [at, log] of copies.entries()) this.#comparison.returned(state, log, results[at]);
     return response;
-  }
-
-  /** What was given to the state machine is still to be sent to others. */
-  #checkBytes(by: string): void {
-    const empty = new Uint8Array();
-    const changed = this.#given.find(
-      ({ log, copy }) => !bytesEqual(log.data ?? empty, copy.data ?? empty),
-    );
-    if (changed === undefined) return;
-    this.#comparison.report(
-      `${by} changed the bytes of ${nameOf([changed.copy])} on ${this.#id}`,
-      `they are now ${readable(changed.log.data)}`,
-      'Other servers may still have to get these bytes: change a copy, such as log.data.slice().',
-    );
   }
 
   async #store(fsm: ConfigurationStore, index: number, to: Configuration): Promise<void> {

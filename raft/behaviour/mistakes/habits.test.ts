@@ -1,0 +1,90 @@
+import { Readable } from 'node:stream';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { seededRandom } from '../../../internal/random.ts';
+import { newObserver } from '../../../observer/index.ts';
+import {
+  FakeRaft,
+  inmemConfig,
+  MockFSM,
+  makeCluster,
+  newVirtualClock,
+} from '../../../testing/index.ts';
+import { ErrCantBootstrap } from '../../errors.ts';
+import type { Future, IndexFuture } from '../../future.ts';
+import type { RaftNode } from '../../node.ts';
+
+async function realLeader(): Promise<RaftNode> {
+  const conf = { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) };
+  const cluster = await makeCluster(1, conf);
+  onTestFinished(() => cluster.close());
+  return cluster.leader();
+}
+
+const bytes = new Uint8Array(1);
+const meta = { version: 1, index: 1, size: 0 };
+
+/** Calls a method as a program would without a compiler. */
+const call = (raft: RaftNode, method: keyof RaftNode, values: unknown[]): unknown =>
+  Reflect.apply(Object(raft)[method], raft, values);
+
+describe.each<[string, () => Promise<RaftNode>]>([
+  ['a node', realLeader],
+  ['a fake', async () => new FakeRaft(new MockFSM())],
+])('%s', (_name, start) => {
+  it('gives futures that fit the types Future and Promise', async () => {
+    const raft = await start();
+    const indexed: IndexFuture[] = [raft.apply(bytes), raft.getConfiguration()];
+    const futures: Future[] = [...indexed, raft.barrier(), raft.readIndex()];
+    for (const future of futures) expect(await future.error()).toBeNull();
+    let ends = 0;
+    const failed: Promise<void> = raft.bootstrapCluster(raft.getConfiguration().configuration());
+    expect(await failed.catch((error: unknown) => error)).toBe(ErrCantBootstrap);
+    await expect(failed.finally(() => (ends += 1))).rejects.toBe(ErrCantBootstrap);
+    expect(await raft.apply(bytes).finally(() => (ends += 1))).toBe(2);
+    expect([await raft.apply(bytes).catch(() => 0), ends]).toEqual([3, 2]);
+  });
+
+  it.each<[keyof RaftNode, ...unknown[]]>([
+    ['apply', bytes],
+    ['applyLog', { data: bytes }],
+    ['barrier'],
+    ['readIndex'],
+    ['untilApplied', 99],
+    ['addVoter', 'b', 'b:1', 0],
+    ['addNonvoter', 'b', 'b:1', 0],
+    ['demoteVoter', 'b', 0],
+    ['removeServer', 'b', 0],
+    ['restore', meta, Readable.from([])],
+  ])('takes a signal as the timeout of %s, and refuses unknown options', async (name, ...first) => {
+    const raft = await start();
+    const before = raft.lastIndex();
+    const aborted = call(raft, name, [...first, AbortSignal.abort()]);
+    await expect(aborted).rejects.toMatchObject({ code: 'ERR_ABORTED' });
+    expect(() => call(raft, name, [...first, { timout: 1 }])).toThrow('did you mean timeout?');
+    expect(() => call(raft, name, [...first, new Date()])).toThrow('options must be an object');
+    expect(() => call(raft, name, [...first, -1])).toThrow('timeout must be a number');
+    expect(raft.lastIndex()).toBe(before);
+  });
+
+  it.each<[string, keyof RaftNode, ...unknown[]]>([
+    ['command must be a Uint8Array', 'apply', 'text'],
+    ['command must be a Uint8Array', 'apply'],
+    ['log must be an object with any of data', 'applyLog', bytes],
+    ['did you mean data?', 'applyLog', { Data: bytes }],
+    ['extensions must be a Uint8Array', 'applyLog', { extensions: 'text' }],
+    ['id must be a string', 'addVoter', 1, 'b:1'],
+    ['prevIndex must be a whole number', 'removeServer', 'b', AbortSignal.abort()],
+    ['did you mean transferLeadership?', 'shutdown', { transferLeaderShip: false }],
+    ['options must be an object', 'shutdown', false],
+    ['observer must be made by newObserver()', 'registerObserver', () => {}],
+  ])('refuses what cannot work: %s', async (text, name, ...values) => {
+    const raft = await start();
+    expect(() => call(raft, name, values)).toThrow(text);
+  });
+});
+
+it('refuses an observer whose filter is misplaced or no function', () => {
+  const make = (...values: unknown[]) => Reflect.apply(newObserver, undefined, values);
+  expect(() => make(null, () => true)).toThrow('blocking must be a boolean');
+  expect(() => make(null, false, 'LeaderObservation')).toThrow('filter must be a function');
+});

@@ -1,0 +1,163 @@
+import { Readable } from 'node:stream';
+import { describe, expect, it } from 'vitest';
+import { TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { Timestamp } from '../../../internal/time/timestamp.ts';
+import { InmemStore } from '../../../store/inmem-store.ts';
+import {
+  FakeRaft,
+  inmemConfig,
+  makeClusterCustom,
+  newVirtualClock,
+} from '../../../testing/index.ts';
+import { Configuration } from '../../configuration.ts';
+import type { LogInput } from '../../node.ts';
+import type { CheckingFSM, FSMSnapshot } from '../../ports/fsm.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { recoverCluster } from '../../recover-cluster.ts';
+
+/** All that code can find out about bytes. */
+function formOf(bytes: Uint8Array | null): string {
+  if (bytes === null) return 'null';
+  return `${bytes.constructor.name} [${bytes}] at ${bytes.byteOffset} of ${bytes.buffer.byteLength}`;
+}
+
+const plain = (...bytes: number[]): string => formOf(new Uint8Array(bytes));
+
+/** Writes down the form of what it gets, and then overwrites it. */
+class Curious implements CheckingFSM {
+  readonly seen: unknown[] = [];
+  readonly checked: string[] = [];
+
+  checkCommand(data: Uint8Array | null): void {
+    this.checked.push(formOf(data));
+    data?.fill(9);
+  }
+
+  apply(log: Log): void {
+    const { data, extensions, appendedAt } = log;
+    if (log.type !== LogType.LogCommand) return;
+    const rest = [Object.keys(log).join(), appendedAt.zoneOffsetSeconds, appendedAt.getTime() > 7];
+    this.seen.push([formOf(data), formOf(extensions), ...rest]);
+    data?.fill(9);
+    extensions?.fill(9);
+    appendedAt.setTime(7);
+  }
+
+  snapshot(): FSMSnapshot {
+    return { persist() {}, release() {} };
+  }
+
+  async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const chunk of reader) this.seen.push(formOf(chunk));
+  }
+}
+
+class CuriousOfBatches extends Curious {
+  applyBatch(logs: readonly Log[]): unknown[] {
+    return logs.map((log) => this.apply(log));
+  }
+}
+
+/** Returns entries as a driver of a database may. */
+class RowStore extends InmemStore {
+  override getLog(index: number): Log {
+    return rowOf(super.getLog(index));
+  }
+
+  override getLogRange(first: number, last: number, maxBytes: number): Log[] {
+    return super.getLogRange(first, last, maxBytes).map(rowOf);
+  }
+}
+
+function rowOf(log: Log): Log & { rowID: number } {
+  const { unixSeconds, nanoseconds } = log.appendedAt;
+  return {
+    rowID: 1,
+    ...log,
+    data: log.data?.length ? Buffer.from(log.data) : null,
+    extensions: Buffer.from(log.extensions ?? []),
+    appendedAt: new Timestamp(unixSeconds, nanoseconds, 3600),
+  };
+}
+
+const medium = new Array<number>(100).fill(3);
+const inputs = (): LogInput[] => [
+  { data: Buffer.from([1]), extensions: Buffer.from([2]) },
+  { data: new Uint8Array(medium) },
+  { data: new Uint8Array(), extensions: new Uint8Array() },
+  {},
+];
+const expected = [
+  [plain(1), plain(2)],
+  [plain(...medium), 'null'],
+  [plain(), 'null'],
+  [plain(), 'null'],
+].map((bytes) => [...bytes, 'index,term,type,data,extensions,appendedAt', null, true]);
+
+describe.each([Curious, CuriousOfBatches])('what a state machine gets ($name)', (Machine) => {
+  it('is the same on a leader, on a follower, after a restart and in a recovery', async () => {
+    const [first, second] = [new Machine(), new Machine()];
+    const [restarted, recovered] = [new Machine(), new Machine()];
+    const cluster = await new TestCluster().start(2, (i) => {
+      return { fsm: i === 0 ? first : second, store: new RowStore() };
+    });
+    const node = await cluster.leader();
+    for (const input of inputs()) node.raft.applyLog(input);
+    await cluster.time.until(() => first.seen.length + second.seen.length === 8, 'both applied');
+    await node.stop();
+    node.renew(restarted);
+    cluster.connect();
+    await node.start();
+    await cluster.time.until(() => restarted.seen.length === 4, 'it has applied them again');
+    for (const one of cluster.nodes) await one.stop();
+    const { config, store, snaps, transport, id, address } = node;
+    const servers = [{ id, address, suffrage: 0 as const }];
+    await recoverCluster(config, recovered, store, store, snaps, transport, { servers });
+    for (const { seen } of [first, second, restarted, recovered]) expect(seen).toEqual(expected);
+    expect([...first.checked, ...second.checked]).toEqual(expected.map(([data]) => data));
+  });
+
+  it('is the same from a fake', () => {
+    const fsm = new Machine();
+    const raft = new FakeRaft(fsm);
+    for (const input of inputs()) raft.applyLog(input);
+    expect(fsm.seen).toEqual(expected);
+  });
+});
+
+it('restores from plain chunks', async () => {
+  const fsm = new Curious();
+  const at = { index: 1, term: 1, configuration: new Configuration(), configurationIndex: 1 };
+  const meta = { version: 1, id: 'a', ...at, peers: null, size: 3 } as const;
+  const chunks = [Buffer.alloc(1, 1), Buffer.from([2]), new Uint8Array([0, 3]).subarray(1)];
+  await new FakeRaft(fsm).restore(meta, Readable.from(chunks));
+  expect(fsm.seen).toEqual([plain(1), plain(2), plain(3)]);
+});
+
+it('tells a state machine that drops configurations from a batch why it fails', async () => {
+  const fsm = Object.assign(new Curious(), {
+    applyBatch: (logs: readonly Log[]) => logs.filter(({ type }) => type === LogType.LogCommand),
+  });
+  const reason = /expected \d, got 0: applyBatch\(\) also gets entries of type LogConfiguration/;
+  await expect(new FakeRaft(fsm).addVoter('b', 'b:1')).rejects.toThrow(reason);
+  const { nodes, time } = await new TestCluster().start(1, () => ({ fsm }));
+  await time.until(() => nodes[0]?.raft.fatal !== null, 'the node has stopped');
+  expect(nodes[0]?.raft.fatal?.message).toMatch(reason);
+});
+
+it('lets a test cluster notice a state that only the leader has', async () => {
+  class Counting extends Curious {
+    override snapshot(): FSMSnapshot {
+      const state = new Uint8Array([this.checked.length]);
+      return { persist: async (sink) => void (await sink.write(state)), release() {} };
+    }
+  }
+  const conf = { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) };
+  const makeFSMFunc = () => new Counting();
+  await using cluster = await makeClusterCustom({ peers: 3, bootstrap: true, conf, makeFSMFunc });
+  const leader = await cluster.leader();
+  await cluster.ensureSame();
+  await leader.apply(new Uint8Array(1));
+  await expect(cluster.ensureSame()).rejects.toThrow('the same entries led to different states');
+});
