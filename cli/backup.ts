@@ -31,7 +31,7 @@ async function list(directory: string): Promise<SnapshotMeta[]> {
 }
 
 /** Copies a snapshot completely or not at all: it gets its name after its checksum was verified. */
-async function copySnapshot(from: string, to: string, id: string): Promise<void> {
+export async function copySnapshot(from: string, to: string, id: string): Promise<void> {
   const temporary = join(to, `${id}.tmp`);
   try {
     await rm(temporary, { recursive: true, force: true });

@@ -1,29 +1,51 @@
 #!/usr/bin/env node
 /**
  * `npx quorate verify DIR` says whether the data directory of a node that does not run is whole;
- * `npx quorate backup DIR TARGET` copies the newest snapshot of a node that may run. Ends with 0
- * when all is well, with 1 when data are damaged, with 2 when it could not do what it was asked.
+ * `npx quorate backup DIR TARGET` copies the newest snapshot of a node that may run;
+ * `npx quorate import FROM TO` converts the directory of a Go server. Ends with 0 when all is well,
+ * with 1 when data are damaged, with 2 when it could not do what it was asked.
  */
 import process from 'node:process';
-import { asError, hasCode } from '../raft/errors.ts';
+import { RaftError } from '../internal/raft-error.ts';
+import { asError } from '../raft/errors.ts';
 import { backUp } from './backup.ts';
 import { isSystemError } from './findings.ts';
+import { importDirectory } from './import/import.ts';
+import { DamagedSource } from './import/source-file.ts';
 import { NotADataDirectory } from './places.ts';
 import { verify } from './verify.ts';
 
-const USAGE = 'usage: quorate verify DIR | quorate backup DIR TARGET';
+const USAGE = 'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO';
 const HELP = `${USAGE}
 
 verify   Says whether the data directory of a node that does not run is whole, and what to do if it
          is not. It changes nothing.
 backup   Copies the newest snapshot of a node into TARGET. The node may run. To have all that was
          written so far, let it take a snapshot first: raft.snapshot().
+import   Converts the data directory of a stopped Go server (raft-boltdb or raft-wal) into the new
+         directory TO: entries, term, vote and snapshots. It changes nothing in FROM.
 
 DIR has the store and the snapshots of the node in it or below it.
 
 Ends with 0 when all is well, with 1 when the data are damaged, with 2 when it could not do what it
 was asked: there are no data, they cannot be read, a node writes to them, or the arguments are
 wrong.`;
+
+const REPLACE_GO_SERVER =
+  'Remove the server from the cluster, start it on an empty directory and add it again ' +
+  '(docs/mixed-clusters.md).';
+
+async function runImport(from: string, to: string): Promise<number> {
+  try {
+    await importDirectory(from, to, console.log);
+  } catch (error) {
+    if (!(error instanceof DamagedSource)) throw error;
+    console.error(`${error.message}\nNothing was imported. ${REPLACE_GO_SERVER}`);
+    return 1;
+  }
+  console.log(`ok: start the server on ${to}, and never again on ${from}`);
+  return 0;
+}
 
 async function run(args: readonly string[]): Promise<number | null> {
   const [command, directory, target] = args;
@@ -32,16 +54,11 @@ async function run(args: readonly string[]): Promise<number | null> {
     for (const line of lines) console.log(line);
     return isGood ? 0 : 1;
   }
-  if (
-    command === 'backup' &&
-    directory !== undefined &&
-    target !== undefined &&
-    args.length === 3
-  ) {
-    console.log(await backUp(directory, target));
-    return 0;
-  }
-  return null;
+  if (directory === undefined || target === undefined || args.length !== 3) return null;
+  if (command === 'import') return runImport(directory, target);
+  if (command !== 'backup') return null;
+  console.log(await backUp(directory, target));
+  return 0;
 }
 
 async function main(args: readonly string[]): Promise<number> {
@@ -55,9 +72,7 @@ async function main(args: readonly string[]): Promise<number> {
     console.error(`${USAGE}, got ${args.length === 0 ? 'nothing' : args.join(' ')}`);
   } catch (error) {
     const isExpected =
-      error instanceof NotADataDirectory ||
-      hasCode(error, 'ERR_STORE_FORMAT') ||
-      isSystemError(error);
+      error instanceof NotADataDirectory || error instanceof RaftError || isSystemError(error);
     console.error(isExpected ? asError(error).message : asError(error).stack);
   }
   return 2;

@@ -62,6 +62,11 @@ async function find(
   return found;
 }
 
+/** The directories of snapshots in a directory or below it. */
+export function findSnapshots(directory: string, unreadable: unknown[]): Promise<string[]> {
+  return find(directory, SNAPSHOTS, 'directory', unreadable);
+}
+
 /** The data files in a directory or below it; also missing ones beside the files of a log. */
 export async function findStores(directory: string, unreadable: unknown[]): Promise<string[]> {
   if (!(await isThere(directory, 'directory'))) return [];
@@ -88,7 +93,7 @@ export async function findPlaces(directory: string): Promise<Places> {
   const home = isSnapshots ? dirname(path) : path;
   const unreadable: unknown[] = [];
   let stores = await findStores(home, unreadable);
-  let snapshots = isSnapshots ? [path] : await find(path, SNAPSHOTS, 'directory', unreadable);
+  let snapshots = isSnapshots ? [path] : await findSnapshots(path, unreadable);
   // These snapshots do not belong to any of several stores.
   if (isSnapshots && stores.length > 1) stores = [];
   const isStore = stores[0] === join(path, DATA_FILE);

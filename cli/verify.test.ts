@@ -373,7 +373,8 @@ describe('npx quorate', () => {
     const bad = await run('verify', directory);
     expect(bad).toMatchObject({ code: 1, stderr: '' });
     expect(bad.stdout).toMatch(/index 6: missing/);
-    const usage = 'usage: quorate verify DIR | quorate backup DIR TARGET, got ';
+    const usage =
+      'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO, got ';
     expect(await run()).toMatchObject({ code: 2, stdout: '', stderr: `${usage}nothing\n` });
     expect(await run('dance', 'x')).toMatchObject({ code: 2, stderr: `${usage}dance x\n` });
     for (const args of [['--help'], ['-h'], ['verify', '--help']]) {

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = path.resolve(fileURLToPath(import.meta.url), '../../..');
 /** What is written in Go: the peers of Raft and of gossip, and the judge of histories. */
-const PROGRAMS = ['peer', 'gossip', 'porcupine'];
+const PROGRAMS = ['peer', 'gossip', 'porcupine', 'stores'];
 
 /** Runs a command to its end, and ends with it when it fails. */
 function run(command, args, options = {}) {

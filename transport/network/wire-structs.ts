@@ -125,7 +125,8 @@ function writeLog(to: Encoder, log: Log): void {
   to.uint(log.type);
 }
 
-function readLog(from: Decoder): Log {
+/** Decodes an entry. raft-boltdb stores entries in this form, too. */
+export function readLog(from: Decoder): Log {
   return logStruct.read(from, {
     index: 0,
     term: 0,

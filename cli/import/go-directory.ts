@@ -1,0 +1,109 @@
+import { spawnSync } from 'node:child_process';
+import { constants } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import process from 'node:process';
+import { findGoFiles, isWALSegment } from '../../internal/files/go-stores.ts';
+import { codeOf } from '../../raft/errors.ts';
+import { findSnapshots, NotADataDirectory, severalNodes } from '../places.ts';
+import { BoltFile } from './bolt-file.ts';
+import type { GoStore } from './go-store.ts';
+import { asRaftBoltDB } from './raft-boltdb.ts';
+import { asRaftWAL } from './raft-wal.ts';
+import { DamagedSource, SourceFile } from './source-file.ts';
+
+/** Consul has its log in raft/wal/. */
+const DEPTH = 2;
+/** On macOS and BSD, `open` takes a shared lock with this flag. */
+const O_SHLOCK = 0x10;
+
+/** Takes a line of progress. */
+export type Report = (line: string) => void;
+
+function inUse(path: string): NotADataDirectory {
+  return new NotADataDirectory(`a server has ${path} open: stop it first`);
+}
+
+/** Opens a BoltDB file with a shared lock. BoltDB holds an exclusive one while it is open. */
+function openLocked(path: string, report: Report): SourceFile {
+  if (/darwin|bsd/.test(process.platform)) {
+    try {
+      return new SourceFile(path, constants.O_RDONLY | constants.O_NONBLOCK | O_SHLOCK);
+    } catch (error) {
+      throw codeOf(error) === 'EAGAIN' ? inUse(path) : error;
+    }
+  }
+  const file = new SourceFile(path);
+  // Node has no flock(). The lock belongs to the open file, so it stays when the program has ended.
+  const { status } = spawnSync('flock', ['-n', '-s', '0'], { stdio: [file.descriptor] });
+  if (status === 1) {
+    file.close();
+    throw inUse(path);
+  }
+  if (status !== 0) report(`warning: "flock" cannot lock ${path}; be sure that no server runs`);
+  return file;
+}
+
+function hasEntries(store: GoStore): boolean {
+  for (const _ of store.entries()) return true;
+  return false;
+}
+
+/** The data directory of a Go server. No server can start on it until it is closed. */
+export class GoDirectory {
+  readonly #path: string;
+  readonly #files: SourceFile[] = [];
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Finds and locks the stores. Log and stable store may be the same. */
+  async openStores(report: Report): Promise<{ logs: GoStore | undefined; stable: GoStore }> {
+    const paths = await findGoFiles(this.#path, DEPTH);
+    const stores: GoStore[] = [];
+    for (const path of paths) {
+      if (isWALSegment(basename(path))) {
+        const list = join(dirname(path), 'wal-meta.db');
+        if (paths.includes(list)) continue;
+        throw new DamagedSource(`${list}: the file is missing or damaged`);
+      }
+      const file = openLocked(path, report);
+      this.#files.push(file);
+      const bolt = new BoltFile(file);
+      const store = asRaftWAL(bolt) ?? asRaftBoltDB(bolt);
+      report(`${path}: ${store?.library ?? 'not a store of Raft, not imported'}`);
+      if (store !== null) stores.push(store);
+    }
+    const logs = this.#atMostOne(stores.filter(hasEntries));
+    const stable = this.#atMostOne(stores.filter(({ values }) => values.has('CurrentTerm')));
+    if (stable !== undefined) return { logs, stable };
+    throw new NotADataDirectory(
+      `expected a store of raft-boltdb or raft-wal with a current term in ${this.#path} or ` +
+        'below it, found none: name the data directory of a Go server',
+    );
+  }
+
+  /** The directory of the snapshots; `undefined` if there is none. */
+  async snapshots(): Promise<string | undefined> {
+    const found = await findSnapshots(this.#path, []);
+    if (found.length > 1) throw severalNodes(this.#path, found);
+    return found[0];
+  }
+
+  /** Changes when a server writes to a store. For systems on which the lock does not work. */
+  async lastWrites(): Promise<string> {
+    const paths = await findGoFiles(this.#path, DEPTH);
+    return (await Promise.all(paths.map(async (path) => (await stat(path)).mtimeMs))).join();
+  }
+
+  close(): void {
+    for (const file of this.#files.splice(0)) file.close();
+  }
+
+  #atMostOne(stores: readonly GoStore[]): GoStore | undefined {
+    const paths = stores.map(({ path }) => path);
+    if (paths.length > 1) throw severalNodes(this.#path, paths);
+    return stores[0];
+  }
+}

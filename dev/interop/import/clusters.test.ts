@@ -1,0 +1,56 @@
+import { afterEach, expect, it } from 'vitest';
+import { importDirectory } from '../../../cli/import/import.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
+import { closeClusters, startCluster } from '../../processes/cluster/steady-cluster.ts';
+import { PeerClients } from '../../processes/torture/clients.ts';
+import { settle } from '../../processes/torture/under-load.ts';
+
+afterEach(closeClusters);
+
+/** With more requests in flight, Go may stop sending to a killed follower (hashicorp/raft#611). */
+const transport = { maxRPCsInFlight: 1 };
+
+/** Kills a Go server, and starts ours on its imported data. */
+async function move(cluster: ProcessCluster, id: string): Promise<void> {
+  await cluster.stop(id, 'kill');
+  const node = cluster.node(id);
+  const from = node.directory;
+  cluster.replace(id, 'ts');
+  node.spec = { ...node.spec, args: [] };
+  await importDirectory(from, node.directory, () => {});
+  await cluster.start(id);
+}
+
+it('three Go servers are moved one by one under writes, and stay members', async () => {
+  const cluster = await startCluster(
+    Object.entries({ n1: 'boltdb', n2: 'wal', n3: 'boltdb' }).map(([id, store]) => {
+      return { id, kind: 'go', transport, args: ['--store', store] };
+    }),
+  );
+  await cluster.makeLead('n1');
+  const clients = new PeerClients(cluster, seededRandom(1));
+  await clients.progress(100);
+  await cluster.progress();
+  await cluster.ask('n3', 'snapshot');
+  for (const id of ['n3', 'n2', 'n1']) {
+    await move(cluster, id);
+    await clients.progress(50);
+    await cluster.progress();
+  }
+  await settle(cluster, clients);
+});
+
+it.each(['boltdb', 'wal'])('a cluster of one on %s keeps every write', async (store) => {
+  const cluster = await startCluster([{ id: 'n1', kind: 'go', args: ['--store', store] }]);
+  await cluster.leader();
+  const append = (value: string) =>
+    cluster.ask('n1', 'apply', { cmd: { op: 'append', key: 'k', value } });
+  await append('A');
+  await cluster.ask('n1', 'snapshot');
+  await append('B');
+  await move(cluster, 'n1');
+  await cluster.leader();
+  await append('C');
+  expect((await cluster.ask('n1', 'get', { key: 'k', mode: 'linear' })).value).toBe('ABC');
+});

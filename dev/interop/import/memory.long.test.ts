@@ -1,0 +1,33 @@
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
+import { goStores, node, QUORATE } from './programs.ts';
+
+/** Prints the most memory that was in use after a collection of garbage. */
+const MEASURE = `data:text/javascript,
+  let most = 0;
+  const measure = () => {
+    gc();
+    gc();
+    const { heapUsed, arrayBuffers } = process.memoryUsage();
+    most = Math.max(most, heapUsed + arrayBuffers);
+  };
+  setInterval(measure, 500).unref();
+  process.on('exit', () => (measure(), console.log(most, process.resourceUsage().maxRSS)));`;
+
+async function bytesToImport(kind: string, count: number): Promise<number> {
+  const home = await temporaryDirectory(onTestFinished);
+  const [from, to] = [join(home, 'go'), join(home, 'node')];
+  await goStores('fill', kind, from, String(count));
+  const { stdout } = await node('--expose-gc', '--import', MEASURE, QUORATE, 'import', from, to);
+  expect(stdout).toContain(`log: ${count} entries`);
+  const [bytes, residentKiB] = stdout.trimEnd().split(/\s/).slice(-2);
+  console.log(`${kind}, ${count} entries: ${bytes} bytes in use, ${residentKiB} KiB resident`);
+  return Number(bytes);
+}
+
+it.each(['v2', 'wal'])('a million entries of %s need the memory of a thousand', async (kind) => {
+  const few = await bytesToImport(kind, 1000);
+  // The entries have 200 MB. The allowance is for the buffers of one read and one write.
+  expect(await bytesToImport(kind, 1_000_000)).toBeLessThan(few + (16 << 20));
+});

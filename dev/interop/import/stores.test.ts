@@ -1,0 +1,146 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { importDirectory } from '../../../cli/import/import.ts';
+import { DamagedSource } from '../../../cli/import/source-file.ts';
+import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
+import { dump, goStores, node, QUORATE, STORES } from './programs.ts';
+
+const SEGMENT = 'raft/00000000000000000001-0000000000000000.wal';
+
+let [home, from, to] = ['', '', ''];
+beforeEach(async () => {
+  home = await temporaryDirectory(onTestFinished);
+  [from, to] = [join(home, 'go'), join(home, 'node')];
+});
+
+const convert = () => importDirectory(from, to, () => {});
+
+/** Starts Go's writer, and waits until it has truncated and taken snapshots. Returns its kill. */
+async function startLoad(kind: string): Promise<() => Promise<unknown>> {
+  const writer = spawn(STORES, ['load', kind, from], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const ended = once(writer, 'exit');
+  onTestFinished(() => void writer.kill('SIGKILL'));
+  await Promise.race([once(writer.stdout, 'data'), ended]);
+  return () => {
+    expect(writer.kill('SIGKILL')).toBe(true);
+    return ended;
+  };
+}
+
+async function checksums(directory: string): Promise<string[]> {
+  const lines: string[] = [];
+  for (const name of await readdir(directory, { recursive: true })) {
+    const path = join(directory, name);
+    const found = await stat(path);
+    lines.push(`${name} ${found.mtimeMs} ${found.isFile() && crc32(await readFile(path))}`);
+  }
+  return lines;
+}
+
+/** What Go reads. It repairs what it opens, so it gets a copy. */
+async function readByGo(kind: string): Promise<string[]> {
+  await cp(from, join(home, 'copy'), { recursive: true });
+  return goStores('dump', kind, join(home, 'copy'));
+}
+
+async function change(name: string, edit: (bytes: Buffer) => unknown): Promise<void> {
+  const bytes = await readFile(join(from, name));
+  edit(bytes);
+  await writeFile(join(from, name), bytes);
+}
+
+it.each(['v1', 'v2', 'v2-new-time', 'wal', 'v1+v1', 'wal+v2'])(
+  'imports what Go reads from %s after kill -9, and changes nothing there',
+  async (kind) => {
+    const kill = await startLoad(kind);
+    await expect(convert()).rejects.toThrow(/a server has .* open: stop it first/);
+    await kill();
+    expect(await readdir(home)).toEqual(['go']);
+    const expected = await readByGo(kind);
+    const before = await checksums(from);
+    await convert().catch(async (error: Error) => {
+      // The kill came between the two steps in which raft-wal adds a file.
+      expect(error.message).toContain('start and stop it once');
+      from = join(home, 'copy');
+      await convert();
+    });
+    expect(expected.length).toBeGreaterThan(600);
+    expect(await dump(to)).toEqual(expected);
+    expect(await checksums(join(home, 'go'))).toEqual(before);
+    const snapshots = await readdir(join(from, 'snapshots'));
+    const whole = snapshots.filter((name) => !name.endsWith('.tmp'));
+    expect(await readdir(join(to, 'snapshots'))).toEqual(whole);
+  },
+);
+
+it('ends the log of raft-wal before a torn write, as Go does', async () => {
+  await goStores('fill', 'wal', from, '2010');
+  await change(SEGMENT, (bytes) => {
+    const end = bytes.findLastIndex((byte) => byte !== 0);
+    bytes.fill(0xff, end - 100, end - 90);
+  });
+  await convert();
+  const expected = await readByGo('wal');
+  expect(expected).toHaveLength(2001);
+  expect(await dump(to)).toEqual(expected);
+});
+
+it.each([
+  ['a gap', 'gap', 21],
+  ['a conflict', 'conflict', 11],
+])('leaves out what raft-boltdb has kept before %s with a snapshot', async (_, shape, first) => {
+  await goStores(shape, 'v2', from);
+  await convert();
+  const indexes = (await dump(to)).slice(1).map((line) => Number.parseInt(line, 10));
+  expect(indexes).toEqual([first, first + 1]);
+});
+
+it('refuses a gap that no snapshot covers', async () => {
+  await goStores('gap', 'v2', from);
+  await rm(join(from, 'snapshots'), { recursive: true });
+  await expect(convert()).rejects.toThrow('expected entry 11, got 21');
+});
+
+it('refuses a damaged snapshot', async () => {
+  await goStores('gap', 'v2', from);
+  const [id] = await readdir(join(from, 'snapshots'));
+  await change(`snapshots/${id}/state.bin`, (bytes) => bytes.fill(0));
+  await expect(convert()).rejects.toThrow('expected checksum');
+});
+
+it.each<[string, string, number, () => Promise<void>]>([
+  ['a meta page', 'v2', 3000, () => change('raft.db', (bytes) => bytes.fill(9, 64, 65))],
+  ['a page', 'v2', 3000, () => change('raft.db', (bytes) => bytes.fill(0, 1 << 18, 1 << 19))],
+  ['the end of the file', 'v2', 3000, () => truncate(join(from, 'raft.db'), 1 << 18)],
+  ['an entry', 'wal', 3000, () => change(SEGMENT, (bytes) => bytes.fill(9, 100, 101))],
+  ['a frame', 'wal', 3000, () => change(SEGMENT, (bytes) => bytes.fill(0, 32, 40))],
+  ['a full segment', 'wal', 7000, () => truncate(join(from, SEGMENT), 1 << 19)],
+  ['a segment', 'wal', 3000, () => rm(join(from, SEGMENT))],
+  ['the list of segments', 'wal', 3000, () => rm(join(from, 'raft/wal-meta.db'))],
+])('refuses the loss of %s in %s, and leaves no directory', async (_, kind, count, damage) => {
+  await goStores('fill', kind, from, String(count));
+  await damage();
+  await expect(convert()).rejects.toThrow(DamagedSource);
+  expect(await readdir(home)).toEqual(['go']);
+});
+
+it('refuses a target that exists or lies in the source, and a source with two logs', async () => {
+  await goStores('fill', 'v2', from, '10');
+  const into = (target: string) => importDirectory(from, target, () => {});
+  await expect(into(home)).rejects.toThrow('expected a target that is new');
+  await expect(into(join(from, 'a/b'))).rejects.toThrow('expected a target outside');
+  await goStores('fill', 'wal', from, '10');
+  await expect(convert()).rejects.toThrow('expected the data directory of one node');
+});
+
+it('the command shows its progress, and ends with 1 for damage', async () => {
+  await goStores('fill', 'v2', from, '2000');
+  const { stdout } = await node(QUORATE, 'import', from, to);
+  expect(stdout).toMatch(/raft-boltdb\n.*up to entry 1024\n.*log: 2000 entries.*\nok: /s);
+  await truncate(join(from, 'raft.db'), 1 << 16);
+  await expect(node(QUORATE, 'import', from, `${to}2`)).rejects.toMatchObject({ code: 1 });
+});
