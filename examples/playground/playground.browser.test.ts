@@ -116,6 +116,53 @@ describe(`the playground in ${BROWSER}`, () => {
     expect(await read(page, '.rules summary')).toMatch(/^✓ All \d+ rules hold/);
   });
 
+  it('shows the terms of Raft, indexes and the fields of a message, with keys alone', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile);
+    await page.evaluate(() => {
+      location.hash = 'seed=4&at=910&steps=900.write';
+    });
+    await page.waitForFunction(() => document.querySelector('output')?.textContent === '0.910 s');
+    const tabTo = async (selector: string): Promise<void> => {
+      while ((await page.$(`${selector}:focus`)) === null) await page.keyboard.press('Tab');
+    };
+    expect(await page.$('.logs thead')).toBeNull();
+    await tabTo('[role=switch]');
+    await page.keyboard.press(' ');
+    await page.waitForSelector('[role=switch][aria-checked=true]');
+    expect(await read(page, '.logs thead th')).toMatch(/^1 \| 2 \| 3 /);
+    expect(await read(page, '.node.leader .role')).toBe('leader');
+    expect(await read(page, '.state')).toContain('commitIndex');
+    await page.focus('.logs button');
+    await tabTo('.inspect');
+    await page.keyboard.press('ArrowDown');
+    await page.waitForSelector('.fields');
+    await page.$eval('.message.entries', (box) => {
+      box.dispatchEvent(new Event('pointerdown', { bubbles: true }));
+    });
+    await page.waitForFunction(() =>
+      document.querySelector('.fields')?.textContent?.includes('LogCommand A'),
+    );
+    expect(await read(page, '.inspect :checked')).toContain('AppendEntriesRequest');
+    expect(await read(page, '.fields > *')).toContain('prevLogEntry | 2 | prevLogTerm');
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('r');
+    await page.waitForSelector('[role=switch][aria-checked=false]');
+    expect(await page.$('.fields')).toBeNull();
+  });
+
+  it('shows logs and card together on a phone, in a lesson about logs', async () => {
+    await using profile = await newProfile();
+    const page = await open(profile, 390);
+    await click(page, '[data-lesson=lost-write]');
+    await page.waitForSelector('.lesson');
+    const edges = await page.$$eval('.logs, .lesson, footer', (parts) =>
+      parts.map((part) => part.getBoundingClientRect()).flatMap(({ top, bottom }) => [top, bottom]),
+    );
+    expect(edges).toHaveLength(6);
+    expect(edges).toEqual([...edges].sort((a, b) => a - b));
+  });
+
   it('opens a link where it was made, and says when one is damaged', async () => {
     await using profile = await newProfile();
     const page = await open(profile);

@@ -11,6 +11,7 @@ import { Logs } from './logs.tsx';
 import { moved } from './motion.ts';
 import { OpenFiles } from './open-files.tsx';
 import type { Player } from './player.ts';
+import { RaftFields } from './raft-fields.tsx';
 import { Rules } from './rules.tsx';
 import { Situation } from './situation.tsx';
 import { Stage } from './stage.tsx';
@@ -45,13 +46,32 @@ interface ColumnProps {
   readonly onSelect: (id: Name | null) => void;
 }
 
+/** Up to this width the page has one column; frame.css has the same number. */
+const ONE_COLUMN_PX = 900;
+
+/** In one column the logs would be below the screen, so a lesson about them puts them first. */
+function areLogsFirst({ lesson }: Player): boolean {
+  return innerWidth <= ONE_COLUMN_PX && lesson?.lesson.isAboutLogs === true;
+}
+
+function useLogs({ player, picture, selected, onSelect }: ColumnProps): JSX.Element {
+  const { servers } = picture;
+  const { showsRaft } = player;
+  const columns = innerWidth < 500 ? 9 : 12;
+  return useMemo(
+    () => <Logs {...{ servers, columns, showsRaft, onSelect }} />,
+    [...servers, columns, showsRaft, selected],
+  );
+}
+
 /** The servers, how they stand, and what can be done to them. */
 function Cluster({ player, picture, selected, onSelect }: ColumnProps): JSX.Element {
   const [size, observe] = useSize();
   const places = useRef(new Map<Name, Point>());
   const target = layOut(picture, size);
   const layout = { ...target, places: moved(places.current, target.places) };
-  const { lesson, problem, trace } = player;
+  const { lesson, problem, trace, showsRaft } = player;
+  const logs = useLogs({ player, picture, selected, onSelect });
   const { isOver } = player.session;
   const toggleLink = (a: Name, b: Name): void => {
     const isCut = picture.cuts.has(linkOf(a, b));
@@ -72,10 +92,15 @@ function Cluster({ player, picture, selected, onSelect }: ColumnProps): JSX.Elem
   );
   return (
     <section class="left" aria-label="The cluster">
+      {areLogsFirst(player) && <div class="logs-first">{logs}</div>}
       {card}
       <div class="stage-frame" ref={observe}>
         {size.width > 0 && (
-          <Stage {...{ picture, layout, selected, onSelect }} onLink={toggleLink} />
+          <Stage
+            {...{ picture, layout, selected, showsRaft, onSelect }}
+            onLink={toggleLink}
+            onMessage={(message) => player.inspect(message)}
+          />
         )}
       </div>
       {actions}
@@ -86,12 +111,8 @@ function Cluster({ player, picture, selected, onSelect }: ColumnProps): JSX.Elem
 /** What happened, and what is in the logs. */
 function Events({ player, picture, selected, onSelect }: ColumnProps): JSX.Element {
   const { recording } = player.film;
-  const { servers } = picture;
-  const columns = innerWidth < 500 ? 9 : 12;
-  const logs = useMemo(
-    () => <Logs {...{ servers, columns, onSelect }} />,
-    [...servers, columns, selected],
-  );
+  const { showsRaft } = player;
+  const logs = useLogs({ player, picture, selected, onSelect });
   const place = recording.placeAt(picture.atMs);
   const story = useMemo(
     () => (
@@ -99,13 +120,18 @@ function Events({ player, picture, selected, onSelect }: ColumnProps): JSX.Eleme
     ),
     [recording, place],
   );
-  const legend = useMemo(() => <Legend />, []);
+  const legend = useMemo(() => <Legend showsRaft={showsRaft} />, [showsRaft]);
   const files = useMemo(() => <OpenFiles player={player} />, [player]);
   return (
     <section class="right" aria-label="What happens">
       {story}
-      <h2>Logs</h2>
-      {logs}
+      {!areLogsFirst(player) && (
+        <>
+          <h2>Logs</h2>
+          {logs}
+        </>
+      )}
+      {showsRaft && <RaftFields player={player} picture={picture} />}
       {legend}
       {player.trace === null && <Rules run={player.session.run} />}
       {files}

@@ -31,6 +31,9 @@ export function useKeys(player: Player, picture: Picture, select: (id: Name | nu
           returnToServer();
           select(null);
         },
+        r: () => {
+          player.showsRaft = !player.showsRaft;
+        },
         w: () => void player.act({ do: 'write', server: null }),
         m: () => void player.act({ do: 'heal' }),
         c: () => {

@@ -24,6 +24,8 @@ export interface Layout {
 
 /** The height of the two lines under each server. */
 export const LABEL_HEIGHT = 36;
+/** The width of the longest of them. */
+const LABEL_WIDTH = 104;
 const CROWN_HEIGHT = 24;
 
 /** The middle of some points. */
@@ -56,14 +58,14 @@ export function hullOf(points: readonly Point[]): readonly Point[] {
 export function layOut(picture: Picture, size: Size): Layout {
   const { width, height } = size;
   const present = picture.servers.filter(({ life }) => life !== 'absent');
-  const radius = Math.round(Math.min(38, width / 12, height / 11));
+  const radius = Math.round(Math.min(38, width / 15, height / 11));
   const groups = groupsOf(picture);
   const gap = groups.length > 1 ? radius * 0.8 : 0;
   const top = CROWN_HEIGHT + radius;
   const bottom = height - LABEL_HEIGHT - radius - 8;
   const centre = { x: width / 2, y: (top + bottom) / 2 };
   const reachY = (bottom - top) / 2 - gap;
-  const reachX = Math.min(width / 2 - radius * 1.7 - gap, reachY * 1.3);
+  const reachX = Math.min(width / 2 - Math.max(radius * 1.7, LABEL_WIDTH / 2) - gap, reachY * 1.3);
   const places = new Map<Name, Point>();
   present.forEach(({ id }, at) => {
     const angle = (at / present.length) * 2 * Math.PI - Math.PI / 2;

@@ -1,4 +1,5 @@
 import type { JSX } from 'preact';
+import { LOG_TYPES } from '../world/message.ts';
 import type { Entry, Name, Server } from '../world/picture.ts';
 import { colourOf } from './terms.ts';
 
@@ -6,6 +7,8 @@ interface LogsProps {
   readonly servers: readonly Server[];
   /** How many entries fit beside each other. */
   readonly columns: number;
+  /** With the index above each column, and the term in each entry. */
+  readonly showsRaft: boolean;
   readonly onSelect: (id: Name) => void;
 }
 
@@ -21,8 +24,13 @@ function describe(entry: Entry, isDecided: boolean): string {
   return `Entry ${entry.index}, term ${entry.term}: ${what}, ${state}`;
 }
 
+function describeForRaft({ index, term, kind }: Entry, isCommitted: boolean): string {
+  const state = isCommitted ? 'committed' : 'not committed';
+  return `Index ${index}, term ${term}: ${LOG_TYPES[kind]}, ${state}`;
+}
+
 /** The logs of all servers, one above the other, so that differences are seen. */
-export function Logs({ servers, columns, onSelect }: LogsProps): JSX.Element {
+export function Logs({ servers, columns, showsRaft, onSelect }: LogsProps): JSX.Element {
   const present = servers.filter(({ life }) => life !== 'absent');
   const ends = present.map(({ entries, snapshotIndex }) => entries.at(-1)?.index ?? snapshotIndex);
   const last = Math.max(columns, ...ends);
@@ -31,6 +39,18 @@ export function Logs({ servers, columns, onSelect }: LogsProps): JSX.Element {
   return (
     <table class="logs">
       <caption class="hidden">The log of each server, oldest entry first</caption>
+      {showsRaft && (
+        <thead>
+          <tr>
+            <td class="corner">index</td>
+            {indexes.map((index) => (
+              <th key={index} scope="col">
+                {index}
+              </th>
+            ))}
+          </tr>
+        </thead>
+      )}
       <tbody>
         {present.map((server) => (
           <tr key={server.id} class={server.life}>
@@ -40,7 +60,7 @@ export function Logs({ servers, columns, onSelect }: LogsProps): JSX.Element {
               </button>
             </th>
             {indexes.map((index) => (
-              <Cell key={index} server={server} index={index} reference={reference} />
+              <Cell key={index} {...{ server, index, reference, showsRaft }} />
             ))}
           </tr>
         ))}
@@ -58,9 +78,10 @@ interface CellProps {
   readonly index: number;
   /** The server that knows most of what is decided. */
   readonly reference: Server | undefined;
+  readonly showsRaft: boolean;
 }
 
-function Cell({ server, index, reference = server }: CellProps): JSX.Element {
+function Cell({ server, index, reference = server, showsRaft }: CellProps): JSX.Element {
   const entry = entryAt(server, index);
   if (entry === undefined) {
     const isSaved = index <= server.snapshotIndex;
@@ -76,9 +97,10 @@ function Cell({ server, index, reference = server }: CellProps): JSX.Element {
       <span
         class={isDecided ? 'entry decided' : 'entry'}
         style={colourOf(entry.term)}
-        title={describe(entry, isDecided)}
+        title={(showsRaft ? describeForRaft : describe)(entry, isDecided)}
       >
         {entry.text === '' ? SIGNS[entry.kind] : entry.text}
+        {showsRaft && <sub>{entry.term}</sub>}
       </span>
     </td>
   );

@@ -2,7 +2,8 @@ import type { Action } from '../world/action.ts';
 import { type Film, FinishedFilm } from '../world/film.ts';
 import { type Lesson, LessonPlayer } from '../world/lesson.ts';
 import { type Plan, readLink, writeLink } from '../world/link.ts';
-import type { Picture } from '../world/picture.ts';
+import type { Message, Picture } from '../world/picture.ts';
+import type { Recording } from '../world/recording.ts';
 import { Session } from '../world/session.ts';
 import { readTrace } from '../world/trace.ts';
 
@@ -30,9 +31,12 @@ export class Player {
   trace: FinishedFilm | null = null;
   /** What is wrong with the link or file that was opened; empty for nothing. */
   problem = '';
+  /** True while the page shows Raft's own terms, the indexes and the fields of messages. */
+  showsRaft = false;
   /** Called before each frame that may look different. */
   onFrame: (picture: Picture) => void = () => {};
   #lastMs = 0;
+  #inspected: { readonly message: Message; readonly recording: Recording } | null = null;
 
   /** Opens the run of a link, or the first one. */
   async open(link: string): Promise<void> {
@@ -64,6 +68,17 @@ export class Player {
   /** What is shown. */
   get film(): Film {
     return this.trace ?? this.session;
+  }
+
+  /** The message whose fields are shown; `null` when none of this run was chosen. */
+  get inspected(): Message | null {
+    return this.#inspected?.recording === this.film.recording ? this.#inspected.message : null;
+  }
+
+  /** Pauses, and shows the fields of a message. */
+  inspect(message: Message): void {
+    this.isPlaying = false;
+    this.#inspected = { message, recording: this.film.recording };
   }
 
   /** Goes to a moment, and stays there. */

@@ -27,10 +27,11 @@ const SIGNS: Readonly<Record<MessageKind, string>> = {
   'take-over': '!',
 };
 
-/** What a server does, in two words. */
-function roleOf({ life, role, leader }: Server): string {
+/** What a server does, in two words or in Raft's one. */
+function roleOf({ life, role, leader }: Server, showsRaft: boolean): string {
   if (life === 'stopped') return 'is stopped';
   if (life === 'paused') return 'stands still';
+  if (showsRaft) return role;
   if (role === 'leader') return 'leads';
   if (role === 'candidate') return 'wants to lead';
   return leader === null ? 'has no leader' : `follows ${leader}`;
@@ -42,10 +43,14 @@ interface StageProps {
   readonly selected: Name | null;
   readonly onSelect: (id: Name) => void;
   readonly onLink: (a: Name, b: Name) => void;
+  /** With Raft's names for the roles, and with messages that can be clicked. */
+  readonly showsRaft: boolean;
+  readonly onMessage: (message: Message) => void;
 }
 
 /** The servers, the links between them, and the messages on their way. */
-export function Stage({ picture, layout, selected, onSelect, onLink }: StageProps): JSX.Element {
+export function Stage(props: StageProps): JSX.Element {
+  const { picture, layout, selected, showsRaft, onSelect, onLink, onMessage } = props;
   const { size, groups, places } = layout;
   const present = picture.servers.filter(({ id }) => places.has(id));
   return (
@@ -68,14 +73,16 @@ export function Stage({ picture, layout, selected, onSelect, onLink }: StageProp
             // Between groups it is plain that nothing passes.
             const isMarked =
               isCut && groups.some(({ servers }) => servers.includes(a) && servers.includes(b));
-            const props = { from, to, isCut, isMarked, link };
-            return <Wire key={link} {...props} onClick={() => onLink(a.id, b.id)} />;
+            const wire = { from, to, isCut, isMarked, link };
+            return <Wire key={link} {...wire} onClick={() => onLink(a.id, b.id)} />;
           }),
         )}
       </g>
-      <g aria-hidden="true">
+      <g aria-hidden="true" class={showsRaft ? 'messages clickable' : 'messages'}>
         {picture.messages.map((message) => (
-          <Flying key={message.number} message={message} atMs={picture.atMs} layout={layout} />
+          <g key={message.number} onPointerDown={() => onMessage(message)}>
+            <Flying message={message} atMs={picture.atMs} layout={layout} />
+          </g>
         ))}
       </g>
       {present.map((server) => (
@@ -85,6 +92,7 @@ export function Stage({ picture, layout, selected, onSelect, onLink }: StageProp
           atMs={picture.atMs}
           layout={layout}
           isSelected={server.id === selected}
+          showsRaft={showsRaft}
           onSelect={onSelect}
         />
       ))}
@@ -96,7 +104,9 @@ export function Stage({ picture, layout, selected, onSelect, onLink }: StageProp
 }
 
 /** The height of a line under the servers of a small group. */
-const VERDICT_HEIGHT = 20;
+const VERDICT_HEIGHT = 24;
+/** A group of up to this many has no room for that line between its servers. */
+const SMALL_GROUP = 2;
 
 /** The ground on which servers stand that reach each other. */
 function Hull({ group, layout }: { group: Group; layout: Layout }): JSX.Element | null {
@@ -104,7 +114,7 @@ function Hull({ group, layout }: { group: Group; layout: Layout }): JSX.Element 
   const points = group.servers.flatMap(({ id }) => places.get(id) ?? []);
   if (points.length === 0) return null;
   // What is written under the servers stands on it, too.
-  const below = LABEL_HEIGHT + (points.length === 1 ? VERDICT_HEIGHT : 0);
+  const below = LABEL_HEIGHT + (points.length <= SMALL_GROUP ? VERDICT_HEIGHT : 0);
   const all = points.flatMap(({ x, y }) => [
     { x, y },
     { x, y: y + below },
@@ -120,9 +130,9 @@ function Verdict({ group, layout }: { group: Group; layout: Layout }): JSX.Eleme
   const { places, radius } = layout;
   const points = group.servers.flatMap(({ id }) => places.get(id) ?? []);
   if (points.length === 0) return null;
-  const { x, y: middle } = middleOf(points);
-  const lowest = Math.max(...points.map(({ y }) => y));
-  const y = points.length === 1 ? lowest + radius + LABEL_HEIGHT + VERDICT_HEIGHT / 2 : middle;
+  const lowest = points.reduce((a, b) => (b.y > a.y ? b : a));
+  const under = { x: lowest.x, y: lowest.y + radius + LABEL_HEIGHT + VERDICT_HEIGHT / 2 + 2 };
+  const { x, y } = points.length <= SMALL_GROUP ? under : middleOf(points);
   return (
     <text class={group.isMajority ? 'verdict able' : 'verdict'} x={x} y={y}>
       {group.isMajority ? '✓' : '✗'} {group.votes} of {group.all}
@@ -182,15 +192,18 @@ interface NodeProps {
   readonly atMs: number;
   readonly layout: Layout;
   readonly isSelected: boolean;
+  readonly showsRaft: boolean;
   readonly onSelect: (id: Name) => void;
 }
 
-function Node({ server, atMs, layout, isSelected, onSelect }: NodeProps): JSX.Element | null {
+function Node(props: NodeProps): JSX.Element | null {
+  const { server, atMs, layout, isSelected, showsRaft, onSelect } = props;
   const { id, life, role, term, value, leader, votedFor } = server;
   const place = layout.places.get(id);
   if (place === undefined) return null;
   const { radius } = layout;
-  const about = `${id}, ${roleOf(server)}, term ${term}, newest letter ${value ?? 'none'}`;
+  const doing = roleOf(server, showsRaft);
+  const about = `${id}, ${doing}, term ${term}, newest letter ${value ?? 'none'}`;
   const select = (): void => onSelect(id);
   const onKeyDown = (event: KeyboardEvent): void => {
     if (event.key !== 'Enter' && event.key !== ' ') return;
@@ -228,7 +241,7 @@ function Node({ server, atMs, layout, isSelected, onSelect }: NodeProps): JSX.El
         </text>
       )}
       <text class="role" y={radius + 18}>
-        {roleOf(server)}
+        {doing}
       </text>
       <text class="term" y={radius + 32}>
         term {term}

@@ -2,6 +2,7 @@ import type { JSX, TargetedEvent } from 'preact';
 import type { Picture } from '../world/picture.ts';
 import { clock } from '../world/story.ts';
 import { type Player, SLOWNESS } from './player.ts';
+import { RaftSwitch } from './raft-fields.tsx';
 
 function describeSpeed(slowness: number): string {
   if (slowness === 1) return 'real time';
@@ -60,6 +61,7 @@ export function Timeline({ player, picture }: { player: Player; picture: Picture
           ))}
         </select>
       </label>
+      <RaftSwitch player={player} />
     </footer>
   );
 }

@@ -10,8 +10,8 @@ export interface Scene {
   readonly actions?: readonly Action[];
   /** Milliseconds of the run between two actions. Default: none. */
   readonly everyMs?: number;
-  /** Time goes on until this holds, and waits for the reader then. */
-  readonly until: (picture: Picture) => boolean;
+  /** Time goes on until this holds, then waits for the reader. `news` is what just happened. */
+  readonly until: (picture: Picture, news: string) => boolean;
 }
 
 /** A run with texts. It is the same every time. */
@@ -21,6 +21,8 @@ export interface Lesson {
   readonly title: string;
   /** What the lesson answers, in one line. */
   readonly question: string;
+  /** True when the texts speak of the logs, so that a narrow page shows those first. */
+  readonly isAboutLogs?: boolean;
   readonly seed: number;
   /** When the first scene begins, in milliseconds of the run. */
   readonly startMs: number;
@@ -74,7 +76,7 @@ export class LessonPlayer {
       this.#session.stopWhen(null);
       return;
     }
-    const { actions = [], everyMs = 0 } = this.#scene;
+    const { actions = [], everyMs = 0, until } = this.#scene;
     const now = everyMs === 0 ? actions : actions.slice(0, 1);
     for (const action of now) await this.#session.act(action);
     const startMs = this.#session.endMs;
@@ -82,6 +84,8 @@ export class LessonPlayer {
     this.#session.planAhead(
       later.map((action, at) => ({ atMs: startMs + (at + 1) * everyMs, action })),
     );
-    this.#session.stopWhen(this.#scene.until);
+    this.#session.stopWhen((picture) =>
+      until(picture, this.#session.recording.newsAt(picture.atMs)?.text ?? ''),
+    );
   }
 }

@@ -86,9 +86,9 @@ const election: Lesson = {
     }),
     (now) => ({
       text:
-        `${nameOfLeader(now)} has 3 of 5 votes, a majority. There cannot be a second leader in ` +
-        'this term: 3 other votes do not exist. From now on it tells the others many times a ' +
-        'second that it leads, and they stay calm.',
+        `${nameOfLeader(now)} has at least 3 of 5 votes, a majority. There cannot be a second ` +
+        'leader in this term: 3 other votes do not exist. From now on it tells the others many ' +
+        'times a second that it leads, and they follow it.',
       until: (later) => {
         const leader = nameOfLeader(later);
         return later.servers.every(
@@ -116,8 +116,8 @@ const splitVote: Lesson = {
     }),
     (now) => ({
       text:
-        'Several of them stopped waiting at nearly the same time. All of these ask for votes in ' +
-        `term ${electionTerm(now)}, and each server has one vote to give.`,
+        'Several of them stopped waiting at nearly the same time. More than one asks for votes ' +
+        `in term ${electionTerm(now)}, and each server has one vote to give.`,
       until: (later) => votesIn(later).length === 4,
     }),
     (now) => ({
@@ -129,7 +129,7 @@ const splitVote: Lesson = {
     (now) => ({
       text:
         `This time one is first, and asks for votes in term ${electionTerm(now)} before the ` +
-        'other does.',
+        'others do.',
       until: (later) => leaderOf(later) !== null,
     }),
   ],
@@ -139,6 +139,7 @@ const uncommitted: Lesson = {
   id: 'lost-write',
   title: 'A lost write',
   question: 'What becomes of a write that only one server has?',
+  isAboutLogs: true,
   seed: 4,
   startMs: SETTLED_MS,
   scenes: [
@@ -169,8 +170,8 @@ const uncommitted: Lesson = {
     }),
     (now) => ({
       text:
-        `${nameOfLeader(now)} leads now. A client writes C, and it gets the place in the log in ` +
-        'which the old leader has B.',
+        `${nameOfLeader(now)} leads now. It begins its term with an entry of its own, ⚑, in the ` +
+        'place where the old leader has B. A client writes C, which gets the place after that.',
       actions: [{ do: 'write', server: null }],
       until: (later) => hasDecided(leaderOf(later) ?? undefined, 'C'),
     }),
@@ -197,8 +198,8 @@ const partition: Lesson = {
       return {
         text:
           `The network breaks in two: ${leader} and ${friend} here, ${namesOf(rest)} there. ` +
-          `Clients go on writing on both sides. ${leader} still takes letters, but it needs 3 ` +
-          'servers to have them, and it reaches 2.',
+          `A client writes A. ${leader} still takes it, but it needs 3 servers to have it, and ` +
+          'it reaches 2.',
         actions: [
           { do: 'clients-on' },
           { do: 'part', servers: [leader, friend] },
@@ -277,14 +278,22 @@ const staleRead: Lesson = {
           'letter. It has A, which is old. But before it answers, it asks the others whether it ' +
           'still leads.',
         actions: [{ do: 'resume', server: old }, { do: 'heal' }, { do: 'read', server: old }],
-        until: (later) => serverOf(later, old)?.role !== 'leader',
+        until: ({ messages }) => messages.some(({ kind, to }) => kind === 'mismatch' && to === old),
       };
     },
     (_now, first) => ({
       text:
-        `They tell it that there is a newer leader. So ${nameOfLeader(first)} refuses to answer, ` +
-        'and the client asks the new leader. No answer is better than an old one.',
-      until: (later) => serverOf(later, nameOfLeader(first))?.value === 'B',
+        `Nobody says yes, for the others are in a newer term. ${nameOfLeader(first)} has heard ` +
+        'no majority for too long, so it stops leading even before their answers arrive. It ' +
+        'refuses the read: better no answer than an old one.',
+      until: (later) => serverOf(later, nameOfLeader(first))?.role !== 'leader',
+    }),
+    (now) => ({
+      text:
+        `The client asks ${nameOfLeader(now)}, which also asks the others whether it still ` +
+        'leads. A majority says yes, so it answers: B.',
+      actions: [{ do: 'read', server: nameOfLeader(now) }],
+      until: (_later, news) => news.includes('answers the read'),
     }),
   ],
 };
@@ -295,6 +304,7 @@ const lateFollower: Lesson = {
   id: 'snapshot',
   title: 'A late server',
   question: 'What if the others no longer have what a server missed?',
+  isAboutLogs: true,
   seed: 5,
   startMs: SETTLED_MS,
   scenes: [
@@ -333,9 +343,10 @@ const lateFollower: Lesson = {
       const [late = ''] = others(first, nameOfLeader(first));
       return {
         text:
-          `${late} takes over the state, and gets the few entries after it as usual. Now it has ` +
-          'all that the others have.',
-        until: (later) => serverOf(later, late)?.value === leaderOf(later)?.value,
+          `${late} has taken over the state. A client writes J, and ${late} gets that entry as ` +
+          'usual. Now it has the same newest letter as the others.',
+        actions: [{ do: 'write', server: null }],
+        until: (later) => others(later).every((id) => serverOf(later, id)?.value === 'J'),
       };
     },
   ],

@@ -1,7 +1,7 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
-import type { Entry, MessageKind } from './picture.ts';
+import type { Entry, MessageKind, RPC } from './picture.ts';
 
 /** The command that writes a letter; the number makes it unlike all others. */
 export function writingOf(letter: string, number: number): string {
@@ -28,6 +28,24 @@ export function entryOf(log: Log): Entry {
   const entry: Entry = { index, term, kind, text };
   entries.set(log, entry);
   return entry;
+}
+
+/** The types of entries as the library names them. */
+export const LOG_TYPES = { letter: 'LogCommand', term: 'LogNoop', members: 'LogConfiguration' };
+
+function describeEntry({ index, term, kind, text }: Entry): string {
+  return `index ${index}, term ${term}: ${LOG_TYPES[kind]} ${text}`.trim();
+}
+
+/** The fields of a request or a reply, without its header and other bytes. */
+export function rpcOf(message: RPCRequest | RPCReply): RPC {
+  const fields: Record<string, string> = {};
+  for (const [name, value] of Object.entries(message)) {
+    if (typeof value === 'number' || typeof value === 'boolean') fields[name] = String(value);
+  }
+  if (message.kind !== 'AppendEntriesRequest') return { name: message.kind, fields };
+  const entries = (message.entries ?? []).map(entryOf).map(describeEntry).join('\n') || 'none';
+  return { name: message.kind, fields: { ...fields, entries } };
 }
 
 /** What a message says, and the letters that it carries. */

@@ -54,6 +54,14 @@ export type MessageKind =
   | 'snapshot'
   | 'take-over';
 
+/** A request or a reply as the library names it. */
+export interface RPC {
+  /** Its class, such as `AppendEntriesRequest`. */
+  readonly name: string;
+  /** Its numbers, flags and entries as text, by the names of its fields. */
+  readonly fields: Readonly<Record<string, string>>;
+}
+
 /** A message on its way. */
 export interface Message {
   readonly number: number;
@@ -63,6 +71,8 @@ export interface Message {
   readonly term: number;
   /** The letters that it carries. */
   readonly text: string;
+  /** `null` for the bytes of a snapshot, and for a message that was read from a trace. */
+  readonly rpc: RPC | null;
   readonly sentMs: number;
   /** When it arrives, or would if the link were not cut. */
   readonly arrivesMs: number;

@@ -2,7 +2,7 @@ import type { Watcher } from '../../../testing/sim/checker/invariant-checker.ts'
 import type { EntryFact } from '../../../testing/sim/checker/log-facts.ts';
 import type { NodeView } from '../../../testing/sim/checker/node-view.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
-import { entryOf, sayingOf } from './message.ts';
+import { entryOf, rpcOf, sayingOf } from './message.ts';
 import type { Entry, Life, Message, Name } from './picture.ts';
 import type { Recording } from './recording.ts';
 import { isSame, serverOf } from './server.ts';
@@ -12,7 +12,7 @@ import { decided, electionBegins, type News, newsOf, snapshotSent, voted } from 
 const LOST_AFTER_MS = 12;
 const LOST_JOURNEY_MS = 25;
 
-type Said = Pick<Message, 'from' | 'to' | 'kind' | 'term' | 'text'>;
+type Said = Pick<Message, 'from' | 'to' | 'kind' | 'term' | 'text' | 'rpc'>;
 
 /** Writes down what nodes do, as pictures and in plain words. */
 export class Recorder {
@@ -41,7 +41,7 @@ export class Recorder {
     this.#nowMs = nowMs;
     this.watcher = {
       requestSent: (node, request, to) => {
-        const said = sayingOf(request);
+        const said = { ...sayingOf(request), rpc: rpcOf(request) };
         this.#said = to === undefined ? null : { from: node.id, to: to.id, ...said };
         if (to === undefined) return;
         if (said.kind === 'ask-vote') this.#electionBegins(node.id, said.term);
@@ -52,7 +52,7 @@ export class Recorder {
       },
       replySent: (node, request, reply, to) => {
         if (to === undefined) return;
-        const said = sayingOf(reply);
+        const said = { ...sayingOf(reply), rpc: rpcOf(reply) };
         this.#said = { from: node.id, to: to.id, ...said };
         if (request.kind === 'RequestVoteRequest' && 'granted' in reply) {
           this.#voted(node.id, to.id, request.term, reply.granted);
@@ -112,7 +112,7 @@ export class Recorder {
   /** The bytes behind a snapshot travel without a request of their own. */
   #part(from: Name, to: Name): Said | null {
     if (this.#transfers.get(to) !== from) return null;
-    return { from, to, kind: 'snapshot', term: 0, text: '' };
+    return { from, to, kind: 'snapshot', term: 0, text: '', rpc: null };
   }
 
   #electionBegins(id: Name, term: number): void {

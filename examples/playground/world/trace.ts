@@ -112,7 +112,7 @@ function readMessage(recording: Recording, { atMs, who, what }: TraceLine, numbe
   if (to === '') return;
   const term = Number(/\bt(\d+)/.exec(words)?.[1] ?? 0);
   const way = { sentMs: atMs, arrivesMs: atMs + JOURNEY_MS, lostMs: Number.POSITIVE_INFINITY };
-  recording.sent({ number, from: who, to, kind: kindOf(words), term, text: '', ...way });
+  recording.sent({ number, from: who, to, kind: kindOf(words), term, text: '', rpc: null, ...way });
 }
 
 /** True for what happens many times a second. */
