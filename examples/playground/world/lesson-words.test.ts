@@ -82,6 +82,8 @@ const isWhole: Check = ({ end }) => end.cuts.size === 0;
 const election: Record<string, Check> = {
   'Five servers have just started, and nobody leads': ({ end }) =>
     running(end).length === 5 && leader(end) === '',
+  'Each one waits to hear a leader': ({ end }) =>
+    running(end).every(({ heardAtMs }) => heardAtMs === null),
   'a random time between _ and _ ms': ({ end }, min, max) =>
     end.atMs >= Number(min) && end.atMs <= Number(max),
   'they rarely stop waiting together': ({ end }) =>
@@ -90,7 +92,8 @@ const election: Record<string, Check> = {
     count(sent(seen, 'ask-pre-vote', id), 'to') === 4,
   'A server that nobody can hear does not get past': explains,
   'A majority would, so the election begins': (seen) => sent(seen, 'ask-vote').length >= 4,
-  'called the term: _': ({ end }, term) => leaderOf(end)?.term === Number(term),
+  'It has a number, which is called the term: _': ({ end }, term) =>
+    leaderOf(end)?.term === Number(term),
   'In each term a server has one vote': ({ story }) =>
     !/(n\d) votes for[\s\S]*\1 votes for/.test(story),
   'It writes down whom it voted for': (seen) => {
@@ -99,9 +102,10 @@ const election: Record<string, Check> = {
       votes.length >= 2 && votes.every(({ from, to }) => server(seen.end, from).votedFor === to)
     );
   },
-  '_ has at least 3 of 5 votes': ({ end }, id) => votesFor(end, id) >= 3,
+  '_ has at least 3 of 5 votes, a majority': ({ end }, id) => votesFor(end, id) >= 3,
   'There cannot be a second leader in this term': ({ end }) =>
     running(end).filter(({ role }) => role === 'leader').length === 1,
+  '3 other votes do not exist': ({ end }) => 5 - votesFor(end, leader(end)) < 3,
   'it tells the others many times a second that it leads': (seen) =>
     count(sent(seen, 'heartbeat', leader(seen.end)), 'to') === 4,
   'they follow it': ({ end }) => running(end).every((one) => one.leader === leader(end)),
@@ -111,7 +115,8 @@ const splitVote: Record<string, Check> = {
   '_, the leader, is stopped': (seen, id) =>
     isStopped(seen, id) && running(seen.start).every((one) => one.leader === id),
   'Four servers are left': ({ end }) => running(end).length === 4,
-  'A leader needs the votes of _': ({ end }, votes) => groupsOf(end)[0]?.needed === Number(votes),
+  'A leader needs the votes of _, for a majority counts all five': ({ end }, votes) =>
+    groupsOf(end)[0]?.needed === Number(votes),
   'Several of them stopped waiting': ({ start }) =>
     running(start).filter(({ role }) => role === 'candidate').length > 1,
   'More than one asks for votes in term _': (seen, term) =>
@@ -119,6 +124,9 @@ const splitVote: Record<string, Check> = {
       sent(seen, 'ask-vote').filter((message) => message.term === Number(term)),
       'from',
     ) > 1,
+  'each server has one vote to give': explains,
+  'nothing is lost but time': ({ start, end }) =>
+    running(start).every(({ id, entries }) => server(end, id).entries.length === entries.length),
   '_ vote for _': ({ start }, votes, id) => votesFor(start, id) === Number(votes),
   '_ votes for _': ({ start }, votes, id) => votesFor(start, id) === Number(votes),
   'Nobody has 3, so this term has no leader': ({ story }) => story.includes('Nobody won term'),
@@ -167,13 +175,14 @@ const partition: Record<string, Check> = {
   'A client writes _': writes,
   '_ still takes it, but it needs 3 servers to have it, and it reaches 2': ({ end }, id) =>
     holders(end, 'A').length === 2 && indexOf(server(end, id), 'A') > server(end, id).commitIndex,
-  '_ has stopped leading': ({ start }, id) => server(start, id).role === 'follower',
+  '_ has stopped leading, because 2 are no majority': ({ start }, id) =>
+    server(start, id).role === 'follower' && groupsOf(start)[1]?.votes === 2,
   'The other three are one': ({ end }) => groupsOf(end)[0]?.isMajority === true,
   'They elect a leader among themselves': (seen) =>
     elects(seen) && groups(seen.end)[0]?.includes(leader(seen.end)) === true,
   '_ leads the three, and what clients write there is decided': (seen, id) =>
     leads(seen, id) && server(seen.end, id).value !== null,
-  'If the two could decide as well': explains,
+  'If the two could decide as well, the two sides would soon have different letters': explains,
   'only one side can have 3 of 5': ({ end }) =>
     groupsOf(end)[1]?.servers.every(({ value }) => value === null) === true,
   'The network is whole again': isWhole,
@@ -212,6 +221,7 @@ const oldRead: Record<string, Check> = {
   'even before their answers arrive': (seen) =>
     sent(seen, 'mismatch').every(({ arrivesMs }) => arrivesMs > seen.end.atMs),
   'It refuses the read': ({ story }) => story.includes('refuses the read. It must first hear'),
+  'better no answer than an old one': explains,
   'The client asks _, which also asks the others': (seen, id) =>
     leads(seen, id) && count(sent(seen, 'heartbeat', id), 'to') >= 2,
   'A majority says yes, so it answers: _': (seen, letter) =>
@@ -224,7 +234,8 @@ const snapshot: Record<string, Check> = {
   'Clients write nine letters without it': ({ story, end }) =>
     story.match(/is decided/g)?.length === 9 && holders(end, 'I').length === 4,
   'A log cannot grow for ever': explains,
-  'each server saves its state': ({ end }) => running(end).every((one) => one.snapshotIndex > 0),
+  'each server saves its state, here the newest letter': ({ end }) =>
+    running(end).every((one) => one.snapshotIndex === indexOf(one, 'I')),
   'forgets most of the entries': ({ end }) =>
     running(end).every(({ entries, snapshotIndex }) => entries.length < snapshotIndex / 2),
   'This is called a snapshot': explains,
@@ -250,18 +261,18 @@ const claims: Record<string, Record<string, Check>> = {
   snapshot,
 };
 
-/** The words of a card that the run contradicts, and the sentences that no check looks at. */
+/** The words of a card that the run contradicts, and the clauses that no check looks at. */
 function problemsOf(seen: Seen, checks: Record<string, Check>): string[] {
   const problems: string[] = [];
-  let unchecked = [...seen.text.matchAll(/[^.]+\./g)];
+  let unchecked = [...seen.text.matchAll(/[^.,:]+/g)];
   for (const [words, check] of Object.entries(checks)) {
     const pattern = new RegExp(words.replaceAll('.', '\\.').replaceAll('_', '(\\w+)'), 'g');
     for (const found of seen.text.matchAll(pattern)) {
       if (!check(seen, ...found.slice(1))) problems.push(`not in the run: ${found[0]}`);
-      unchecked = unchecked.filter((sentence) => !overlap(sentence, found));
+      unchecked = unchecked.filter((clause) => !overlap(clause, found));
     }
   }
-  return [...problems, ...unchecked.map(([sentence]) => `no check: ${sentence.trim()}`)];
+  return [...problems, ...unchecked.map(([clause]) => `no check: ${clause.trim()}`)];
 }
 
 function overlap(a: RegExpExecArray, b: RegExpExecArray): boolean {
@@ -269,7 +280,7 @@ function overlap(a: RegExpExecArray, b: RegExpExecArray): boolean {
 }
 
 describe.each(lessons)('the words of the lesson $id', (lesson) => {
-  it('are true of the run while their card is shown, and each sentence has a check', async () => {
+  it('are true of the run while their card is shown, and each clause has a check', async () => {
     const cards = await watch(lesson);
     expect(cards.flatMap((seen) => problemsOf(seen, claims[lesson.id] ?? {}))).toEqual([]);
   });
