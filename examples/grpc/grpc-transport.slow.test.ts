@@ -1,0 +1,130 @@
+import { Client, credentials } from '@grpc/grpc-js';
+import {
+  AppendEntriesRequest,
+  AppendEntriesResponse,
+  Configuration,
+  defaultConfig,
+  type FSM,
+  newRaft,
+  type Raft,
+  RaftState,
+  ServerSuffrage,
+  silentLogger,
+  TimeoutNowRequest,
+} from 'quorate';
+import { newInmemSnapshotStore } from 'quorate/snapshot';
+import { newInmemStore } from 'quorate/store';
+import { transportConformance } from 'quorate/testing';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { listen } from './listen.ts';
+import { service } from './service.ts';
+
+async function open() {
+  const { server, transport } = await listen('127.0.0.1', 0, GENEROUS_MS);
+  onTestFinished(async () => {
+    await transport.close();
+    server.forceShutdown();
+  });
+  return transport;
+}
+
+describe('conformance', () => {
+  const cases = transportConformance({
+    open: async () => ({ caller: await open(), server: await open() }),
+    close() {},
+  });
+  for (const { name, neededForSafety, run } of cases) {
+    if (name !== 'no entries and nil entries stay apart') it(name, run);
+    else {
+      it(`fails, and safety does not need it: ${name}`, async () => {
+        expect(neededForSafety).toBe(false);
+        await expect(run()).rejects.toThrow('request.entries: expected a list of 0, got null');
+      });
+    }
+  }
+});
+
+it('answers the stream of a leader of Go in order, and ends it with the first error', async () => {
+  const transport = await open();
+  const client = new Client(transport.localAddr(), credentials.createInsecure());
+  onTestFinished(() => client.close());
+  const { path, requestSerialize, responseDeserialize } = service.appendEntriesPipeline;
+  const stream = client.makeBidiStreamRequest(path, requestSerialize, responseDeserialize);
+  const replies = stream[Symbol.asyncIterator]();
+  for (const term of [1, 2, 3]) stream.write(new AppendEntriesRequest({ term }));
+  for (const term of [1, 2]) {
+    const { value: rpc } = await transport.consumer().receive();
+    expect(rpc?.command).toMatchObject({ term });
+    rpc?.respond(new AppendEntriesResponse({ term }), null);
+    expect((await replies.next()).value).toMatchObject({ term });
+  }
+  (await transport.consumer().receive()).value?.respond(null, new Error('not this one'));
+  await expect(replies.next()).rejects.toThrow('not this one');
+});
+
+it('does not send a TimeoutNow that is no longer wanted', async () => {
+  const [caller, server] = [await open(), await open()];
+  const sending = caller.timeoutNow('id', server.localAddr(), new TimeoutNowRequest(), () => false);
+  await expect(sending).rejects.toThrow('ended while connecting');
+  expect(server.consumer().length).toBe(0);
+});
+
+it('refuses a number that it would round', () => {
+  const term = Buffer.from('108180808080808010', 'hex'); // field 2 is 2^53 + 1
+  expect(() => service.requestVote.requestDeserialize(term)).toThrow('term: expected 2^53-1');
+});
+
+/** A node whose state is a set of words, so that a command may be repeated. */
+async function startNode(id: string) {
+  const state = { words: new Set<string>(), restores: 0 };
+  const fsm: FSM = {
+    apply: ({ data }) => state.words.add(Buffer.from(data ?? []).toString()).size,
+    snapshot() {
+      const bytes = Buffer.from([...state.words].join());
+      return { persist: (sink) => sink.write(bytes).then(() => sink.close()), release() {} };
+    },
+    async restore(reader) {
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of reader) chunks.push(chunk);
+      state.words = new Set(Buffer.concat(chunks).toString().split(','));
+      state.restores += 1;
+    },
+  };
+  const [transport, store] = [await open(), newInmemStore()];
+  const config = { ...defaultConfig(), localID: id, trailingLogs: 0, logger: silentLogger };
+  const raft = await newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
+  onTestFinished(async () => void (await raft.shutdown()));
+  return { id, address: transport.localAddr(), raft, state };
+}
+
+it('three nodes install snapshots, and each leads after a transfer', async () => {
+  const first = await startNode('a');
+  const nodes = [first, await startNode('b'), await startNode('c')];
+  const eventually = <T>(step: () => T | Promise<T>) => vi.waitFor(step, GENEROUS_MS);
+  /** Repeats a step, because a slow machine may cause an election at any time. */
+  const onLeader = (step: (leader: Raft) => PromiseLike<unknown>) =>
+    eventually(async () => {
+      const leader = nodes.find(({ raft }) => raft.state() === RaftState.Leader);
+      await step(leader?.raft ?? expect.fail('no leader'));
+    });
+  const large = 'x'.repeat(300_000);
+
+  const founder = { suffrage: ServerSuffrage.Voter, id: first.id, address: first.address };
+  await first.raft.bootstrapCluster(new Configuration([founder]));
+  await onLeader((leader) => leader.apply(Buffer.from(large), 0));
+  await first.raft.snapshot();
+  const joiners = nodes.slice(1);
+  for (const { id, address } of joiners) await onLeader((it) => it.addVoter(id, address, 0, 0));
+
+  for (const { id, address, raft } of [...joiners, first]) {
+    await onLeader(async (leader) => {
+      if (leader !== raft) await leader.leadershipTransferToServer(id, address);
+      await raft.apply(Buffer.from(id), 0);
+    });
+  }
+  for (const { state } of nodes) {
+    await eventually(() => expect([...state.words]).toEqual([large, 'b', 'c', 'a']));
+  }
+  for (const { state } of joiners) expect(state.restores).toBeGreaterThan(0);
+});

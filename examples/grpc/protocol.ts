@@ -1,0 +1,104 @@
+import protobuf from 'protobufjs';
+
+/**
+ * The messages of github.com/Jille/raft-grpc-transport. Only the numbers and types of fields are on
+ * the wire, so the names are those of quorate's classes. Fields from 1000 on are beyond Go, which
+ * skips them.
+ */
+const MESSAGES = `
+  syntax = "proto3";
+
+  message Header {
+    int64 protocolVersion = 1;
+    bytes id = 2;
+    bytes addr = 3;
+    bytes clusterID = 1000;
+  }
+  message Time {
+    int64 seconds = 1;
+    int32 nanos = 2;
+  }
+  message Entry {
+    uint64 index = 1;
+    uint64 term = 2;
+    int32 type = 3;
+    optional bytes data = 4;
+    optional bytes extensions = 5;
+    Time appendedAt = 6;
+  }
+
+  message AppendEntriesRequest {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    bytes leader = 3;
+    uint64 prevLogEntry = 4;
+    uint64 prevLogTerm = 5;
+    repeated Entry entries = 6;
+    uint64 leaderCommitIndex = 7;
+  }
+  message AppendEntriesResponse {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    uint64 lastLog = 3;
+    bool success = 4;
+    bool noRetryBackoff = 5;
+  }
+
+  message RequestVoteRequest {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    bytes candidate = 3;
+    uint64 lastLogIndex = 4;
+    uint64 lastLogTerm = 5;
+    bool leadershipTransfer = 6;
+  }
+  message RequestVoteResponse {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    bytes peers = 3;
+    bool granted = 4;
+  }
+
+  message RequestPreVoteRequest {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    uint64 lastLogIndex = 3;
+    uint64 lastLogTerm = 4;
+  }
+  message RequestPreVoteResponse {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    bool granted = 3;
+  }
+
+  message TimeoutNowRequest {
+    Header rpcHeader = 1;
+    bool askFirst = 1000;
+  }
+  message TimeoutNowResponse {
+    Header rpcHeader = 1;
+  }
+
+  // The first message of a stream describes the snapshot. The others have only data.
+  message InstallSnapshotRequest {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    bytes leader = 3;
+    uint64 lastLogIndex = 4;
+    uint64 lastLogTerm = 5;
+    bytes peers = 6;
+    bytes configuration = 7;
+    uint64 configurationIndex = 8;
+    int64 size = 9;
+    bytes data = 10;
+    int64 snapshotVersion = 11;
+  }
+  message InstallSnapshotResponse {
+    Header rpcHeader = 1;
+    uint64 term = 2;
+    bool success = 3;
+  }
+`;
+
+/** The message types, by name. */
+export const { root: messageTypes } = protobuf.parse(MESSAGES, { keepCase: true });
