@@ -13,6 +13,8 @@ import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './por
 import {
   KEY_CAMPAIGN_INDEX,
   KEY_CURRENT_TERM,
+  KEY_FORMER_MEMBERS,
+  readBytes,
   readIdentity,
   readUint64,
   type StableStore,
@@ -128,6 +130,14 @@ async function allowCampaigns(stable: StableStore): Promise<void> {
   });
 }
 
+/** A server that was not recovered may have applied entries that the recovered cluster lacks. */
+async function forgetFormerMembers(stable: StableStore): Promise<void> {
+  await step('failed to forget former members', async () => {
+    if ((await readBytes(stable, KEY_FORMER_MEMBERS)) === null) return;
+    await stable.set(KEY_FORMER_MEMBERS, new Uint8Array());
+  });
+}
+
 async function dropLog(logs: LogStore): Promise<void> {
   const first = await step('failed to get first log index', () => logs.firstIndex());
   const last = await step('failed to find last log', () => logs.lastIndex());
@@ -190,5 +200,6 @@ export async function recoverCluster(
   await writeSnapshot(fsm, snaps, trans, members, clusterID, last);
   await raiseTerm(stable, last.term);
   await allowCampaigns(stable);
+  await forgetFormerMembers(stable);
   await dropLog(checkedLogs);
 }

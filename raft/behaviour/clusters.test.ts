@@ -1,19 +1,18 @@
 import { describe, expect, it } from 'vitest';
 import { headerOf, voters } from '../../dev/fixtures/core.ts';
 import { HookedStore } from '../../dev/fixtures/hooked-store.ts';
+import { forgetClusterID } from '../../dev/fixtures/new-server.ts';
 import { diskSnapshots } from '../../dev/fixtures/recovery.ts';
 import { TestCluster, type TestNode } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { bootstrapCluster } from '../bootstrap.ts';
 import type { Configuration } from '../configuration.ts';
-import { ErrPipelineReplicationNotSupported } from '../errors.ts';
 import {
   AppendEntriesRequest,
   InstallSnapshotRequest,
   RequestPreVoteRequest,
   RequestVoteRequest,
   TimeoutNowRequest,
-  type WithRPCHeader,
 } from '../ports/messages.ts';
 import { recoverCluster } from '../recover-cluster.ts';
 
@@ -92,18 +91,6 @@ describe('two clusters that were bootstrapped separately', () => {
   });
 });
 
-/** Makes a node one that knows nothing of cluster IDs, as Go's: it sends none and hears none. */
-function forgetClusterID({ transport }: TestNode): void {
-  const withoutID = <M extends WithRPCHeader>(message: M): M =>
-    Object.assign(Object.create(Object.getPrototypeOf(message)), message, {
-      rpcHeader: { ...message.getRPCHeader(), clusterID: null },
-    });
-  const { appendEntries } = transport;
-  transport.appendEntries = async (id, address, request) =>
-    withoutID(await appendEntries.call(transport, id, address, withoutID(request)));
-  transport.appendEntriesPipeline = () => Promise.reject(ErrPipelineReplicationNotSupported);
-}
-
 describe('two clusters of which one knows no ID', () => {
   it('are not merged: only an empty server can be added', async () => {
     const { nodes, a, b } = await twoClusters();
@@ -128,28 +115,6 @@ describe('two clusters of which one knows no ID', () => {
       ['written to a', 'more'],
       ['written to b', 'more'],
     ]);
-    await nodes.close();
-  });
-
-  it('take back a server that an earlier leader has filled, if they are told to', async () => {
-    const nodes = await new TestCluster().start(2);
-    const leader = await nodes.leader();
-    await write(nodes, leader, 'first');
-    const late = nodes.add();
-    nodes.connect();
-    for (const node of nodes.nodes) forgetClusterID(node);
-    await late.start();
-    await nodes.time.result(leader.raft.addNonvoter(late.id, late.address, 0, 0));
-    await nodes.agree(1);
-    await nodes.time.result(leader.raft.removeServer(late.id, 0, 0));
-    await write(nodes, leader, 'second');
-    await nodes.time.result(leader.raft.leadershipTransfer());
-    const next = await nodes.leader(nodes.nodes.slice(0, 2));
-    const refused = next.raft.addVoter(late.id, late.address, 0, 0);
-    expect(await nodes.time.error(refused)).toMatchObject({ code: 'ERR_SERVER_NOT_READY' });
-    const { id, address } = late;
-    await nodes.time.result(next.raft.addVoter(id, address, 0, { unchecked: true }));
-    await nodes.agree(2);
     await nodes.close();
   });
 

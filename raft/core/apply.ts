@@ -1,6 +1,6 @@
 import { settleClusterID } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
-import { settleConfiguration } from './membership/configuration-entries.ts';
+import { saveFormerMembers, settleConfiguration } from './membership/configuration-entries.ts';
 import type { NodeState } from './node-state.ts';
 import { confirmSnapshot } from './snapshot/interrupted-restore.ts';
 
@@ -16,6 +16,7 @@ export function applyCommitted(node: NodeState, commitIndex: number, out: Effect
   node.commitIndex = commitIndex;
   settleConfiguration(node);
   settleClusterID(node, out);
+  saveFormerMembers(node, out);
   if (commitIndex <= node.lastApplied) return;
   node.lastApplied = commitIndex;
   out.push({ kind: 'apply', upTo: commitIndex });

@@ -30,6 +30,8 @@ export type DurableEffect =
   | { readonly kind: 'persistHardState'; readonly term: number; readonly vote: Vote | null }
   /** Saves the ID of the cluster that this server belongs to. */
   | { readonly kind: 'persistClusterID'; readonly clusterID: ClusterID }
+  /** Saves the encoded list of the servers that were removed. */
+  | { readonly kind: 'persistFormerMembers'; readonly list: Uint8Array }
   /** Saves the index that a server with an empty log must reach before it may campaign. */
   | { readonly kind: 'persistCampaignIndex'; readonly index: number }
   /** Appends new entries to a follower's log. */
@@ -186,6 +188,7 @@ export type TimerRequest =
 const DURABLE: Readonly<Record<DurableEffect['kind'], true>> = {
   persistHardState: true,
   persistClusterID: true,
+  persistFormerMembers: true,
   persistCampaignIndex: true,
   append: true,
   replaceTail: true,

@@ -132,6 +132,7 @@ export type MainInput =
       readonly outcome: RPCOutcome<RequestPreVoteResponse>;
     }
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
+  | { readonly kind: 'announceFormerMembers'; readonly leadership: Leadership }
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }
   | { readonly kind: 'snapshotReceived'; readonly error: Error | null }
   | { readonly kind: 'restore'; readonly meta: RestoredMeta; readonly requestID: RequestID }

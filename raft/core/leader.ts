@@ -25,7 +25,8 @@ export function startLeadership(node: NodeState, now: Now, out: Effects): void {
   node.leadership = leadership;
   out.push({ kind: 'leadership', isLeader: true });
   updatePeers(node, leadership, now, out);
-  const noop = { type: LogType.LogNoop, data: firstNoopData(node), extensions: null };
+  const data = firstNoopData(node) ?? node.formerMembers.encode();
+  const noop = { type: LogType.LogNoop, data, extensions: null };
   dispatch(node, leadership, [noop], now, out);
   out.setTimer('lease', node.config.leaderLeaseTimeoutMs);
 }

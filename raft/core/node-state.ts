@@ -6,6 +6,7 @@ import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID } from '../configuration.ts';
 import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
+import type { FormerMembers } from './admit/former-members.ts';
 import type { Candidacy } from './election/candidacy.ts';
 import { LimitedLogger } from './limited-logger.ts';
 import { Addresses } from './replication/peer-addresses.ts';
@@ -69,6 +70,7 @@ export interface InitialState {
   readonly snapshotTerm: number;
   readonly clusterID: ClusterID;
   readonly proposedClusterID: ProposedClusterID | null;
+  readonly formerMembers: FormerMembers;
   readonly campaignIndex: number;
   readonly confirmedSnapshot: number;
   /** Entries up to here are known to be committed. */
@@ -95,6 +97,8 @@ export class NodeState {
   /** '' if not known. */
   clusterID: ClusterID = '';
   proposedClusterID: ProposedClusterID | null;
+  /** Saved when the commit index advances: until then, the log has what is new in it. */
+  readonly formerMembers: FormerMembers;
   /** The commit index when this server joined with an empty log; see `follower.ts`. */
   campaignIndex: number;
   /** A snapshot index known to be committed. No effect waits for its write. */
@@ -154,6 +158,7 @@ export class NodeState {
     this.snapshotIndex = initial.snapshotIndex;
     this.snapshotTerm = initial.snapshotTerm;
     this.proposedClusterID = initial.proposedClusterID;
+    this.formerMembers = initial.formerMembers;
     this.campaignIndex = initial.campaignIndex;
     this.confirmedSnapshot = initial.confirmedSnapshot;
     this.commitIndex = initial.commitIndex;

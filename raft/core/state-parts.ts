@@ -85,8 +85,10 @@ export class Leadership {
   readonly removedPeers = new Set<Progress>();
   /** Servers that are being added or promoted, by id. */
   readonly catchUps = new Map<ServerID, CatchUp>();
-  /** The match indexes of removed servers, by id. */
-  readonly formerPeers = new Map<ServerID, number>();
+  /** The match indexes of servers that got entries, but were not added, by id. */
+  readonly partlyFilled = new Map<ServerID, number>();
+  /** A follower may lack something of the former members, so a no-op has to list them. */
+  mustAnnounce = false;
   readonly reads = new PendingReads();
   /** Numbers all requests to peers, to tell which replies came after a read began. */
   round = 0;
@@ -140,6 +142,8 @@ export class Progress {
   canPipeline = true;
   /** Send time of the newest request that was answered: stale replies cannot renew a lease. */
   lastContactMs: number;
+  /** Its last reply to entries had this cluster's ID. */
+  namesCluster = false;
   /** The newest verify round that this follower has confirmed. */
   confirmedRound = 0;
   /**

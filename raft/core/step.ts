@@ -25,8 +25,17 @@ import { onRequestVote } from './election/request-vote.ts';
 import { onTimeoutNow, onTransferConfirmed } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
-import { howVoteEnded, settleConfiguration } from './membership/configuration-entries.ts';
-import { onCatchUp, onChangeConfiguration, onStopCatchUp } from './membership/membership.ts';
+import {
+  howVoteEnded,
+  saveFormerMembers,
+  settleConfiguration,
+} from './membership/configuration-entries.ts';
+import {
+  announceFormerMembers,
+  onCatchUp,
+  onChangeConfiguration,
+  onStopCatchUp,
+} from './membership/membership.ts';
 import {
   acceptsAnswer,
   catchUpOf,
@@ -65,6 +74,7 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
   start: (node, _, _now, out) => {
     settleConfiguration(node);
     settleClusterID(node, out);
+    saveFormerMembers(node, out);
     enterFollower(node, out);
   },
   timer: onTimer,
@@ -96,6 +106,7 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
   },
   transferConfirmed: onTransferConfirmed,
   commitAdvanced: onCommitAdvanced,
+  announceFormerMembers,
   newerTerm: onNewerTerm,
   snapshotReceived: onSnapshotReceived,
   restore: onRestore,
@@ -173,6 +184,10 @@ function onCommitAdvanced(
   applyCommitted(node, commitIndex, out);
   askHeldReads(node, leadership, out);
   sendCommitIndex(node, leadership, out);
+  if (leadership.mustAnnounce) {
+    // In a step of its own: while this one waits for the disk, peers would look for the new entry.
+    out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
+  }
   const ended = howVoteEnded(node, before);
   if (ended === null) return;
   const shutsDown = ended === 'removed' && node.config.shutdownOnRemove;

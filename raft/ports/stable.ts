@@ -66,6 +66,9 @@ export const KEY_CAMPAIGN_INDEX = encoder.encode('CatchUpIndex');
 /** Key of the index of a snapshot that is known to be committed. Beyond Go. */
 export const KEY_CONFIRMED_SNAPSHOT = encoder.encode('ConfirmedSnapshot');
 
+/** Key of the list of the servers that were removed. Beyond Go. */
+export const KEY_FORMER_MEMBERS = encoder.encode('FormerMembers');
+
 /** Reads a number; a missing key is 0. */
 export async function readUint64(store: StableStore, key: Uint8Array): Promise<number> {
   try {

@@ -3,6 +3,7 @@ import type { Config } from '../config.ts';
 import { inConfiguration } from '../configuration.ts';
 import { decodePeers } from '../configuration-codec.ts';
 import { proposedIn } from '../core/admit/cluster-id.ts';
+import { FormerMembers } from '../core/admit/former-members.ts';
 import { noteConfiguration } from '../core/membership/configuration-entries.ts';
 import {
   type Configurations,
@@ -29,6 +30,7 @@ import {
   KEY_CAMPAIGN_INDEX,
   KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
+  KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   readBytes,
@@ -99,8 +101,9 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const clusterID = await readClusterID(stable, identity, snapshots);
   if (clusterID !== '') log.info({ 'cluster-id': clusterID }, 'server belongs to cluster');
   let proposedClusterID: ProposedClusterID | null = null;
+  const formerMembers = new FormerMembers(await readBytes(stable, KEY_FORMER_MEMBERS));
   const configurations = await step('failed to read configurations', () =>
-    readConfigurations(sources, terms, snapshot, (entry) => {
+    readConfigurations(sources, terms, snapshot, formerMembers, (entry) => {
       proposedClusterID ??= proposedIn(entry);
     }),
   );
@@ -116,6 +119,7 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     configurations,
     clusterID,
     proposedClusterID,
+    formerMembers,
     campaignIndex: await readUint64(stable, KEY_CAMPAIGN_INDEX),
     confirmedSnapshot: await readUint64(stable, KEY_CONFIRMED_SNAPSHOT),
   };
@@ -269,13 +273,14 @@ function fitsSnapshot(terms: TermIndex, snapshotIndex: number, snapshotTerm: num
 }
 
 /**
- * Reads the configurations of the snapshot and of the log after it. `seen` receives what was read
- * of that log: at least all entries that `isTracked` names.
+ * Reads the configurations of the snapshot and of the log after it, and adds to `formerMembers`.
+ * `seen` receives what was read of that log: at least all entries that `isTracked` names.
  */
 export async function readConfigurations(
   { logs, self, limits = NODE_LIMITS }: Pick<Sources, 'logs' | 'self' | 'limits'>,
   terms: TermIndex,
   snapshot: SnapshotMeta | null,
+  formerMembers = new FormerMembers(),
   seen: (entry: Log) => void = () => {},
 ): Promise<Configurations> {
   const found = noConfigurations();
@@ -291,7 +296,7 @@ export async function readConfigurations(
   }
   const first = Math.max((snapshot?.index ?? 0) + 1, terms.firstIndex);
   const note = (entry: Log): void => {
-    noteConfiguration({ self, configurations: found }, entry);
+    noteConfiguration({ self, configurations: found, formerMembers }, entry);
     seen(entry);
   };
   if (isConfigurationTracking(logs)) {

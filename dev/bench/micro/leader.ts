@@ -2,6 +2,7 @@ import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { Configuration, ServerSuffrage } from '../../../raft/configuration.ts';
+import { FormerMembers } from '../../../raft/core/admit/former-members.ts';
 import { Effects } from '../../../raft/core/effect.ts';
 import type { MainInput, PeerInput, Proposal } from '../../../raft/core/input.ts';
 import { NodeState } from '../../../raft/core/node-state.ts';
@@ -45,6 +46,7 @@ function newNode(): NodeState {
     snapshotTerm: 0,
     clusterID: '',
     proposedClusterID: null,
+    formerMembers: new FormerMembers(),
     campaignIndex: 0,
     confirmedSnapshot: 0,
     commitIndex: 0,

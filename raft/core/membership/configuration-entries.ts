@@ -30,15 +30,17 @@ export function configurationOf(
 
 /**
  * A configuration takes effect as soon as it is appended (§6); the one before it is committed. True
- * for an entry that carries one.
+ * for an entry that carries one. Also notes the former members that the entry tells of.
  */
 export function noteConfiguration(
-  node: Pick<NodeState, 'self' | 'configurations'>,
+  node: Pick<NodeState, 'self' | 'configurations' | 'formerMembers'>,
   entry: Log,
 ): boolean {
+  const { configurations, formerMembers } = node;
+  formerMembers.noteNoop(entry);
   const configuration = configurationOf(node, entry);
   if (configuration === null) return false;
-  const { configurations } = node;
+  formerMembers.noteChange(configurations.latest, configuration, entry.index);
   configurations.committed = configurations.latest;
   configurations.committedIndex = configurations.latestIndex;
   configurations.latest = configuration;
@@ -89,6 +91,13 @@ export function settleConfiguration(node: NodeState): void {
   if (configurations.latestIndex > node.commitIndex) return;
   configurations.committed = configurations.latest;
   configurations.committedIndex = configurations.latestIndex;
+}
+
+/** Saves the former members before a snapshot can replace the entries that tell of them. */
+export function saveFormerMembers({ formerMembers }: NodeState, out: Effects): void {
+  const list = formerMembers.isUnsaved ? formerMembers.encode() : null;
+  formerMembers.isUnsaved = false;
+  if (list !== null) out.push({ kind: 'persistFormerMembers', list });
 }
 
 /**

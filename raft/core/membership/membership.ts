@@ -10,6 +10,7 @@ import {
   type Server,
 } from '../../configuration.ts';
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
+import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
@@ -203,12 +204,33 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
     const lastIndex = node.terms.lastIndex;
     node.log.info({ peer: id, 'last-index': lastIndex }, 'removed peer, stopping replication');
     leadership.peers.delete(id);
-    leadership.formerPeers.set(id, peer.matchIndex);
+    noteHeldEntries(node, peer);
     const data = { kind: 'PeerObservation', removed: true, peer: peer.server } as const;
     out.push({ kind: 'observe', data });
     stopReplication(node, peer, lastIndex, out);
   }
 }
+
+/** Records what a removed server holds: only its leader knows that. */
+function noteHeldEntries(node: NodeState, peer: Progress): void {
+  const { id, address } = peer.server;
+  const held = Math.min(peer.matchIndex, node.commitIndex);
+  node.formerMembers.add({ id, address, removedAt: node.configurations.latestIndex, held });
+  if (held > 0 && !peer.namesCluster) peer.leadership.mustAnnounce = true;
+}
+
+/**
+ * Appends a no-op that lists the former members, if a follower may lack some. While a restore or
+ * the end of a transfer allows no entry, the next commit tries again.
+ */
+export const announceFormerMembers: Rule<'announceFormerMembers'> = (node, input, now, out) => {
+  const { leadership } = input;
+  if (node.leadership !== leadership || !leadership.mustAnnounce) return;
+  if (leadership.restore !== null || leadership.transfer?.phase === 'told') return;
+  leadership.mustAnnounce = false;
+  const noop = { type: LogType.LogNoop, data: node.formerMembers.encode(), extensions: null };
+  dispatch(node, leadership, [noop], now, out);
+};
 
 /** The peer that sent the log to this server before it became a member. */
 function peerThatCaughtUp(leadership: Leadership, server: Server): Progress | undefined {

@@ -82,7 +82,7 @@ describe('a new voter', () => {
 
   it('with all entries joins after one empty request', () => {
     const node = settled();
-    leadershipOf(node).formerPeers.set('d', 2);
+    leadershipOf(node).partlyFilled.set('d', 2);
     const filling = answered(node, add(node, 'd'), { lastLog: 2, term: 2 });
     expect(theOnly(filling, 'sendAppend')).toMatchObject({ prevIndex: 2, first: 3, last: 2 });
     mainLane(node, filled(node, filling));
@@ -125,7 +125,7 @@ describe('a new voter', () => {
 
   it('with a conflicting entry is rejected, and keeps that entry', () => {
     const node = settled();
-    leadershipOf(node).formerPeers.set('d', 1);
+    leadershipOf(node).partlyFilled.set('d', 1);
     const filling = answered(node, add(node, 'd'), { lastLog: 2, term: 2 });
     const request = theOnly(filling, 'sendAppend');
     sent(node, request);

@@ -9,6 +9,7 @@ import {
 } from '../../configuration.ts';
 import { codeOf, hasCode } from '../../errors.ts';
 import type { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
+import { type FormerMember, isFormerMember } from '../admit/former-members.ts';
 import { isOfThisCluster, outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import type { Now, PeerInput, RPCOutcome } from '../input.ts';
@@ -100,7 +101,7 @@ export function endCatchUp(catchUp: CatchUp, error: Error | null, out: Effects):
   leadership.catchUps.delete(peer.server.id);
   out.setPeerTimer(peer, 'catchUp', null);
   if (peer.joining !== null) {
-    if (peer.matchIndex > 0) leadership.formerPeers.set(peer.server.id, peer.matchIndex);
+    if (peer.matchIndex > 0) leadership.partlyFilled.set(peer.server.id, peer.matchIndex);
     peer.hasEnded = true;
     for (const timer of ['nextHeartbeat', 'commit', 'retry'] as const) {
       out.setPeerTimer(peer, timer, null);
@@ -150,7 +151,8 @@ function validateNewServer(
   if (acknowledged !== null) return lostData(acknowledged, reply);
   // A former member may have a newer term, and entries that were never committed.
   if (isOfThisCluster(node, reply)) return null;
-  if (reply.term > input.peer.leadership.term) {
+  const former = formerMemberAt(node, input.peer, reply);
+  if (former === undefined && reply.term > input.peer.leadership.term) {
     return (
       `expected a server in term ${input.peer.leadership.term} or before, it is in term ` +
       `${reply.term}: it may belong to another cluster. Start it with an empty data directory`
@@ -159,14 +161,23 @@ function validateNewServer(
   if (reply.kind !== 'AppendEntriesResponse') return null;
   const { lastLog } = reply;
   if (input.peer.joining === 'asking') {
-    if (lastLog > lastIndexOf(node)) {
+    // A leader that was deposed, and removed while it was down, may have the longer log.
+    if (lastLog > lastIndexOf(node) && former?.held !== 0) {
       return foreign(`entries up to ${lastIndexOf(node)} at most, found entries up to ${lastLog}`);
     }
-    return ofUnknownCluster(input, lastLog);
+    return former === undefined ? ofUnknownCluster(input, lastLog) : null;
   }
   if (input.kind !== 'appendReply' || reply.success || !reply.noRetryBackoff) return null;
   if (lastLog < input.prevIndex) return null;
+  if (former !== undefined && input.prevIndex > former.held) return null;
   return foreign(`this cluster's entry ${input.prevIndex}, found another one`);
+}
+
+/** The former member that has sent this reply, if it is one. */
+function formerMemberAt(node: NodeState, peer: Progress, reply: Reply): FormerMember | undefined {
+  const former = node.formerMembers.get(peer.server.id);
+  if (former === undefined || reply.kind !== 'AppendEntriesResponse') return undefined;
+  return isFormerMember(former, peer.server.address, reply.lastLog) ? former : undefined;
 }
 
 /** Checks that a voter with a new address still has the entries it acknowledged. */
@@ -180,11 +191,11 @@ function lostData(acknowledged: number, reply: Reply): string | null {
 
 /**
  * Checks a server where one side has no cluster ID. Equal indexes and terms prove nothing then:
- * separately bootstrapped clusters have them too. The server is accepted if it acknowledged entries
- * to this leader before, as a removed server that comes back has.
+ * separately bootstrapped clusters have them too. A server that was no member is accepted only if
+ * it is empty, or has the entries that this leader sent it in an earlier attempt.
  */
 function ofUnknownCluster({ peer }: NewServerReply, lastLog: number): string | null {
-  const held = peer.leadership.formerPeers.get(peer.server.id) ?? 0;
+  const held = peer.leadership.partlyFilled.get(peer.server.id) ?? 0;
   if (lastLog === 0 || (held > 0 && lastLog >= held)) return null;
   return (
     `expected an empty server, found entries up to ${lastLog}, and no cluster ID that tells ` +

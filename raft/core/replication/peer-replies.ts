@@ -3,7 +3,7 @@ import { formatDuration } from '../../../internal/time/duration.ts';
 import { formatPeer } from '../../configuration.ts';
 import type { AppendEntriesResponse, WithRPCHeader } from '../../ports/messages.ts';
 import { detectLostDisk } from '../admit/lost-disk.ts';
-import { outcomeFrom } from '../admit/sender-identity.ts';
+import { isOfThisCluster, outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { onPeerAnswered } from '../election/leadership-transfer.ts';
 import type { RPCOutcome } from '../input.ts';
@@ -117,6 +117,7 @@ export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
   if (endsLeadership(node, peer, reply.term, out)) return;
   if (detectLostDisk(node, peer, sent.round, reply, out)) return;
   if (!current) return; // Fault: a reply from before a failure
+  peer.namesCluster = isOfThisCluster(node, reply);
   if (reply.success) acknowledged(node, sent, out);
   else refused(node, peer, sent.prevIndex, reply, out);
   if (peer.removedFromConfiguration && knowsOfRemoval(peer, sent.commitIndex))
@@ -205,6 +206,11 @@ export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
   if (!isNew) return backOff(peer, out);
   peer.failures = 0;
   sendNow(node, peer, out);
+  if (node.formerMembers.encode() === null) return;
+  // The snapshot may have replaced the entries that tell of former members.
+  const { leadership } = peer;
+  leadership.mustAnnounce = true;
+  out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
 };
 
 /** Records that the peer is alive, as of the time when the request was sent. */

@@ -166,6 +166,9 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   node.lastApplied = index;
   node.commitIndex = Math.max(node.commitIndex, index);
   const { configurations } = node;
+  if (configurations.committedIndex < configurationIndex) {
+    node.formerMembers.noteChange(configurations.committed, configuration, configurationIndex);
+  }
   if (!keepsSuffix || configurations.committedIndex < configurationIndex) {
     configurations.committed = configuration;
     configurations.committedIndex = configurationIndex;

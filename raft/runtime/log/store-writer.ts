@@ -11,6 +11,7 @@ import {
   KEY_CAMPAIGN_INDEX,
   KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
+  KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   writeIdentity,
@@ -141,6 +142,12 @@ export class StoreWriter {
   persistClusterID(clusterID: ClusterID, serverID: ServerID): Promise<void> {
     const { stable } = this.#context.parts;
     return this.#run('persistClusterID', () => writeIdentity(stable, { clusterID, serverID }));
+  }
+
+  /** Saves the list of the servers that were removed. */
+  persistFormerMembers(list: Uint8Array): Promise<void> {
+    const { stable } = this.#context.parts;
+    return this.#run('persistFormerMembers', () => stable.set(KEY_FORMER_MEMBERS, list));
   }
 
   /** Saves the index that this server must reach before it may campaign. */

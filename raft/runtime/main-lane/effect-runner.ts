@@ -137,6 +137,8 @@ export class EffectRunner {
         return writer.persistHardState(effect.term, effect.vote);
       case 'persistClusterID':
         return writer.persistClusterID(effect.clusterID, node.self.id);
+      case 'persistFormerMembers':
+        return writer.persistFormerMembers(effect.list);
       case 'persistCampaignIndex':
         return writer.persistCampaignIndex(effect.index);
       case 'append':

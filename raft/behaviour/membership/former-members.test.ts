@@ -1,0 +1,145 @@
+import { describe, expect, it } from 'vitest';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { forgetClusterID } from '../../../dev/fixtures/new-server.ts';
+import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { InmemStore } from '../../../store/inmem-store.ts';
+import { bootstrapCluster } from '../../bootstrap.ts';
+import { recoverCluster } from '../../recover-cluster.ts';
+
+const OPTIONS = { config: { trailingLogs: 0, shutdownOnRemove: false } };
+const REFUSAL = 'expected an empty server';
+
+/** Three servers whose transports carry no cluster ID, after one write. */
+async function threeServers() {
+  const nodes = await new TestCluster().start(3, () => OPTIONS);
+  for (const node of nodes.nodes) forgetClusterID(node);
+  const leader = await nodes.leader();
+  const [other, gone] = nodes.nodes.filter((node) => node !== leader);
+  if (other === undefined || gone === undefined) throw new Error('expected two followers');
+  await write(nodes, leader);
+  await nodes.agree(1);
+  return { nodes, leader, other, gone };
+}
+
+/** The same after one of them was removed, and has missed a second write. */
+async function afterRemoval() {
+  const all = await threeServers();
+  const { nodes, leader, other, gone } = all;
+  await nodes.time.result(leader.raft.removeServer(gone.id));
+  await write(nodes, leader);
+  await nodes.agree(2, [leader, other]);
+  return all;
+}
+
+async function write(nodes: TestCluster, leader: TestNode): Promise<void> {
+  await nodes.time.result(leader.raft.apply(utf8(`${leader.id} at ${leader.raft.lastIndex()}`)));
+}
+
+async function start(nodes: TestCluster, node: TestNode): Promise<void> {
+  await nodes.time.result(node.stop());
+  node.renew();
+  nodes.connect();
+  forgetClusterID(node);
+  await node.start();
+}
+
+async function transfer(nodes: TestCluster, from: TestNode, to: TestNode): Promise<void> {
+  await nodes.time.result(from.raft.leadershipTransferToServer(to.id, to.address));
+  await nodes.time.until(() => to.isLeader);
+}
+
+/** The message of the error, or 'added'. */
+async function add(nodes: TestCluster, leader: TestNode, { id, address }: TestNode) {
+  return (await nodes.time.error(leader.raft.addVoter(id, address)))?.message ?? 'added';
+}
+
+/** Starts a server without data as a cluster of its own. */
+async function startAlone(nodes: TestCluster, node: TestNode): Promise<void> {
+  await nodes.time.result(node.stop());
+  node.store = new InmemStore();
+  const { id, config, store, snaps, transport } = node;
+  await bootstrapCluster(config, store, store, snaps, transport, voters(id));
+  await start(nodes, node);
+  await nodes.leader([node]);
+}
+
+describe('without a cluster ID, a removed server comes back with its data', () => {
+  it('to a later leader', async () => {
+    const { nodes, leader, other, gone } = await afterRemoval();
+    await transfer(nodes, leader, other);
+    expect(await add(nodes, other, gone)).toBe('added');
+    await nodes.agree(2);
+    await nodes.close();
+  });
+
+  it.each([false, true])('after all have restarted; with snapshots: %s', async (compacts) => {
+    const { nodes, leader, other, gone } = await afterRemoval();
+    if (compacts) for (const { raft } of [leader, other]) await nodes.time.result(raft.snapshot());
+    for (const node of nodes.nodes) await nodes.time.result(node.stop());
+    for (const node of nodes.nodes) await start(nodes, node);
+    expect(await add(nodes, await nodes.leader([leader, other]), gone)).toBe('added');
+    await nodes.agree(2);
+    await nodes.close();
+  });
+
+  it('to a leader that joined later, and got its state by snapshot', async () => {
+    const { nodes, leader, gone } = await afterRemoval();
+    await nodes.time.result(leader.raft.snapshot());
+    const late = nodes.add(OPTIONS);
+    await start(nodes, late);
+    expect(await add(nodes, leader, late)).toBe('added');
+    expect(late.lines).toContain('info: Installed remote snapshot');
+    await transfer(nodes, leader, late);
+    expect(await add(nodes, late, gone)).toBe('added');
+    await nodes.agree(2);
+    await nodes.close();
+  });
+
+  it('if it was the leader, and has entries that were never committed', async () => {
+    const { nodes, leader, other, gone } = await threeServers();
+    nodes.isolate(leader);
+    const lost = Array.from({ length: 9 }, () => leader.raft.apply(utf8('lost')).error());
+    await nodes.time.result(Promise.all(lost));
+    const next = await nodes.leader([other, gone]);
+    await nodes.time.result(next.raft.removeServer(leader.id));
+    await write(nodes, next);
+    expect(leader.raft.lastIndex()).toBeGreaterThan(next.raft.lastIndex());
+    await start(nodes, leader);
+    expect(await add(nodes, next, leader)).toBe('added');
+    await nodes.agree(2);
+    await nodes.close();
+  });
+});
+
+describe('without a cluster ID, a later leader still refuses', () => {
+  it('a server that never was a member', async () => {
+    const { nodes, leader, other } = await afterRemoval();
+    await transfer(nodes, leader, other);
+    const stranger = nodes.add(OPTIONS);
+    await startAlone(nodes, stranger);
+    expect(await add(nodes, other, stranger)).toContain(REFUSAL);
+    await nodes.close();
+  });
+
+  it('a removed server that was erased, and has founded its own cluster', async () => {
+    const { nodes, leader, other, gone } = await afterRemoval();
+    await transfer(nodes, leader, other);
+    await startAlone(nodes, gone);
+    expect(await add(nodes, other, gone)).toContain(REFUSAL);
+    expect(gone.isLeader).toBe(true);
+    await nodes.close();
+  });
+
+  it('a server that was removed before the cluster was recovered', async () => {
+    const { nodes, leader, other, gone } = await afterRemoval();
+    for (const node of [leader, other]) await nodes.time.result(node.stop());
+    leader.renew();
+    const { id, config, fsm, store, snaps, transport } = leader;
+    await recoverCluster(config, fsm, store, store, snaps, transport, voters(id));
+    await start(nodes, leader);
+    await nodes.leader([leader]);
+    expect(await add(nodes, leader, gone)).toContain(REFUSAL);
+    await nodes.close();
+  });
+});
