@@ -8,6 +8,7 @@ import { allPaths, readText } from '../lint/source-tree.ts';
 import { userDirectory } from '../processes/service/user-directory.ts';
 import { ROOT } from '../root.ts';
 import { type CodeBlock, codeBlocks, docCommentBlocks } from './code-blocks.ts';
+import { printedInOneProcess } from './in-one-process.ts';
 import { complaints, type Example, examplesOf, javascriptOf, sequenceOf } from './programs.ts';
 
 const run = promisify(execFile);
@@ -21,6 +22,7 @@ const IN_BROWSER = 'docs/browser.md';
 const documents = allPaths().filter((path) => path.endsWith('.md'));
 const blocks = documents.flatMap((path) => codeBlocks(path, readText(path)));
 const ofTutorial = ({ document }: CodeBlock) => document === TUTORIAL;
+const ofReference = ({ document }: Example) => document.startsWith('examples/reference/');
 const programs = [
   ...examplesOf(blocks.filter((block) => !ofTutorial(block))),
   sequenceOf(TUTORIAL, blocks.filter(ofTutorial)),
@@ -59,7 +61,19 @@ describe('the examples', () => {
     expect(complaints(ROOT, [...programs, ...commented])).toEqual([]);
   });
 
-  const inNode = programs.filter(({ document }) => document !== IN_BROWSER);
+  describe('of the reference', () => {
+    const examples = programs.filter(ofReference);
+    let outputs = new Map<Example, string>();
+    beforeAll(async () => {
+      outputs = await printedInOneProcess(directory, examples, HANG_LIMIT_MS);
+    });
+
+    it.each(named(examples))('%s runs and prints what it says', (_name, example) => {
+      expect(outputs.get(example)).toBe(example.output ?? '');
+    });
+  });
+
+  const inNode = programs.filter((one) => one.document !== IN_BROWSER && !ofReference(one));
   it.each(named(inNode))('%s runs and prints what it says', async (_name, example) => {
     expect(await printed(example)).toBe(example.output ?? '');
   });

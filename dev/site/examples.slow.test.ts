@@ -1,0 +1,51 @@
+import { join } from 'node:path';
+import { Application, type DeclarationReflection, ReflectionKind } from 'typedoc';
+import { beforeAll, expect, it } from 'vitest';
+import { ROOT } from '../root.ts';
+import { addExamples, commentOf, sharedExamples, symbolsOf } from './examples.ts';
+
+/** What needs no example, by the reason. */
+const EXEMPT = {
+  'deprecated, as in Go': 'Raft.addPeer Raft.removePeer Raft.leader',
+  'the language calls it': 'Raft.toString Replica.[asyncDispose]',
+  'only quorate implements it': `RaftNode WithRPCHeader CountingReader ReadCloserWrapper
+    FileSystem ReadableFile WritableFile WorkerSnapshotSink ReadableSnapshotSink MessageLink
+    LoopbackTransport`,
+  'the platform implements it': 'PostingChannel SendingChannel WebStream',
+  'the options of a function that has an example': 'WorkerRestoreInit WorkerSnapshotInit',
+};
+const exempt = Object.values(EXEMPT).flatMap((names) => names.split(/\s+/));
+
+let symbols = new Map<string, DeclarationReflection>();
+beforeAll(async () => {
+  const options = { options: join(ROOT, 'typedoc.json'), skipErrorChecking: true };
+  const app = await Application.bootstrap(options);
+  const project = await app.convert();
+  if (project === undefined) throw new Error('typedoc could not read the sources');
+  addExamples(app.converter, project);
+  symbols = symbolsOf(project);
+});
+
+function needsExample(name: string, symbol: DeclarationReflection): boolean {
+  if (symbol.kindOf(ReflectionKind.Method)) return /^(Raft|Replica)\./.test(name);
+  if (symbol.kindOf(ReflectionKind.Function)) return true;
+  const methods = symbol.getChildrenByKind(ReflectionKind.Method);
+  return symbol.kindOf(ReflectionKind.Interface) && methods.length > 0;
+}
+
+it('functions, methods of Raft and Replica, and interfaces with methods have an example', () => {
+  const without = [...symbols]
+    .filter(([name, symbol]) => needsExample(name, symbol))
+    .filter(([, symbol]) => commentOf(symbol)?.getTag('@example') === undefined)
+    .map(([name]) => name);
+  expect(without.sort()).toEqual(exempt.sort());
+});
+
+it('an example calls each function and method that its heading names', () => {
+  const uncalled = sharedExamples().flatMap(({ names, markdown }) =>
+    names
+      .filter((name) => symbols.get(name)?.kindOf(ReflectionKind.FunctionOrMethod))
+      .filter((name) => !markdown.includes(`${name.replace(/^\w+\./, '.')}(`)),
+  );
+  expect(uncalled).toEqual([]);
+});
