@@ -13,6 +13,7 @@ import {
   type Router,
   type RouterTarget,
 } from 'typedoc';
+import { addExamples } from './examples.ts';
 import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
 import { groupByTask } from './groups.ts';
 import { addGuides, type Guide } from './guides.ts';
@@ -103,6 +104,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
     guides = addGuides(converter, project);
     for (const { page, url } of guides) urls.set(page, url);
     groupByTask(project, guides);
+    addExamples(converter, project);
     goNames = findGoNames(project);
     addGoNotes(project, goNames);
   };
