@@ -45,7 +45,8 @@ export function extendSearch(
   };
   const symbols = index.searchResults.splice(0).filter((result) => result.isDeclaration());
   index.searchFields.length = 0;
-  Object.assign(index.searchFieldWeights, { go: 5, values: 1, keywords: 100 });
+  // lunr divides by a field's length relative to the average, which for keywords is nearly 0.
+  Object.assign(index.searchFieldWeights, { go: 5, values: 1, keywords: 1500 });
   for (const symbol of symbols) {
     // Of symbols with one name, that of `Raft` comes first, and those that only repeat it last.
     if (symbol.signatures) symbol.relevanceBoost = 1.2;
@@ -56,6 +57,7 @@ export function extendSearch(
   }
   for (const { page, url, text } of guides) {
     const [top, ...others] = sections(text);
+    page.relevanceBoost = 3;
     add(page, { document: top?.text ?? text });
     for (const place of [...others, ...errorRows(text)]) {
       const result = new DocumentReflection(place.title, page, [], {});
