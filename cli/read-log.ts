@@ -141,7 +141,8 @@ async function* entriesOf(
 ): AsyncGenerator<EntryOnDisk, void> {
   const file = join(directory, name);
   const seed = seedOf(name);
-  const bytes = new Uint8Array(await readFile(file));
+  const read = await readFile(file);
+  const bytes = new Uint8Array(read.buffer, read.byteOffset, read.length);
   let end = last;
   if (last === 0) {
     // A crash may leave an incomplete last frame; it was not acknowledged.

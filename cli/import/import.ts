@@ -18,6 +18,8 @@ import { DamagedSource } from './source-file.ts';
 
 const BATCH_ENTRIES = 1024;
 const BATCH_BYTES = 1 << 20;
+/** The check of the copy holds a whole file of the log in memory. */
+const SEGMENT_BYTES = 4 << 20;
 const REPORT_EVERY_MS = 1000;
 
 /** An absolute path without symbolic links; its last parts need not exist. */
@@ -110,7 +112,7 @@ async function convert(source: GoDirectory, to: string, report: Report): Promise
   if (logs === undefined && newest === undefined) {
     throw new NotADataDirectory(`expected entries or a snapshot beside ${stable.path}, found none`);
   }
-  const store = await newWALStore({ path: join(to, 'raft') });
+  const store = await newWALStore({ path: join(to, 'raft'), segmentBytes: SEGMENT_BYTES });
   try {
     await copyVote(stable, store, report);
     if (logs !== undefined) await copyLog(logs, store, newest, report);
