@@ -10,7 +10,7 @@ const EXEMPT = {
   'the language calls it': 'Raft.toString Replica.[asyncDispose]',
   'only quorate implements it': `RaftNode WithRPCHeader CountingReader ReadCloserWrapper
     FileSystem ReadableFile WritableFile WorkerSnapshotSink ReadableSnapshotSink MessageLink
-    LoopbackTransport`,
+    LoopbackTransport EditableFile EditableFileSystem`,
   'the platform implements it': 'PostingChannel SendingChannel WebStream',
   'the options of a function that has an example': 'WorkerRestoreInit WorkerSnapshotInit',
 };
