@@ -44,6 +44,7 @@ it.each([
 it.each([
   ['raft.db', 'BoltDB'],
   ['wal/wal-meta.db', 'raft-wal'],
+  ['raft/wal/wal-meta.db', 'raft-wal'],
 ])('snapshots, replicas and verify refuse a directory with %s', async (file, kind) => {
   const data = await directoryWith(file);
   const before = await readdir(data, { recursive: true });

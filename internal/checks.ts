@@ -5,7 +5,11 @@ import { RaftError, type RaftErrorCode } from './raft-error.ts';
 /** Describes a value for an error message: its type, and the value if that is short. */
 export function describe(value: unknown): string {
   if (value === null) return 'null';
-  if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object';
+  if (Array.isArray(value)) return 'an array';
+  if (typeof value === 'object') {
+    const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
+    return tag === 'Object' ? 'an object' : `${/^[AEIO]/.test(tag) ? 'an' : 'a'} ${tag}`;
+  }
   if (typeof value === 'string') return JSON.stringify(value.slice(0, 40));
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
   return String(value);

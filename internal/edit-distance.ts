@@ -18,3 +18,19 @@ export function editDistance(one: string, other: string): number {
   }
   return previous[to.length] ?? 0;
 }
+
+/** A key with at most this many wrong letters counts as misspelled. */
+const MAX_WRONG_LETTERS = 2;
+
+/**
+ * The first key of `given` that is almost one of `known`, and so would silently leave a default in
+ * force: "trailinglogs, did you mean trailingLogs?". Other keys are ignored.
+ */
+export function findMisspelled(given: object, known: readonly string[]): string | null {
+  for (const key of Object.keys(given)) {
+    if (known.includes(key)) continue;
+    const meant = known.find((one) => editDistance(key, one) <= MAX_WRONG_LETTERS);
+    if (meant !== undefined) return `${key}, did you mean ${meant}?`;
+  }
+  return null;
+}

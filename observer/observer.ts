@@ -1,5 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkMethods, throwInvalid } from '../internal/checks.ts';
+import { RaftError } from '../internal/raft-error.ts';
 import type { FilterFn, Observation, ObservationSink } from '../raft/observation.ts';
 
 /** Observations in the queue of a blocking observer. */
@@ -23,6 +24,13 @@ export class Observer implements ObservationSink {
     if (typeof blocking !== 'boolean') throwInvalid('blocking', 'a boolean', blocking);
     if ((filter ?? null) !== null && typeof filter !== 'function') {
       throwInvalid('filter', 'a function or null', filter);
+    }
+    // Its promise would count as true.
+    if (filter?.constructor.name === 'AsyncFunction') {
+      throw new RaftError(
+        'ERR_INVALID_ARGUMENT',
+        'filter must be synchronous, got an async function',
+      );
     }
     this.#channel = channel;
     this.#blocking = blocking;

@@ -1,6 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { describe } from '../internal/checks.ts';
-import { editDistance } from '../internal/edit-distance.ts';
+import { findMisspelled } from '../internal/edit-distance.ts';
 import { hasMethod } from '../internal/has-method.ts';
 import type { LineOutput } from '../internal/log/line-logger.ts';
 import { type Logger, type LogLevel, logLevels, silentLogger } from '../internal/log/logger.ts';
@@ -255,24 +255,13 @@ const configKeys: Readonly<Record<keyof Config, unknown>> = {
 /** The keys that a config may have. */
 export const CONFIG_KEYS: readonly string[] = Object.keys(configKeys);
 
-/** A key with at most this many wrong letters counts as misspelled; others are ignored. */
-const MAX_WRONG_LETTERS = 2;
-
-/** Rejects misspelled keys, which would silently leave the default in force. */
-function checkKeys(config: Config): void {
-  for (const key of Object.keys(config)) {
-    if (Object.hasOwn(configKeys, key)) continue;
-    const meant = CONFIG_KEYS.find((known) => editDistance(key, known) <= MAX_WRONG_LETTERS);
-    if (meant !== undefined) throwInvalid(`config has no key ${key}, did you mean ${meant}?`);
-  }
-}
-
 /** JavaScript callers can pass anything; NaN and strings would slip through every comparison. */
 function checkTypes(config: Config): void {
   if (typeof config !== 'object' || config === null) {
     throwInvalid(`config must be an object as defaultConfig() makes it, got ${String(config)}`);
   }
-  checkKeys(config);
+  const misspelled = findMisspelled(config, Object.keys(configKeys));
+  if (misspelled !== null) throwInvalid(`config has no key ${misspelled}`);
   for (const field of numericFields) {
     checkNumber(field, config[field]);
   }
@@ -314,6 +303,9 @@ function checkTypes(config: Config): void {
   const expected = nameFault(config.localID);
   if (expected !== null)
     throwInvalid(`localID must be ${expected}, got ${describe(config.localID)}`);
+  if (config.notifyCh !== undefined && !hasMethod(config.notifyCh, 'send')) {
+    throwInvalid(`notifyCh must be a Channel, got ${describe(config.notifyCh)}`);
+  }
   if (config.meter !== undefined && !isMeter(config.meter)) {
     throwInvalid('meter must have createCounter, createGauge and createHistogram');
   }

@@ -60,6 +60,9 @@ export class GoDirectory {
 
   /** Finds and locks the stores. Log and stable store may be the same. */
   async openStores(report: Report): Promise<{ logs: GoStore | undefined; stable: GoStore }> {
+    if (!(await stat(this.#path).catch(() => null))?.isDirectory()) {
+      throw new NotADataDirectory(`expected a directory, but ${this.#path} is none`);
+    }
     const paths = await findGoFiles(this.#path, DEPTH);
     const stores: GoStore[] = [];
     for (const path of paths) {

@@ -104,18 +104,22 @@ async function copyLog(
 
 async function convert(source: GoDirectory, to: string, report: Report): Promise<void> {
   const { logs, stable } = await source.openStores(report);
+  // A log that was not recognized looks like an empty one, and has acknowledged entries.
+  if (logs === undefined) {
+    throw new NotADataDirectory(
+      `expected entries beside ${stable.path}, found none: the log may be damaged, elsewhere, or ` +
+        'of another library. If it is really empty, let the Go server run until it has got an entry',
+    );
+  }
   const snapshots = await source.snapshots();
   const copies = join(to, 'snapshots');
   await mkdir(copies);
   const newest =
     snapshots === undefined ? undefined : await copySnapshots(snapshots, copies, report);
-  if (logs === undefined && newest === undefined) {
-    throw new NotADataDirectory(`expected entries or a snapshot beside ${stable.path}, found none`);
-  }
   const store = await newWALStore({ path: join(to, 'raft'), segmentBytes: SEGMENT_BYTES });
   try {
     await copyVote(stable, store, report);
-    if (logs !== undefined) await copyLog(logs, store, newest, report);
+    await copyLog(logs, store, newest, report);
   } finally {
     await store.close();
   }

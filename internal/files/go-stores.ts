@@ -56,7 +56,12 @@ export async function refuseGoFiles(path: string, depth: number): Promise<void> 
   const isShared = (((await stat(parent).catch(() => null))?.mode ?? 0) & STICKY) !== 0;
   const [file] = (await isBoltFile(path))
     ? [path]
-    : [...(await findGoFiles(path, depth)), ...(isShared ? [] : await findGoFiles(parent, 0))];
+    : [
+        ...(await findGoFiles(path, depth)),
+        // Where Consul and Nomad keep raft-wal.
+        ...(await findGoFiles(join(path, 'raft', 'wal'), 0)),
+        ...(isShared ? [] : await findGoFiles(parent, 0)),
+      ];
   if (file === undefined) return;
   const kind = /\.wal$|wal-meta\.db$/.test(file) ? 'raft-wal' : 'BoltDB';
   throw new RaftError(

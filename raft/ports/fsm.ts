@@ -1,4 +1,5 @@
 import { describe } from '../../internal/checks.ts';
+import { isPromiseLike } from '../../internal/deferred.ts';
 import { hasMethod } from '../../internal/has-method.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Configuration } from '../configuration.ts';
@@ -102,6 +103,12 @@ export function isConfigurationStore(fsm: FSM): fsm is ConfigurationStore {
 
 /** Throws `ERR_FSM_RESPONSES` unless `applyBatch` returned one result for each entry. */
 export function checkResponses(logs: readonly Log[], results: unknown): void {
+  // An async `apply` in `logs.map()` would go on beside the next entries, in any order.
+  if (Array.isArray(results) && results.some(isPromiseLike)) {
+    const text =
+      'expected results from applyBatch(), got promises: await each entry before the next';
+    throw new RaftError('ERR_FSM_RESPONSES', text);
+  }
   const count = Array.isArray(results) ? results.length : describe(results);
   if (count === logs.length) return;
   const text = `invalid number of responses: expected ${logs.length}, got ${count}`;

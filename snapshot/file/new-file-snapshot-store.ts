@@ -1,3 +1,4 @@
+import { checkString } from '../../internal/checks.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { type LineOutput, newLineLogger } from '../../internal/log/line-logger.ts';
@@ -24,6 +25,7 @@ export async function newFileSnapshotStoreWithLogger(
   retain: number,
   logger: Logger | null,
 ): Promise<FileSnapshotStore> {
+  checkString('base', base);
   await refuseGoFiles(base, 1);
   const init = { fileSystem: nodeFileSystem, logger: logger ?? undefined, workers };
   return FileSnapshotStore.open(base, retain, init);

@@ -144,3 +144,9 @@ it('the command shows its progress, and ends with 1 for damage', async () => {
   await truncate(join(from, 'raft.db'), 1 << 16);
   await expect(node(QUORATE, 'import', from, `${to}2`)).rejects.toMatchObject({ code: 1 });
 });
+
+it('refuses a directory whose log it does not recognize, though it has a snapshot', async () => {
+  await (await startLoad('v1+v1'))();
+  await change('raft.dat', (bytes) => bytes.fill(0, 16, 20));
+  await expect(convert()).rejects.toThrow(/^expected entries beside/);
+});

@@ -96,6 +96,14 @@ describe('without a cluster ID, a removed server comes back with its data', () =
     await nodes.close();
   });
 
+  it('as a nonvoter', async () => {
+    const { nodes, leader, other, gone } = await afterRemoval();
+    await transfer(nodes, leader, other);
+    await nodes.time.result(other.raft.addNonvoter(gone.id, gone.address));
+    await nodes.agree(2);
+    await nodes.close();
+  });
+
   it('if it was the leader, and has entries that were never committed', async () => {
     const { nodes, leader, other, gone } = await threeServers();
     nodes.isolate(leader);
@@ -128,6 +136,17 @@ describe('without a cluster ID, a later leader still refuses', () => {
     await startAlone(nodes, gone);
     expect(await add(nodes, other, gone)).toContain(REFUSAL);
     expect(gone.isLeader).toBe(true);
+    await nodes.close();
+  });
+
+  it.each(['addVoter', 'addNonvoter'] as const)('one whose own log has grown: %s', async (call) => {
+    const { nodes, leader, other, gone } = await afterRemoval();
+    await transfer(nodes, leader, other);
+    for (let n = 0; n < 5; n += 1) await write(nodes, other);
+    await startAlone(nodes, gone);
+    while (gone.raft.lastIndex() < other.raft.lastIndex()) await write(nodes, gone);
+    const error = await nodes.time.error(other.raft[call](gone.id, gone.address));
+    expect(error?.message).toContain('its data are not of this cluster');
     await nodes.close();
   });
 

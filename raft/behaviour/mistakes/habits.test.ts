@@ -1,7 +1,10 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../internal/random.ts';
+import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
 import { newObserver } from '../../../observer/index.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
+import { newInmemStore } from '../../../store/index.ts';
 import {
   FakeRaft,
   inmemConfig,
@@ -9,9 +12,14 @@ import {
   makeCluster,
   newVirtualClock,
 } from '../../../testing/index.ts';
+import { newInmemTransport } from '../../../transport/index.ts';
+import { Configuration } from '../../configuration.ts';
 import { ErrCantBootstrap } from '../../errors.ts';
 import type { Future, IndexFuture } from '../../future.ts';
 import type { RaftNode } from '../../node.ts';
+import { checkResponses } from '../../ports/fsm.ts';
+import { LogType } from '../../ports/log.ts';
+import { newRaft } from '../../raft.ts';
 
 async function realLeader(): Promise<RaftNode> {
   const conf = { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) };
@@ -87,4 +95,30 @@ it('refuses an observer whose filter is misplaced or no function', () => {
   const make = (...values: unknown[]) => Reflect.apply(newObserver, undefined, values);
   expect(() => make(null, () => true)).toThrow('blocking must be a boolean');
   expect(() => make(null, false, 'LeaderObservation')).toThrow('filter must be a function');
+});
+
+describe('what would go wrong only later is refused at once:', () => {
+  it('promises as the results of a batch', () => {
+    const log = { index: 1, term: 1, type: LogType.LogCommand, appendedAt: ZERO_TIME };
+    const logs = [{ ...log, data: bytes, extensions: null }];
+    expect(() => checkResponses(logs, [Promise.resolve()])).toThrow(/got promises/);
+  });
+
+  it('text for a snapshot in memory', async () => {
+    const [, transport] = newInmemTransport('a');
+    const sink = await newInmemSnapshotStore().create(1, 1, 1, new Configuration(), 1, transport);
+    await expect(sink.write(Object('state').valueOf())).rejects.toThrow(/^chunk must be/);
+  });
+
+  it('an async filter', () => {
+    const filter = async () => false;
+    expect(() => newObserver(null, false, Object(filter))).toThrow(/must be synchronous/);
+  });
+
+  it('a function as notifyCh', async () => {
+    const conf = { ...inmemConfig(), localID: 'a', notifyCh: Object(() => {}) };
+    const [store, snaps] = [newInmemStore(), newInmemSnapshotStore()];
+    const starting = newRaft(conf, new MockFSM(), store, store, snaps, newInmemTransport('a')[1]);
+    await expect(starting).rejects.toThrow(/^notifyCh must be/);
+  });
 });

@@ -169,7 +169,8 @@ function validateNewServer(
   }
   if (input.kind !== 'appendReply' || reply.success || !reply.noRetryBackoff) return null;
   if (lastLog < input.prevIndex) return null;
-  if (former !== undefined && input.prevIndex > former.held) return null;
+  // A server that was reached at its removal had lost its uncommitted entries by then.
+  if (former?.held === 0) return null;
   return foreign(`this cluster's entry ${input.prevIndex}, found another one`);
 }
 
@@ -178,6 +179,11 @@ function formerMemberAt(node: NodeState, peer: Progress, reply: Reply): FormerMe
   const former = node.formerMembers.get(peer.server.id);
   if (former === undefined || reply.kind !== 'AppendEntriesResponse') return undefined;
   return isFormerMember(former, peer.server.address, reply.lastLog) ? former : undefined;
+}
+
+function hasUnprovenData(node: NodeState, peer: Progress, reply: Reply): boolean {
+  if (peer.joining === null || isOfThisCluster(node, reply)) return false;
+  return reply.kind === 'AppendEntriesResponse' && reply.lastLog > 0;
 }
 
 /** Checks that a voter with a new address still has the entries it acknowledged. */
@@ -243,7 +249,9 @@ export function onAnswerTaken(
   const { peer } = input;
   const { reply } = input.outcome;
   // A nonvoter does not change the quorum: as in Go, it is added even when it is down.
-  if (isNonvoter(catchUp)) return report(catchUp, out);
+  // One with data and without a cluster ID first gets entries, which shows a log that differs.
+  const isUnproven = reply !== undefined && hasUnprovenData(node, peer, reply);
+  if (isNonvoter(catchUp) && !isUnproven) return report(catchUp, out);
   if (reply === undefined || catchUp.lastError !== null) return;
   if (peer.joining === 'asking' && catchUp.acknowledged === null) {
     // Its id and its log passed the checks, so it follows this leader from now on.
