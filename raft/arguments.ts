@@ -104,7 +104,7 @@ export function checkChange({ serverID, serverAddress, prevIndex }: Configuratio
 }
 
 /** True for a whole number from 0 to 2^53 - 1. */
-export function isIndex(value: unknown): boolean {
+export function isIndex(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 0;
 }
 
