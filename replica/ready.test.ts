@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { Register } from '../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
+import { Raft } from '../raft/raft.ts';
 import { LeaderDuties } from './membership/leader-duties.ts';
 
 it('a replica that has caught up is ready only when it has announced its versions', async () => {
@@ -17,4 +18,15 @@ it('a replica that has caught up is ready only when it has announced its version
   expect(b.isReady).toBe(false);
   propose.mockRestore();
   await replicas.allReady();
+});
+
+it('a replica announces its versions although it has not observed who leads', async () => {
+  const ids = ['a', 'b', 'c'];
+  const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });
+  replicas.start();
+  await replicas.allReady();
+  const observing = vi.spyOn(Raft.prototype, 'registerObserver').mockReturnValue();
+  replicas.crash(replicas.get('b'));
+  replicas.start();
+  await replicas.allReady().finally(() => observing.mockRestore());
 });

@@ -289,6 +289,8 @@ export class ReplicaRunner {
     const members = this.#raft?.getConfiguration().configuration() ?? new Configuration();
     if (!inConfiguration(members, this.#parts.id)) throw removed(this.#parts.id);
     // The next step of a rolling update follows `ready`, and must find this one's versions counted.
+    // If the node found its leader before the observer was registered, nothing has opened it yet.
+    this.#session.tell({ kind: 'open' });
     if (!this.#session.isOpen) throw new Error('its versions are not announced yet');
   }
 

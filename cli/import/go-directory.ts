@@ -97,7 +97,9 @@ export class GoDirectory {
   /** Changes when a server writes to a store. For systems on which the lock does not work. */
   async lastWrites(): Promise<string> {
     const paths = await findGoFiles(this.#path, DEPTH);
-    return (await Promise.all(paths.map(async (path) => (await stat(path)).mtimeMs))).join();
+    // A server that runs may delete a file between the listing and this look at it.
+    const timeOf = async (path: string) => (await stat(path).catch(() => null))?.mtimeMs;
+    return (await Promise.all(paths.map(timeOf))).join();
   }
 
   close(): void {

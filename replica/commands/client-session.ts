@@ -56,6 +56,8 @@ export type SessionInput =
   | { readonly kind: 'retry' }
   /** There is a leader, or a snapshot has replaced a part of the log: send everything again. */
   | { readonly kind: 'resend' }
+  /** Opens the session, unless that is done or under way. */
+  | { readonly kind: 'open' }
   /** The state machine of this replica has accepted an entry of this server. */
   | {
       readonly kind: 'accepted';
@@ -177,6 +179,8 @@ export class ClientSession {
       case 'resend':
         this.#failures = 0;
         return this.#sendAgain();
+      case 'open':
+        return this.#send([]);
       case 'accepted':
         return this.#accepted(input.entry, input.outcome);
       case 'session':
