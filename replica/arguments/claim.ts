@@ -53,7 +53,7 @@ export function refuseUsedStream(stream: StreamLayer): void {
 }
 
 /**
- * Rejects with `ERR_INVALID_ARGUMENT` for a machine that an earlier replica has left with a state.
+ * Rejects with `ERR_INVALID_ARGUMENT` for a machine that still has the state of an earlier replica.
  * The new replica applies the log again, so each command would count twice. Calling `restore()`
  * without items would be no cure: a machine whose state is one item keeps it then.
  */

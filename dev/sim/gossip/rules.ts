@@ -61,7 +61,7 @@ export class GossipRules implements MemberWatcher {
       this.#broken('changes-in-order', observer, `${event.type} of ${name} after ${before.change}`);
     }
     if (event.type === 'peer_left' && !this.#leavers.has(name)) {
-      this.#broken('only-leavers-leave', observer, `${name} has left, but it never wanted to`);
+      this.#broken('no-false-leave', observer, `${name} is reported as left without leave()`);
     }
     if (event.type === 'peer_failed') {
       this.#suspectedFirst(observer, event);
@@ -114,7 +114,12 @@ export class GossipRules implements MemberWatcher {
       const isSame = leaver.name === name && leaver.node.self.incarnation === incarnation;
       return isSame && hearers.includes(observer);
     });
-    if (hasLeft) this.#broken('leavers-do-not-fail', observer, `${name} fails, but it has left`);
+    if (hasLeft)
+      this.#broken(
+        'no-failure-after-leave',
+        observer,
+        `${name} is reported as failed after leave()`,
+      );
   }
 
   /** While members speak of one that is gone, it returns only with newer news, or elsewhere. */
