@@ -32,8 +32,10 @@ const FAULT_EVERY_MS = 2000;
 const MAX_UNHEARD_MS = 120_000;
 /** The longest time before a lost machine is replaced, in milliseconds. */
 const MAX_ABSENCE_MS = 90_000;
-/** A dead replica is removed within this time after another one has started in its place. */
+/** A dead replica that has a replacement is removed within this time, if the leader stays. */
 const REPLACED_MS = 180_000;
+/** Each new leader counts the silence from zero, and one late message may cost the leadership. */
+const MAX_TERMS = 20;
 const LAST_READ_MS = 20_000;
 
 /**
@@ -107,14 +109,23 @@ class Replacements {
     // Its machine may get the address of the lost one.
     this.#start(id, 0, random.next() < 0.3 ? lost.address : undefined);
     await this.#disturb();
-    const running = replicas.map((replica) => replica.id).sort();
-    for (let ms = 0; this.#voters().join() !== running.join(); ms += STEP_MS) {
-      if (ms > REPLACED_MS) {
-        throw new Error(`${lost.id} was lost, ${running} run, but ${this.#voters()} vote`);
+    await this.#untilRemoved(lost.id);
+    await this.#replicas.allReady();
+  }
+
+  async #untilRemoved(lost: ServerID): Promise<void> {
+    const { replicas } = this.#replicas;
+    const running = replicas.map(({ id }) => id).sort();
+    const termsMs = new Map<number, number>();
+    while (this.#voters().join() !== running.join()) {
+      const term = Math.max(...replicas.map(({ replica }) => replica?.raft?.currentTerm() ?? 0));
+      const ms = (termsMs.get(term) ?? 0) + STEP_MS;
+      termsMs.set(term, ms);
+      if (ms > REPLACED_MS || termsMs.size > MAX_TERMS) {
+        throw new Error(`${lost} was lost, ${running} run, but ${this.#voters()} vote`);
       }
       await this.#write(STEP_MS);
     }
-    await this.#replicas.allReady();
   }
 
   /** Every replica has each acknowledged command, and no command twice. */
