@@ -2,7 +2,6 @@ import { settleClusterID } from './admit/cluster-id.ts';
 import type { Effects } from './effect.ts';
 import { saveFormerMembers, settleConfiguration } from './membership/configuration-entries.ts';
 import type { NodeState } from './node-state.ts';
-import { confirmSnapshot } from './snapshot/interrupted-restore.ts';
 
 /**
  * All servers (§5.3): entries up to `commitIndex` are committed. Sends them to the FSM, in order.
@@ -11,7 +10,6 @@ import { confirmSnapshot } from './snapshot/interrupted-restore.ts';
  */
 export function applyCommitted(node: NodeState, commitIndex: number, out: Effects): void {
   node.confirmedIndex = Math.max(node.confirmedIndex, commitIndex);
-  confirmSnapshot(node, out);
   if (commitIndex <= node.commitIndex) return;
   node.commitIndex = commitIndex;
   settleConfiguration(node);

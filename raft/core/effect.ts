@@ -142,10 +142,6 @@ export type StartedEffect =
   | { readonly kind: 'bindEntry'; readonly requestID: RequestID; readonly index: number }
   | { readonly kind: 'observe'; readonly data: Observed }
   | { readonly kind: 'leadership'; readonly isLeader: boolean }
-  /** Takes a snapshot up to this entry or a later one, unless one is being taken. */
-  | { readonly kind: 'takeSnapshot'; readonly index: number; readonly term: number }
-  /** Saves that the snapshot with this index is committed. */
-  | { readonly kind: 'persistConfirmedSnapshot'; readonly index: number }
   /** Allows the store to delete the log up to `upTo`. */
   | { readonly kind: 'compactLog'; readonly upTo: number }
   /**

@@ -1,7 +1,6 @@
 import { AssertionError } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import type { RaftError } from '../../internal/raft-error.ts';
 import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID } from '../configuration.ts';
 import type { RPCHeader } from '../ports/messages.ts';
@@ -72,7 +71,6 @@ export interface InitialState {
   readonly proposedClusterID: ProposedClusterID | null;
   readonly formerMembers: FormerMembers;
   readonly campaignIndex: number;
-  readonly confirmedSnapshot: number;
   /** Entries up to here are known to be committed. */
   readonly commitIndex: number;
   readonly configurations: Configurations;
@@ -101,8 +99,6 @@ export class NodeState {
   readonly formerMembers: FormerMembers;
   /** The commit index when this server joined with an empty log; see `follower.ts`. */
   campaignIndex: number;
-  /** A snapshot index known to be committed. No effect waits for its write. */
-  confirmedSnapshot: number;
 
   // Volatile state on all servers.
   role: RaftState = RaftState.Follower;
@@ -110,8 +106,6 @@ export class NodeState {
   leaderID: ServerID = '';
   /** The first known leader of a term; kept when the leader falls silent. */
   termLeader: { readonly term: number; readonly id: ServerID } = { term: 0, id: '' };
-  /** Why this server does not follow the leader of a term; see `history.ts`. */
-  contradiction: { readonly term: number; readonly error: RaftError } | null = null;
   /** The leader whose log was compared with this server's: see `shared-history.ts`. */
   comparedLeader: ServerID = '';
   commitIndex: number;
@@ -160,7 +154,6 @@ export class NodeState {
     this.proposedClusterID = initial.proposedClusterID;
     this.formerMembers = initial.formerMembers;
     this.campaignIndex = initial.campaignIndex;
-    this.confirmedSnapshot = initial.confirmedSnapshot;
     this.commitIndex = initial.commitIndex;
     this.lastApplied = initial.commitIndex;
     this.configurations = { ...initial.configurations };

@@ -63,9 +63,6 @@ export const KEY_CLUSTER_ID = encoder.encode('ClusterID');
  */
 export const KEY_CAMPAIGN_INDEX = encoder.encode('CatchUpIndex');
 
-/** Key of the index of a snapshot that is known to be committed. Beyond Go. */
-export const KEY_CONFIRMED_SNAPSHOT = encoder.encode('ConfirmedSnapshot');
-
 /** Key of the list of the servers that were removed. Beyond Go. */
 export const KEY_FORMER_MEMBERS = encoder.encode('FormerMembers');
 

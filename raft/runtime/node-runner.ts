@@ -110,7 +110,6 @@ export class NodeRunner implements NodeContext {
       answerHeartbeats: () => this.#inbound.answerHeartbeats(),
       observe: (data) => this.observers.notify({ raft: this.#owner(), data }),
       leadershipChanged: (isLeader) => this.#leadershipNotifier.changed(isLeader),
-      takeSnapshot: (effect) => this.snapshots.takeIfIdle(effect),
       shutdownSelf: () => this.#stopWhenApplied(),
     });
     this.#main = new MainLane(this, this.#effectRunner, this.#timers, () => this.#hasRoom());

@@ -7,7 +7,6 @@ import { utf8 } from '../../internal/bytes.ts';
 import { hasExistingState } from '../bootstrap.ts';
 import { type Log, LogType } from '../ports/log.ts';
 import {
-  KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
@@ -52,10 +51,10 @@ describe('a node that starts', () => {
     expect(configurations.committed).toEqual(voters('a', 'b'));
   });
 
-  it('knows which snapshot was committed, so that no leader replaces it', async () => {
+  it('ignores a key that it does not know, such as one of an older version', async () => {
     const { read, inner } = setUp({ logs: [first], term: 1 });
-    inner.setUint64(KEY_CONFIRMED_SNAPSHOT, 51);
-    expect(await read()).toMatchObject({ confirmedSnapshot: 51 });
+    inner.setUint64(new TextEncoder().encode('ConfirmedSnapshot'), 51);
+    expect(await read()).toMatchObject({ currentTerm: 1, snapshotIndex: 0 });
   });
 
   it('finds every configuration of a long log, whichever way the store reads (S12)', async () => {

@@ -28,7 +28,6 @@ import { newestSnapshot, type SnapshotIdentity, type SnapshotMeta } from '../por
 import {
   type Identity,
   KEY_CAMPAIGN_INDEX,
-  KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
@@ -121,7 +120,6 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     proposedClusterID,
     formerMembers,
     campaignIndex: await readUint64(stable, KEY_CAMPAIGN_INDEX),
-    confirmedSnapshot: await readUint64(stable, KEY_CONFIRMED_SNAPSHOT),
   };
 }
 

@@ -48,7 +48,6 @@ function newNode(): NodeState {
     proposedClusterID: null,
     formerMembers: new FormerMembers(),
     campaignIndex: 0,
-    confirmedSnapshot: 0,
     commitIndex: 0,
     configurations: { committed, committedIndex: 1, latest: committed, latestIndex: 1 },
   });

@@ -17,7 +17,6 @@ import {
   ErrRaftShutdown,
 } from '../../errors.ts';
 import type { SnapshotMeta, SnapshotSink, SnapshotStore } from '../../ports/snapshot.ts';
-import { KEY_CONFIRMED_SNAPSHOT } from '../../ports/stable.ts';
 
 const command = (text: string) => new TextEncoder().encode(text);
 const texts = (count: number, from = 0) => Array.from({ length: count }, (_, i) => `c${from + i}`);
@@ -83,8 +82,7 @@ describe('a restore that goes well', () => {
     await time.result(raft.restore(metaOf(NEW), bytesOf(NEW)));
     await cluster.agree(2);
     await time.pass(50);
-    for (const { snaps, store } of cluster.nodes) {
-      expect(await store.getUint64(KEY_CONFIRMED_SNAPSHOT)).toBe(6);
+    for (const { snaps } of cluster.nodes) {
       const [meta] = await snaps.list();
       expect(meta).toMatchObject({ version: 1, index: 6, term: 1 + 1, configurationIndex: 1 });
       expect(meta?.configuration).toEqual(voters('a', 'b', 'c'));

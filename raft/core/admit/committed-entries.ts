@@ -2,10 +2,6 @@ import { assert } from '../../../internal/assert.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
 import { type NodeState, termOf } from '../node-state.ts';
-import {
-  interruptedRestoreError,
-  mayBeInterruptedRestore,
-} from '../snapshot/interrupted-restore.ts';
 import { senderOf } from './sender-identity.ts';
 
 /** Entries up to this index are committed, or belong to a user restore that may still commit. */
@@ -25,7 +21,7 @@ export function validateHistory(
 ): RaftError | null {
   const error =
     request.kind === 'AppendEntriesRequest'
-      ? (restoreConflict(node, request) ?? committedConflict(node, request))
+      ? committedConflict(node, request)
       : snapshotConflict(node, request);
   if (error === null) return null;
   const { id, address } = senderOf(node.self, request);
@@ -33,45 +29,19 @@ export function validateHistory(
     error.code,
     nowMs,
     { leader: id, 'leader-address': address, term: request.term, error },
-    'rejecting a leader whose log contradicts what is committed here; nothing has changed: see ' +
+    'rejecting a leader whose log contradicts what is committed here; nothing has changed. If ' +
+      'a restore was interrupted, restore again; otherwise see ' +
       `${error.code} in docs/when-things-go-wrong.md when this is repeated`,
   );
   return error;
 }
 
 /**
- * Detects a leader that has an entry of a newer term at or before the index of this server's
- * snapshot. Terms never decrease in a log, so the snapshot does not belong to the leader's log.
- * Mostly it is a user restore that was interrupted before a quorum had it. The leader may also have
- * an entry of an older term at the index of such a restore.
- *
- * Until a snapshot replaces its own, this server also rejects the heartbeats of that leader. If a
- * majority does, the leader steps down, and a server with a restore can be elected and complete it.
- * Pre-votes keep a minority from disturbing the others.
+ * True if an entry cannot be part of this server's snapshot, because terms never decrease in a log.
+ * This happens when the snapshot comes from a user restore that no quorum stored.
  */
-function restoreConflict(node: NodeState, request: AppendEntriesRequest): RaftError | null {
-  if (node.contradiction?.term === request.term) return node.contradiction.error;
-  const { prevLogEntry: previous, prevLogTerm } = request;
-  const { snapshotIndex: index, snapshotTerm } = node;
-  if (previous > index) return null;
-  const inside = Math.min(request.entries?.length ?? 0, index - previous);
-  const newest = request.entries?.[inside - 1]?.term ?? prevLogTerm;
-  const isRestore = mayBeInterruptedRestore(node);
-  const differsAtEnd = inside > 0 && previous + inside === index && newest !== snapshotTerm;
-  if (newest <= snapshotTerm && !(isRestore && differsAtEnd)) return null;
-  const error = isRestore
-    ? interruptedRestoreError(node, request.term)
-    : new RaftError(
-        'ERR_COMMITTED_CONFLICT',
-        `the leader of term ${request.term} has entries of term ${newest} within a snapshot of ` +
-          `term ${snapshotTerm} up to entry ${index}, which is committed here`,
-      );
-  const isFollowed =
-    request.term === node.currentTerm && senderOf(node.self, request).id === node.leaderID;
-  if (isFollowed && node.config.preVote) {
-    node.contradiction = { term: request.term, error };
-  }
-  return error;
+export function isNewerThanSnapshot(node: NodeState, index: number, term: number): boolean {
+  return index <= node.snapshotIndex && term > node.snapshotTerm;
 }
 
 function committedConflict(node: NodeState, request: AppendEntriesRequest): RaftError | null {
@@ -80,15 +50,17 @@ function committedConflict(node: NodeState, request: AppendEntriesRequest): Raft
   if (previous >= kept) return null;
   // The logs differ before the new entries: the leader gets a normal rejection and goes back
   // (figure 2, step 2).
+  if (isNewerThanSnapshot(node, previous, prevLogTerm)) return null;
   if (previous >= node.snapshotIndex && termOf(node, previous) !== prevLogTerm) return null;
   for (const { index, term } of request.entries ?? []) {
     if (index > kept) return null;
     const ours = termOf(node, index);
-    if (ours === undefined || ours === term) continue;
+    if (ours === undefined ? !isNewerThanSnapshot(node, index, term) : ours === term) continue;
     return new RaftError(
       'ERR_COMMITTED_CONFLICT',
       `the leader of term ${request.term} has entry ${index} of term ${term}, which is committed ` +
-        `here with term ${ours} (commit index ${node.commitIndex})`,
+        `here with term ${ours ?? `${node.snapshotTerm} or less`} (commit index ` +
+        `${node.commitIndex}, snapshot up to ${node.snapshotIndex})`,
     );
   }
   return null;

@@ -50,7 +50,6 @@ describe('entries that conflict with committed ones', () => {
     ['that is all there is', [], 1],
   ])('are rejected because they conflict with a snapshot %s', (_what, log, first) => {
     const node = follower({ log, first, snapshot: { index: 3, term: 5 }, currentTerm: 6 });
-    node.confirmedSnapshot = 3;
     const out = receive(node, appendBy('b', { term: 6, entries: entries(1, 1, 1, 1, 1) }));
     expect(out.list).toMatchObject([{ kind: 'fail', error: { code: 'ERR_COMMITTED_CONFLICT' } }]);
     expect(node.terms.lastIndex).toBe(log.length);

@@ -3,7 +3,7 @@ import { checkConfiguration } from '../../configuration.ts';
 import { asError } from '../../errors.ts';
 import { isLogType } from '../../ports/log.ts';
 import { type AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
-import { assertMayCut, validateHistory } from '../admit/committed-entries.ts';
+import { assertMayCut, isNewerThanSnapshot, validateHistory } from '../admit/committed-entries.ts';
 import { comparisonStart } from '../admit/log-comparison.ts';
 import { validateLeader } from '../admit/term-leader.ts';
 import { applyCommitted } from '../apply.ts';
@@ -86,8 +86,10 @@ function validateEntries(node: NodeState, request: AppendEntriesRequest): Error 
 /** Figure 2, step 2: our log must hold the entry just before the new ones. */
 function previousMatches(node: NodeState, request: AppendEntriesRequest): boolean {
   const { prevLogEntry: index, prevLogTerm: remote } = request;
-  // Entries that a snapshot covers are committed, so the leader has the same ones.
-  if (index === 0 || index < node.snapshotIndex) return true;
+  if (index === 0) return true;
+  // Entries that a snapshot covers are committed, so the leader has the same ones, unless the
+  // snapshot is an interrupted restore.
+  if (index < node.snapshotIndex) return !isNewerThanSnapshot(node, index, remote);
   const last = lastEntryOf(node);
   const ours = index === last.index ? last.term : termOf(node, index);
   if (ours === undefined) {

@@ -10,7 +10,6 @@ import type { RPCOutcome } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { confirmRound } from '../read/verify-leader.ts';
 import type { InputOf, PeerRule } from '../rule.ts';
-import { replaceRestore } from '../snapshot/interrupted-restore.ts';
 import type { Progress } from '../state-parts.ts';
 import {
   FAILURE_WAIT_MS,
@@ -108,7 +107,6 @@ export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
     if (!current) return;
     // Fault: an AppendEntries request fails
     node.log.error({ peer: formatPeer(peer.server), error }, 'failed to appendEntries to');
-    if (replaceRestore(node, peer, error, out)) return;
     returnToProbe(peer, out);
     backOff(peer, out);
     return;

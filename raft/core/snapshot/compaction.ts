@@ -1,7 +1,6 @@
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
-import { confirmSnapshot } from './interrupted-restore.ts';
 
 /**
  * The first entry of this leader's log that followers still need: the last entry of a snapshot in
@@ -51,7 +50,6 @@ export const onSnapshotTaken: Rule<'snapshotTaken'> = (node, taken, now, out) =>
   }
   node.log.info({ from: firstIndex, to: upTo }, 'compacting logs');
   node.terms.forgetUpTo(upTo);
-  confirmSnapshot(node, out);
   out.push({ kind: 'compactLog', upTo });
 };
 

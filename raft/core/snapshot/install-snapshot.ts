@@ -5,7 +5,7 @@ import { asError } from '../../errors.ts';
 import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { adoptClusterID, settleClusterID } from '../admit/cluster-id.ts';
-import { validateHistory } from '../admit/committed-entries.ts';
+import { isNewerThanSnapshot, validateHistory } from '../admit/committed-entries.ts';
 import { validateLeader } from '../admit/term-leader.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
@@ -93,7 +93,8 @@ export const onInstallSnapshot: Rule<'installSnapshot'> = (
   // only send this snapshot again.
   node.comparedLeader = node.leaderID;
 
-  if (request.lastLogIndex <= node.lastApplied && !replacesOurs(node, request)) {
+  const replacesOurs = isNewerThanSnapshot(node, request.lastLogIndex, request.lastLogTerm);
+  if (request.lastLogIndex <= node.lastApplied && !replacesOurs) {
     // This server already has all of it. Restoring it would undo entries applied since.
     out.push({ kind: 'drainSnapshot', requestID });
     node.lastContactMs = now.ms;
@@ -103,15 +104,6 @@ export const onInstallSnapshot: Rule<'installSnapshot'> = (
   if (tooEarly !== null) return out.fail(requestID, tooEarly);
   receive(node, request, requestID, out);
 };
-
-/**
- * True when our snapshot is not part of the leader's log, because the leader has an entry of a
- * newer term at or before its end. Ours then comes from a user restore that was interrupted, and
- * the leader's replaces it.
- */
-function replacesOurs(node: NodeState, { lastLogIndex, lastLogTerm }: InstallSnapshotRequest) {
-  return lastLogIndex <= node.snapshotIndex && lastLogTerm > node.snapshotTerm;
-}
 
 function receive(
   node: NodeState,
@@ -130,8 +122,6 @@ function receive(
       size: request.size,
     };
     node.installation = snapshot;
-    // The leader may need this server's answers to heartbeats until the snapshot has arrived.
-    node.contradiction = null;
     out.push({ kind: 'receiveSnapshot', ...snapshot });
   } catch (error) {
     out.fail(requestID, asError(error));

@@ -27,7 +27,6 @@ import {
   ErrNotLeader,
 } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
-import type { AppendEntriesRequest } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 
@@ -241,33 +240,34 @@ describe('a leader that was deposed while it copied', () => {
     step(node, { kind: 'newerTerm', leadership: leadershipOf(node), term: 3 });
     const next = { term: 3, prevLogEntry: 2, prevLogTerm: 2, entries: entries(3, 3) };
     const out = step(node, { kind: 'appendEntries', request: appendBy('b', next), requestID: 9 });
-    expect(theOnly(out, 'fail').error).toMatchObject({ code: 'ERR_SNAPSHOT_CONTRADICTED' });
+    expect(theOnly(out, 'fail').error).toMatchObject({ code: 'ERR_COMMITTED_CONFLICT' });
     expect(only(out, 'reply')).toEqual([]);
   });
+});
 
-  it('refuses the heartbeats of such a leader, so that it may be replaced', () => {
-    for (const preVote of [true, false]) {
-      const config = { preVote };
-      const node = newNode({ log: [], snapshot: { index: 51, term: 2 }, currentTerm: 3, config });
-      const ask = (fields: Partial<AppendEntriesRequest>): Effects => {
-        const request = appendBy('b', { term: 3, ...fields });
-        return step(node, { kind: 'appendEntries', request, requestID: 9 });
-      };
-      expect(theOnly(ask({}), 'reply').reply).toMatchObject({ success: true });
-      expect(only(ask({ prevLogEntry: 40, prevLogTerm: 3 }), 'fail')).toHaveLength(1);
-      expect(only(ask({}), 'fail')).toHaveLength(preVote ? 1 : 0);
-    }
+describe('a follower with an interrupted restore at entry 51 of term 2', () => {
+  function append(fields: Parameters<typeof appendBy>[1]): Effects {
+    const node = newNode({ log: [], snapshot: { index: 51, term: 2 }, currentTerm: 3 });
+    const request = appendBy('b', { term: 3, ...fields });
+    return step(node, { kind: 'appendEntries', request, requestID: 9 });
+  }
+
+  it.each([40, 51])('sends a leader back from its entry %i of a newer term', (prevLogEntry) => {
+    const out = append({ prevLogEntry, prevLogTerm: 3, entries: entries(prevLogEntry + 1, 3) });
+    expect(theOnly(out, 'reply').reply).toMatchObject({ success: false });
   });
 
-  it('is told so also by an empty request of the leader that has its index', () => {
-    const node = newNode({ log: [], snapshot: { index: 51, term: 2 }, currentTerm: 3 });
-    const probe = { term: 3, prevLogEntry: 40, prevLogTerm: 3 };
-    const out = step(node, { kind: 'appendEntries', request: appendBy('b', probe), requestID: 9 });
-    expect(theOnly(out, 'fail').error).toMatchObject({ code: 'ERR_SNAPSHOT_CONTRADICTED' });
-    const fine = { term: 3, prevLogEntry: 40, prevLogTerm: 2, entries: entries(41, 2, 2) };
-    const other = newNode({ log: [], snapshot: { index: 51, term: 2 }, currentTerm: 3 });
-    const good = step(other, { kind: 'appendEntries', request: appendBy('b', fine), requestID: 9 });
-    expect(theOnly(good, 'reply').reply).toMatchObject({ success: true });
+  it.each([
+    ['of a newer term before it', 40, entries(41, 1, 3)],
+    ['of an older term at its index', 50, entries(51, 1, 3)],
+  ])('refuses an entry %s', (_, prevLogEntry, sent) => {
+    const out = append({ prevLogEntry, prevLogTerm: 1, entries: sent });
+    expect(out.list).toMatchObject([{ kind: 'fail', error: { code: 'ERR_COMMITTED_CONFLICT' } }]);
+  });
+
+  it('accepts entries that its snapshot may cover', () => {
+    const out = append({ prevLogEntry: 40, prevLogTerm: 2, entries: entries(41, 2, 2) });
+    expect(theOnly(out, 'reply').reply).toMatchObject({ success: true });
   });
 });
 

@@ -169,10 +169,9 @@ export class FsmLoop {
     });
   }
 
-  /** Takes a snapshot between two batches. It includes entry `upTo`, even if that is a no-op. */
-  takeSnapshot(upTo = { index: 0, term: 0 }): Promise<CapturedState> {
-    return this.#task(upTo.index, async () => {
-      if (upTo.index > this.#lastIndex) ({ index: this.#lastIndex, term: this.#lastTerm } = upTo);
+  /** Takes a snapshot between two batches. */
+  takeSnapshot(): Promise<CapturedState> {
+    return this.#task(0, async () => {
       if (this.#lastIndex === 0) throw ErrNothingNewToSnapshot;
       const [index, term] = [this.#lastIndex, this.#lastTerm];
       const startMs = this.#telemetry.nowMs();

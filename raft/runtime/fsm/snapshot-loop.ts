@@ -1,6 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
-import type { EffectOf } from '../../core/effect.ts';
 import { lastIndexOf } from '../../core/node-state.ts';
 import type { NewSnapshot } from '../../core/state-parts.ts';
 import { randomTimeoutMs } from '../../core/timers.ts';
@@ -75,26 +74,21 @@ export class SnapshotLoop {
   }
 
   /** Takes a snapshot after those in progress. */
-  take(upTo?: EffectOf<'takeSnapshot'>): UserSnapshotFuture {
+  take(): UserSnapshotFuture {
     const future = new UserSnapshotFuture();
     if (this.#stopped) {
       future.fail(ErrRaftShutdown);
       return future;
     }
     this.#asked.add(future);
-    this.#tail = this.#tail.then(() => this.#answer(future, upTo));
+    this.#tail = this.#tail.then(() => this.#answer(future));
     return future;
   }
 
-  /** Takes a snapshot that includes an entry, unless one is in progress. */
-  takeIfIdle(upTo: EffectOf<'takeSnapshot'>): void {
-    if (this.#asked.size === 0) this.take(upTo);
-  }
-
-  async #answer(future: UserSnapshotFuture, upTo?: EffectOf<'takeSnapshot'>): Promise<void> {
+  async #answer(future: UserSnapshotFuture): Promise<void> {
     const { node, parts } = this.#context;
     try {
-      const id = await this.#takeSnapshot(upTo);
+      const id = await this.#takeSnapshot();
       future.taken(async () => parts.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
@@ -134,11 +128,11 @@ export class SnapshotLoop {
     });
   }
 
-  async #takeSnapshot(upTo?: EffectOf<'takeSnapshot'>): Promise<string> {
+  async #takeSnapshot(): Promise<string> {
     if (this.#stopped) throw ErrRaftShutdown;
     const startMs = this.#context.telemetry.nowMs();
     try {
-      const taken = await this.#fsm.takeSnapshot(upTo);
+      const taken = await this.#fsm.takeSnapshot();
       try {
         if (taken.heldUpMs >= SLOW_SNAPSHOT_MS) {
           this.#context.node.log.warn({ ms: Math.round(taken.heldUpMs) }, SLOW_SNAPSHOT);

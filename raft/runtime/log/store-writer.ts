@@ -9,7 +9,6 @@ import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts
 import {
   isAtomicStable,
   KEY_CAMPAIGN_INDEX,
-  KEY_CONFIRMED_SNAPSHOT,
   KEY_CURRENT_TERM,
   KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
@@ -154,13 +153,6 @@ export class StoreWriter {
   persistCampaignIndex(index: number): Promise<void> {
     const { stable } = this.#context.parts;
     return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CAMPAIGN_INDEX, index));
-  }
-
-  /** Saves that a snapshot is committed. Nothing waits for it; a failure stops the node. */
-  confirmSnapshot(index: number): void {
-    const { stable } = this.#context.parts;
-    const write = () => stable.setUint64(KEY_CONFIRMED_SNAPSHOT, index);
-    this.#run('persistConfirmedSnapshot', write).catch(() => {});
   }
 
   /** Deletes the whole log. */

@@ -46,7 +46,6 @@ export interface Performers {
   readonly answerHeartbeats: () => void;
   readonly observe: (data: ObservationData) => Promise<void> | undefined;
   readonly leadershipChanged: (isLeader: boolean) => void;
-  readonly takeSnapshot: (effect: EffectOf<'takeSnapshot'>) => void;
   readonly shutdownSelf: () => void;
 }
 
@@ -231,8 +230,6 @@ export class EffectRunner {
     closePipeline: ({ peer }) => void this.#performers.peers.closePipeline(peer),
     observe: ({ data }) => this.#performers.observe(dated(data, new LazyNow(this.#context.clock))),
     leadership: ({ isLeader }) => void this.#performers.leadershipChanged(isLeader),
-    takeSnapshot: (effect) => void this.#performers.takeSnapshot(effect),
-    persistConfirmedSnapshot: ({ index }) => void this.#performers.writer.confirmSnapshot(index),
     compactLog: ({ upTo }) => void this.#performers.writer.compact(upTo),
     writeRestore: (effect) => void this.#performers.restores.write(effect),
     dropRestore: ({ requestID }) => void this.#performers.restores.drop(requestID),

@@ -13,7 +13,6 @@ import {
 import { utf8 } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
 import { ErrUnsupportedProtocol } from '../../errors.ts';
 import {
@@ -31,7 +30,6 @@ import { SnapshotReceiver } from '../fsm/snapshot-receiver.ts';
 import { Inbound } from './inbound.ts';
 
 const TERM = 5;
-const REFUSED = new RaftError('ERR_SNAPSHOT_CONTRADICTED', 'a restore that no quorum took');
 
 function heartbeat(from: string, fields = {}): AppendEntriesRequest {
   return new AppendEntriesRequest({ rpcHeader: headerOf(from), term: TERM, ...fields });
@@ -69,8 +67,6 @@ function setUp() {
 describe('a heartbeat of the known leader', () => {
   it('is answered at once, past the main lane (S100)', () => {
     const { node, send, posted } = setUp();
-    // An earlier leader does not matter any more.
-    node.contradiction = { term: TERM - 1, error: REFUSED };
     const success = { term: TERM, success: true, lastLog: node.terms.lastIndex };
     expect(send(heartbeat('b'))?.response).toMatchObject(success);
     expect([posted, node.lastContactMs]).toEqual([[], 777]);
@@ -113,7 +109,6 @@ describe('a heartbeat of the known leader', () => {
     ['a node in a newer term', { currentTerm: TERM + 1 }],
     ['a node that knows no leader', { leaderAddress: '' }],
     ['a node that follows another leader', { leaderAddress: addressOf('c'), leaderID: 'c' }],
-    ['a node that refuses its entries', { contradiction: { term: TERM, error: REFUSED } }],
   ])('but not by %s (S100, #695)', (_, change) => {
     const { node, send, posted } = setUp();
     Object.assign(node, change);

@@ -170,7 +170,6 @@ export class Inbound {
     const leader = { id: leaderID, address: leaderAddress };
     if (!isSameServer(senderOf(node.self, request), leader)) return null;
     if (request.rpcHeader.protocolVersion > ProtocolVersionMax) return null;
-    if (node.contradiction?.term === term) return null;
     if (validateRequest(node, request, nowMs) !== null) return null;
     noteLeaderContact(node, nowMs);
     // Reports the highest durable index: with a lower one, the leader would conclude that this
