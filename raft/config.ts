@@ -90,7 +90,7 @@ export interface Config {
   noSnapshotRestoreOnStart: boolean;
   /**
    * Disables pre-votes. Default false. Without them, a server that was cut off deposes the leader
-   * when it returns, and a cluster in which two restores were interrupted can need an operator.
+   * when it returns.
    */
   preVoteDisabled: boolean;
   /** Omits the metric names that contain a peer's id. Default false. */

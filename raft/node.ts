@@ -268,6 +268,9 @@ export interface RaftNode {
    * {@link ErrAbortedByRestore}; new ones wait for the end of the restore, up to their own timeouts.
    * The members stay the same, whatever the snapshot contains (§7). Go: `Raft.Restore`.
    *
+   * With one voter a restore is all or nothing, so restore there and add the others afterwards. If
+   * the state may be replaced after an error, or the node has crashed, restore again on the leader.
+   *
    * @param meta version, index and size in bytes of the snapshot, as `open()` gave them
    * @param reader the `meta.size` bytes of the snapshot; read once, and only by a leader
    * @param timeout how long the request may wait in the queue, in milliseconds; 0 for no limit

@@ -17,12 +17,12 @@ import { drawTransportBytes } from '../../../testing/sim/world/small-limits.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import type { Trace } from '../../../testing/sim/world/trace.ts';
 import { newWorld, randomsOf } from '../../../testing/sim/world/world.ts';
+import { cannotRestoreAgain, restoreAgain } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
 import { NeedlessWorkCounter } from './needless-work.ts';
 import { Neighbours } from './neighbours.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { narrowed } from './scripts/narrow-runs.ts';
-import { restoresNeedOperator } from './scripts/restores.ts';
 import { safetyRules, timingRules } from './timing-rules.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
@@ -121,7 +121,7 @@ class Simulation {
     if (steps === undefined) await this.#until(() => false, durationMs);
     else await this.#until(() => this.#scheduler.eventsRun >= steps, steps);
     const loadedMs = this.#scheduler.nowMs;
-    for (const act of [this.#calm, this.#agree, this.#rest, this.#close, this.#judge]) {
+    for (const act of [this.#calm, this.#recover, this.#rest, this.#close, this.#judge]) {
       if (this.#checker.violation === null) await act.call(this);
     }
     return {
@@ -181,6 +181,18 @@ class Simulation {
     this.#checker.ended();
   }
 
+  /** If the outcome of a restore is unknown, an operator restores again, as the docs say. */
+  async #recover(): Promise<void> {
+    const { restoresInDoubt } = this.#checker.facts;
+    const isCertain = (): boolean => restoresInDoubt.size === 0;
+    const limitMs = this.#progressLimitMs();
+    restoreAgain(this.#cluster, this.#longestElectionTimeoutMs() / 10);
+    if (isCertain() || (await this.#inTime(isCertain, limitMs))) await this.#agree();
+    else if (!cannotRestoreAgain(this.#cluster)) {
+      this.#checker.violated('liveness', `no restore succeeds in ${limitMs} ms without faults`);
+    }
+  }
+
   /** The cluster elects, commits a new command, and every member comes to the same state. */
   async #agree(): Promise<void> {
     const electionTimeoutMs = this.#longestElectionTimeoutMs();
@@ -200,7 +212,6 @@ class Simulation {
     };
     tryAgain();
     if (!(await this.#inTime(() => probe !== 0, limitMs))) {
-      if (restoresNeedOperator(this.#cluster)) return;
       this.#checker.violated('liveness', `no write and read in ${limitMs} ms without faults`);
     } else if (!(await this.#inTime(() => this.#membersAgree(), limitMs))) {
       this.#checker.violated('liveness', `no agreement in ${limitMs} ms without faults`);
@@ -211,8 +222,7 @@ class Simulation {
     }
     this.#lookForClusterID();
     const givenUp = this.#needless.givenUp - this.#givenUp;
-    // Restores that no quorum took may end several leaders, until a server with one of them leads.
-    if (givenUp <= MAX_GIVEN_UP || this.#cluster.world.profile.userRestores) return;
+    if (givenUp <= MAX_GIVEN_UP) return;
     this.#report('leaders-stay', `${givenUp} leaders step down without faults`);
   }
 

@@ -68,7 +68,7 @@ function committedConflict(node: NodeState, request: AppendEntriesRequest): Raft
 
 function snapshotConflict(node: NodeState, request: InstallSnapshotRequest): RaftError | null {
   const { lastLogIndex: index, lastLogTerm: term } = request;
-  // A snapshot of a newer term replaces an interrupted restore.
+  // Up to our own snapshot, `onInstallSnapshot` decides: ours may be an interrupted restore.
   if (index > node.commitIndex || index <= node.snapshotIndex) return null;
   const ours = termOf(node, index);
   if (ours === undefined || ours === term) return null;

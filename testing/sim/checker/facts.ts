@@ -22,6 +22,8 @@ export class Facts {
   readonly stateIndexes = new Map<ServerID, number>();
   /** True once a user has offered a state to restore. */
   hasUserRestores = false;
+  /** The states of the restores with an unknown outcome that no later restore has replaced. */
+  readonly restoresInDoubt = new Set<Uint8Array>();
   /** Every node that ever ran. */
   readonly nodes: NodeView[] = [];
   /** What servers have answered to candidates and leaders. */

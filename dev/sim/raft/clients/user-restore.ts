@@ -1,13 +1,28 @@
 import { utf8 } from '../../../../internal/bytes.ts';
+import { votersOf } from '../../../../raft/configuration.ts';
+import { hasCode } from '../../../../raft/errors.ts';
 import type { Future } from '../../../../raft/future.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
 import type { SnapshotMeta } from '../../../../raft/ports/snapshot.ts';
 import type { InvariantChecker } from '../../../../testing/sim/checker/invariant-checker.ts';
+import { endOf, endOfSnapshot } from '../../../../testing/sim/checker/plain-rules.ts';
 import { SimFSM } from '../../../../testing/sim/world/sim-fsm.ts';
-import type { CallLimit } from './calls.ts';
+import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import { type CallLimit, UNLIMITED } from './calls.ts';
 
 /** A restore is given an index so far ahead that the log does not get there while it is copied. */
 const RESTORE_AHEAD = 200;
+/** The errors after which the state is unchanged, as the docstring of `restore` says. */
+const UNCHANGED = [
+  'ERR_NOT_LEADER',
+  'ERR_ENQUEUE_TIMEOUT',
+  'ERR_LEADERSHIP_TRANSFER_IN_PROGRESS',
+  'ERR_RESTORE_IN_PROGRESS',
+  'ERR_RESTORE_TOO_EARLY',
+  'ERR_SNAPSHOT',
+] as const;
+/** Tells the states of the operator from those of clients and scripts. */
+const OPERATOR_NUMBER = -100;
 
 async function* asStream(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
   yield bytes;
@@ -48,5 +63,55 @@ export async function newUserState(
   };
   const told = { applied() {}, restored: checker.offered.bind(checker) };
   await new SimFSM(told, null).restore(asStream(bytes));
-  return { index, restore: (limit) => raft.restore(meta, asStream(bytes), limit) };
+  const restore = (limit: CallLimit): Future => {
+    const { restoresInDoubt } = checker.facts;
+    const earlier = [...restoresInDoubt];
+    // Stays in the set if the node crashes, and so never answers.
+    restoresInDoubt.add(bytes);
+    const future = raft.restore(meta, asStream(bytes), limit);
+    void future.error().then((error) => {
+      if (error === null) for (const one of [...earlier, bytes]) restoresInDoubt.delete(one);
+      else if (UNCHANGED.some((code) => hasCode(error, code))) restoresInDoubt.delete(bytes);
+    });
+    return future;
+  };
+  return { index, restore };
+}
+
+/** An operator restores again through the leader, until no outcome of a restore is unknown. */
+export function restoreAgain(cluster: SupervisedCluster, everyMs: number): void {
+  const { checker, scheduler } = cluster.world;
+  let waitsFor: unknown = null;
+  const attempt = (): void => {
+    if (checker.facts.restoresInDoubt.size === 0) return;
+    scheduler.schedule(everyMs, attempt);
+    const leader = cluster.newestLeader();
+    const { process, raft } = leader ?? {};
+    if (!process || !raft || process === waitsFor) return;
+    waitsFor = process;
+    process.deliver(0, async () => {
+      const { index, restore } = await newUserState(raft, checker, OPERATOR_NUMBER);
+      if ((await restore(UNLIMITED).error()) === null) checker.facts.acknowledge(index);
+      if (waitsFor === process) waitsFor = null;
+    });
+  };
+  attempt();
+}
+
+/**
+ * True when the leader refuses every restore with `ERR_RESTORE_TOO_EARLY`, as Go's does: it does not
+ * know that its configuration is committed, and half of the voters have interrupted restores.
+ */
+export function cannotRestoreAgain(cluster: SupervisedCluster): boolean {
+  const leader = cluster.newestLeader();
+  const [newest] = leader === undefined ? [] : cluster.world.checker.facts.configurationsOf(leader);
+  if (!leader?.raft || newest === undefined) return false;
+  if (leader.raft.commitIndex() >= newest.index) return false;
+  const log = leader.disk.issued;
+  const voters = votersOf(newest.configuration).map(({ id }) => id);
+  const interrupted = cluster.nodes
+    .filter(({ id }) => voters.includes(id))
+    .map(({ disk }) => endOfSnapshot(disk.issued))
+    .filter(({ index, term }) => (log.termAt(Math.min(index, endOf(log).index)) ?? term) !== term);
+  return 2 * interrupted.length >= voters.length;
 }

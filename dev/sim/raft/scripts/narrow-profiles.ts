@@ -168,12 +168,9 @@ export const WITH_A_NONVOTER: Partial<Profile> = {
 
 /**
  * Clusters for `restoreAlone` and `readDuringRestores`: a server that was away is sent a snapshot.
- * Without pre-votes, two servers with a restore each can keep the third from committing until an
- * operator helps.
  */
 export const LONELY_RESTORES: Partial<Profile> = {
   nodes: 3,
-  preVoteDisabled: false,
   spares: 0,
   memberChanges: false,
   userRestores: true,

@@ -1,6 +1,4 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
-import { votersOf } from '../../../../raft/configuration.ts';
-import { endOf, endOfSnapshot } from '../../../../testing/sim/checker/plain-rules.ts';
 import { flood, isolate, partition } from '../../../../testing/sim/faults/strike.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
@@ -200,26 +198,4 @@ export function restoreOnSlowDisk(cluster: SupervisedCluster, random: Random): v
       });
     },
   });
-}
-
-/**
- * True when interrupted restores keep the newest leader from committing, and it cannot replace
- * them: they are on half of the voters, and it knows no committed entry of a newer term than any of
- * them. With pre-votes, more than half would elect one of themselves.
- */
-export function restoresNeedOperator({ nodes, world }: SupervisedCluster): boolean {
-  const { facts } = world.checker;
-  const leader = nodes.find(({ id }) => id === facts.leaderOf(facts.newestTermLed));
-  const [newest] = leader === undefined ? [] : facts.configurationsOf(leader);
-  if (leader === undefined || newest === undefined) return false;
-  const log = leader.disk.issued;
-  const voters = votersOf(newest.configuration).map(({ id }) => id);
-  const restores = nodes
-    .filter(({ id }) => voters.includes(id))
-    .map(({ disk }) => endOfSnapshot(disk.issued))
-    .filter(({ index, term }) => (log.termAt(Math.min(index, endOf(log).index)) ?? term) !== term);
-  const committedTerm = log.termAt(leader.raft?.commitIndex() ?? 0) ?? 0;
-  if (restores.some(({ term }) => term < committedTerm)) return false;
-  const surplus = 2 * restores.length - voters.length;
-  return world.profile.preVoteDisabled ? surplus >= 0 : surplus === 0;
 }
