@@ -1,3 +1,5 @@
+import type { RequestLimits } from './peers/peer-server.ts';
+
 const MIB = 1024 * 1024;
 
 /** The limit for a call whose caller gives none, in milliseconds. */
@@ -9,7 +11,7 @@ export const DEFAULT_TIMEOUT_MS = 10_000;
  * simulator uses smaller ones, so that a short run reaches each of these branches, which a comment
  * `Limit:` marks.
  */
-export interface ReplicaLimits {
+export interface ReplicaLimits extends RequestLimits {
   /** Commands that are sent before the first of them is applied. */
   readonly inFlightCommands: number;
   /** Bytes of them; one command may have more. */
@@ -20,16 +22,6 @@ export interface ReplicaLimits {
   readonly waitingBytes: number;
   /** Locks that this process holds or waits for. */
   readonly lockRequests: number;
-  /** Connections from other replicas at a time; a new one closes the least useful one. */
-  readonly connections: number;
-  /** Bytes of incomplete requests from other replicas. */
-  readonly incompleteBytes: number;
-  /** Requests of one connection that are started before others have their turn. */
-  readonly startedAtOnce: number;
-  /** Requests of one connection without an answer, before it is no longer read. */
-  readonly unanswered: number;
-  /** The same, in bytes; one request may have more. */
-  readonly unansweredBytes: number;
   /** Bytes of keys and values that a map keeps for its watches; each change counts a little more. */
   readonly historyBytes: number;
 }

@@ -1,7 +1,6 @@
 import { onAbort } from '../internal/abort.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
-import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { hasExistingState } from '../raft/bootstrap.ts';
@@ -40,11 +39,6 @@ import type { RunnerParts } from './runner-parts.ts';
 import { closed, removed } from './stop-reasons.ts';
 import { writeTicks } from './time/ticker.ts';
 
-/**
- * The largest command that any config allows, and room for others that are sent with it. So a
- * leader with a lower `maxCommandSize` can say that a command is too large.
- */
-const MAX_FRAME_BYTES = MAX_RAW_BYTES + 5 * 1024 * 1024;
 /** How long `close()` waits for commands that are under way. */
 const IDLE_LIMIT_MS = 500;
 const READ_RETRY_MS = 20;
@@ -248,7 +242,6 @@ export class ReplicaRunner {
       ...this.#parts,
       clock: this.#clock,
       process,
-      maxFrameBytes: MAX_FRAME_BYTES,
       introduce: (asker) => this.#joining.introduce(asker),
       waitsFor: () => this.#joining.waitsFor,
       invited: (address) => this.#joining.invite(address),

@@ -11,8 +11,9 @@ import { newMux } from '../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { type ReplicatedMap, replicatedMap, startReplica } from './index.ts';
-import { PROTOCOL_HEADER, RequestKind } from './peers/frames.ts';
-import { PeerClient } from './peers/peer-client.ts';
+import { PROTOCOL_HEADER } from './peers/frames.ts';
+import { RequestClient } from './peers/peer-client.ts';
+import { RequestKind } from './peers/replica-protocol.ts';
 
 let directory = '';
 beforeEach(async () => {
@@ -83,7 +84,7 @@ describe('startReplica', () => {
       await newTLSStreamLayer('127.0.0.1:0', null, stranger),
     ]) {
       const layer = newMux(port).layer(PROTOCOL_HEADER);
-      const client = new PeerClient({ layer, clock: systemClock });
+      const client = new RequestClient({ layer, clock: systemClock });
       const asking = client.call(peers['a'] ?? '', RequestKind.Hello, { process: '' }, GENEROUS_MS);
       await expect(asking).rejects.toThrow('without an answer');
       await client.close();

@@ -6,8 +6,9 @@ import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vite
 import { replicaPort } from '../../examples/browser/ports.ts';
 import { findPorts } from '../../examples/kv/servers.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { PROTOCOL_HEADER, RequestKind } from '../../replica/peers/frames.ts';
-import { PeerClient } from '../../replica/peers/peer-client.ts';
+import { PROTOCOL_HEADER } from '../../replica/peers/frames.ts';
+import { RequestClient } from '../../replica/peers/peer-client.ts';
+import { RequestKind } from '../../replica/peers/replica-protocol.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';
@@ -88,7 +89,7 @@ afterEach(killChildren);
 it.each(Object.keys(SERVICES))('%s ends with code 1 when its replica has stopped', async (name) => {
   const { port, program } = await start(SERVICES[name]);
   const layer = newMux(await newTCPStreamLayer('127.0.0.1:0', null)).layer(PROTOCOL_HEADER);
-  const client = new PeerClient({ layer, clock: systemClock });
+  const client = new RequestClient({ layer, clock: systemClock });
   onTestFinished(() => client.close().then(() => layer.close()));
   const address = `127.0.0.1:${port}`;
   const ask = (kind: RequestKind, body: unknown) => client.call(address, kind, body, GENEROUS_MS);

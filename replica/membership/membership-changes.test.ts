@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { RaftState } from '../../raft/state.ts';
-import { RequestKind } from '../peers/frames.ts';
+import { RequestKind } from '../peers/replica-protocol.ts';
 
 async function running(ids = ['a', 'b', 'c']) {
   const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });

@@ -5,44 +5,16 @@ import type { ValueLimits } from '../../snapshot/value/value-format.ts';
 import { writeValue } from '../../snapshot/value/write-value.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
-/** The first byte of a connection between replicas; see `docs/formats.md`. */
+/** The first byte of a connection for requests; see `docs/formats.md`. */
 export const PROTOCOL_HEADER = 0x71;
-/**
- * The first byte of a connection for Raft between replicas. Go servers, and nodes of `newRaft()`,
- * neither send nor accept it: they do not know the commands of replicas, so they must not receive
- * entries, and none of them may lead.
- */
-export const RAFT_HEADER = 0x72;
 /** The byte after it. */
 export const PROTOCOL_VERSION = 1;
-
-/** What one replica asks another; the numbers are in `docs/formats.md`. */
-export const RequestKind = Object.freeze({
-  /** Who are you, and what do you have? */
-  Hello: 1,
-  /** Make me a member. */
-  Join: 2,
-  /** Propose these commands. */
-  Propose: 3,
-  /** At which index can I read? */
-  ReadIndex: 4,
-  /** How far is your log? */
-  Stats: 5,
-  /** Join the cluster of the replica at this address. */
-  Invite: 6,
-  /** You are about to be removed: stop. */
-  Leave: 7,
-  /** Remove this member. */
-  Remove: 8,
-} as const);
-/** One of the numbers of {@link RequestKind}. */
-export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];
 
 /** The kinds of answers. */
 export const AnswerKind = Object.freeze({ Result: 0, Error: 255 } as const);
 
 /** One message. */
-export interface PeerFrame {
+export interface Frame {
   /** Connects an answer with its request. */
   readonly id: number;
   readonly kind: number;
@@ -50,7 +22,7 @@ export interface PeerFrame {
 }
 
 /** A message that has arrived. */
-export interface ReceivedFrame extends PeerFrame {
+export interface ReceivedFrame extends Frame {
   readonly sizeBytes: number;
 }
 
@@ -59,10 +31,6 @@ const AFTER_LENGTH = 4;
 /** A body is flat. The largest has about 2,000 commands, and each counts as four parts. */
 const BODY_LIMITS: ValueLimits = { maxDepth: 1, maxParts: 16_384 };
 
-/** The largest request without commands: it has an id and an address of 512 bytes at most. */
-export const MAX_SMALL_REQUEST_BYTES = 4096;
-/** A request to join also lists state machines, as the entry that opens a session does. */
-export const MAX_JOIN_BYTES = MAX_SMALL_REQUEST_BYTES + 64 * 1024;
 /** The largest answer: an introduction lists up to 1,000 peers with their ids and addresses. */
 export const MAX_ANSWER_BYTES = 2 * 1024 * 1024;
 const MAX_ERROR_LENGTH = 1000;
@@ -74,7 +42,7 @@ export function shortened(text: string): string {
 }
 
 /** The bytes of a frame: length of the rest (four bytes), id (four), kind (one), and the body. */
-export function encodeFrame({ id, kind, body }: PeerFrame): Uint8Array {
+export function encodeFrame({ id, kind, body }: Frame): Uint8Array {
   const content = writeValue(body, BODY_LIMITS);
   const bytes = new Uint8Array(HEAD_BYTES + content.length);
   const head = new DataView(bytes.buffer);

@@ -4,8 +4,9 @@ import { meet, Stranger } from '../../dev/fixtures/transport/strangers.ts';
 import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
-import { AnswerKind, encodeFrame, FrameReader, PROTOCOL_VERSION, RequestKind } from './frames.ts';
-import { MAX_IDLE_CONNECTIONS, PeerClient } from './peer-client.ts';
+import { AnswerKind, encodeFrame, FrameReader, PROTOCOL_VERSION } from './frames.ts';
+import { MAX_IDLE_CONNECTIONS, RequestClient } from './peer-client.ts';
+import { RequestKind } from './replica-protocol.ts';
 
 const greeting = Uint8Array.of(PROTOCOL_VERSION);
 const request = (kind: RequestKind, body: unknown) => encodeFrame({ id: 1, kind, body });
@@ -89,7 +90,7 @@ describe('a hostile server', () => {
         return server;
       },
     };
-    const client = new PeerClient({ layer, clock });
+    const client = new RequestClient({ layer, clock });
     onTestFinished(() => client.close());
     /** Asks, and lets the newest server answer before any virtual time passes. */
     const ask = async (address: string, answer: Uint8Array): Promise<unknown> => {

@@ -12,11 +12,10 @@ import type {
 import {
   AnswerKind,
   encodeFrame,
+  type Frame,
   FrameReader,
   MAX_ANSWER_BYTES,
-  type PeerFrame,
   PROTOCOL_VERSION,
-  RequestKind,
   shortened,
 } from './frames.ts';
 
@@ -26,32 +25,39 @@ const MAX_CONGESTED_MS = 10_000;
 const MIN_AGE_MS = 1000;
 
 interface PendingAnswer {
-  readonly kind: RequestKind;
+  readonly kind: number;
   readonly answer: Deferred<unknown>;
   readonly limit: TimerHandle;
   readonly sentMs: number;
 }
 
 /** Requests to one address; the first error ends the connection and all its requests. */
-class PeerConnection implements StreamHandler {
+class AskingConnection implements StreamHandler {
   readonly #address: ServerAddress;
   readonly #stream: StreamConnection;
   readonly #clock: Clock;
+  readonly #introductionKind: number | undefined;
   readonly #frames = new FrameReader(() => MAX_ANSWER_BYTES);
   readonly #ended: () => void;
   readonly #pending = new Map<number, PendingAnswer>();
   readonly #openedMs: number;
   #lastID = 0;
-  /** When the other replica last sent something. */
+  /** When the server last sent something. */
   #heardMs = Number.NEGATIVE_INFINITY;
   /** Since when requests wait to be written; `null` if none do. */
   #congestedMs: number | null = null;
   #failure: Error | null = null;
 
-  constructor(address: ServerAddress, stream: StreamConnection, clock: Clock, ended: () => void) {
+  constructor(
+    address: ServerAddress,
+    stream: StreamConnection,
+    { clock, introductionKind }: RequestClientOptions,
+    ended: () => void,
+  ) {
     this.#address = address;
     this.#stream = stream;
     this.#clock = clock;
+    this.#introductionKind = introductionKind;
     this.#ended = ended;
     this.#openedMs = clock.monotonicMs();
     stream.start(this);
@@ -66,7 +72,7 @@ class PeerConnection implements StreamHandler {
     return this.#pending.size === 0;
   }
 
-  call(kind: RequestKind, body: unknown, timeoutMs: number): Promise<unknown> {
+  call(kind: number, body: unknown, timeoutMs: number): Promise<unknown> {
     const nowMs = this.#clock.monotonicMs();
     // A server that sends but never reads seems alive, while every new request stays in memory here.
     if (nowMs - (this.#congestedMs ?? nowMs) > MAX_CONGESTED_MS) {
@@ -122,7 +128,7 @@ class PeerConnection implements StreamHandler {
     this.destroy(new RaftError('ERR_CONNECTION_LOST', text, { cause: error }));
   }
 
-  #answered({ id, kind, body }: PeerFrame): void {
+  #answered({ id, kind, body }: Frame): void {
     const pending = this.#pending.get(id);
     if (pending === undefined) return;
     this.#pending.delete(id);
@@ -133,12 +139,13 @@ class PeerConnection implements StreamHandler {
       const text = `${this.#address}: ${textOr('unknown error', message)}`;
       pending.answer.reject(receivedError(textOr('ERR_REMOTE', code), text));
     }
-    if (kind !== AnswerKind.Result || pending.kind === RequestKind.Hello) this.#closeIfUnused();
+    if (kind !== AnswerKind.Result || pending.kind === this.#introductionKind)
+      this.#closeIfUnused();
   }
 
   /**
    * Lets the next request look the address up again. An old DNS entry may have led this connection
-   * to another replica. That one keeps it open, and answers for ever that it is not the leader, or
+   * to another server. That one keeps it open, and answers for ever that it is not the leader, or
    * introduces itself with another id.
    */
   #closeIfUnused(): void {
@@ -153,7 +160,7 @@ class PeerConnection implements StreamHandler {
     const error = new RaftError('ERR_TRANSPORT_TIMEOUT', text);
     this.#pending.delete(id);
     pending.answer.reject(error);
-    // If anything has arrived since this request was sent, the other replica is alive, and may
+    // If anything has arrived since this request was sent, the server is alive, and may
     // still answer the other requests. If nothing has, the connection is taken for dead.
     if (this.#heardMs < pending.sentMs) this.destroy(error);
   }
@@ -163,11 +170,13 @@ function textOr(otherwise: string, value: unknown): string {
   return typeof value === 'string' ? shortened(value) : otherwise;
 }
 
-/** What a {@link PeerClient} needs. */
-export interface PeerClientOptions {
+/** What a {@link RequestClient} needs. */
+export interface RequestClientOptions {
   /** Connections that begin with the header of the protocol. */
   readonly layer: StreamLayer;
   readonly clock: Clock;
+  /** The request that asks a server who it is. Its answer closes an old idle connection. */
+  readonly introductionKind?: number;
 }
 
 /** Limit for opening a connection, in milliseconds. */
@@ -175,21 +184,21 @@ const DIAL_TIMEOUT_MS = 3000;
 /** Connections that are kept without a request: other programs can name ever new addresses. */
 export const MAX_IDLE_CONNECTIONS = 64;
 
-/** Asks other replicas, over one connection to each. */
-export class PeerClient {
-  readonly #options: PeerClientOptions;
-  readonly #connections = new Map<ServerAddress, Promise<PeerConnection>>();
+/** Sends requests to servers, over one connection to each. */
+export class RequestClient {
+  readonly #options: RequestClientOptions;
+  readonly #connections = new Map<ServerAddress, Promise<AskingConnection>>();
   /** Those of them that are open, the oldest first. */
-  readonly #established = new Set<PeerConnection>();
+  readonly #established = new Set<AskingConnection>();
   readonly #dialling = new Set<AbortController>();
   #isClosed = false;
 
-  constructor(options: PeerClientOptions) {
+  constructor(options: RequestClientOptions) {
     this.#options = options;
   }
 
   /**
-   * Sends a request and resolves with the answer. Rejects with the error of the other replica, or
+   * Sends a request and resolves with the answer. Rejects with the error of the server, or
    * with `ERR_DIAL`, `ERR_CONNECTION_LOST` or `ERR_TRANSPORT_TIMEOUT`: then nobody knows whether
    * the request was handled.
    *
@@ -197,7 +206,7 @@ export class PeerClient {
    */
   async call(
     address: ServerAddress,
-    kind: RequestKind,
+    kind: number,
     body: unknown,
     timeoutMs: number,
   ): Promise<unknown> {
@@ -217,7 +226,7 @@ export class PeerClient {
     }
   }
 
-  #connect(address: ServerAddress): Promise<PeerConnection> {
+  #connect(address: ServerAddress): Promise<AskingConnection> {
     const known = this.#connections.get(address);
     if (known !== undefined) return known;
     const forget = (): void => {
@@ -229,7 +238,7 @@ export class PeerClient {
     return opening;
   }
 
-  async #open(address: ServerAddress, ended: () => void): Promise<PeerConnection> {
+  async #open(address: ServerAddress, ended: () => void): Promise<AskingConnection> {
     if (this.#isClosed) throw closed();
     const dial = new AbortController();
     this.#dialling.add(dial);
@@ -245,12 +254,16 @@ export class PeerClient {
     throw closed();
   }
 
-  #establish(address: ServerAddress, stream: StreamConnection, ended: () => void): PeerConnection {
+  #establish(
+    address: ServerAddress,
+    stream: StreamConnection,
+    ended: () => void,
+  ): AskingConnection {
     const idle = [...this.#established].filter(({ isIdle }) => isIdle);
     for (const old of idle.slice(0, 1 - MAX_IDLE_CONNECTIONS)) {
       old.destroy(new RaftError('ERR_CONNECTION_LOST', 'the connection was closed as unused'));
     }
-    const connection = new PeerConnection(address, stream, this.#options.clock, ended);
+    const connection = new AskingConnection(address, stream, this.#options, ended);
     this.#established.add(connection);
     void stream.closed.then(() => this.#established.delete(connection));
     return connection;

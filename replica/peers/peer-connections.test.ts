@@ -12,15 +12,10 @@ import { newNetworkTransport } from '../../transport/network/new-network-transpo
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { REPLICA_LIMITS as limits } from '../replica-limits.ts';
-import {
-  encodeFrame,
-  FrameReader,
-  PROTOCOL_HEADER,
-  PROTOCOL_VERSION,
-  RequestKind,
-} from './frames.ts';
-import { PeerClient } from './peer-client.ts';
-import { PeerServer, type RequestHandler } from './peer-server.ts';
+import { encodeFrame, FrameReader, PROTOCOL_HEADER, PROTOCOL_VERSION } from './frames.ts';
+import { RequestClient } from './peer-client.ts';
+import { type RequestHandler, RequestServer } from './peer-server.ts';
+import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
 const ends: { close(): unknown }[] = [];
 afterEach(async () => {
@@ -33,9 +28,9 @@ async function open(handle: RequestHandler) {
   const warnings: string[] = [];
   const warn = ({ error }: LogFields) => void warnings.push(String(error));
   const logger = { ...silentLogger, warn };
-  const options = { layer, clock: systemClock, logger, maxFrameBytes: 1000, limits, handle };
-  const server = new PeerServer(options);
-  const client = new PeerClient(options);
+  const options = { layer, clock: systemClock, logger, maxRequestBytes, limits, handle };
+  const server = new RequestServer(options);
+  const client = new RequestClient(options);
   ends.push(server, client);
   const socket = () => net.connect(Number(layer.addr().split(':')[1]), '127.0.0.1');
   const call = (body: unknown, timeoutMs = GENEROUS_MS) =>

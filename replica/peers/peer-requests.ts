@@ -12,9 +12,10 @@ import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
-import { RequestKind, shortened } from './frames.ts';
-import { PeerClient } from './peer-client.ts';
-import { PeerServer } from './peer-server.ts';
+import { shortened } from './frames.ts';
+import { RequestClient } from './peer-client.ts';
+import { RequestServer } from './peer-server.ts';
+import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
 /** Limits for an answer, in milliseconds. */
 const IDENTIFY_TIMEOUT_MS = 1000;
@@ -41,7 +42,6 @@ export interface PeerRequestsOptions {
   readonly layer: StreamLayer;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly maxFrameBytes: number;
   readonly limits: ReplicaLimits;
   /** The random name of this process. */
   readonly process: string;
@@ -61,8 +61,8 @@ export interface PeerRequestsOptions {
  */
 export class PeerRequests {
   readonly #options: PeerRequestsOptions;
-  readonly #client: PeerClient;
-  readonly #server: PeerServer;
+  readonly #client: RequestClient;
+  readonly #server: RequestServer;
   #duties: LeaderDuties | null = null;
   #raft: Raft | null = null;
   #clusterID = '';
@@ -71,9 +71,10 @@ export class PeerRequests {
 
   constructor(options: PeerRequestsOptions) {
     this.#options = options;
-    this.#client = new PeerClient(options);
-    this.#server = new PeerServer({
+    this.#client = new RequestClient({ ...options, introductionKind: RequestKind.Hello });
+    this.#server = new RequestServer({
       ...options,
+      maxRequestBytes,
       handle: (kind, body) => this.#handle(kind, body),
     });
   }

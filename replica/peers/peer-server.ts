@@ -13,41 +13,51 @@ import type {
   StreamHandler,
   StreamLayer,
 } from '../../transport/stream/stream-layer.ts';
-import type { ReplicaLimits } from '../replica-limits.ts';
 import {
   AnswerKind,
   encodeFrame,
   FrameReader,
-  MAX_JOIN_BYTES,
-  MAX_SMALL_REQUEST_BYTES,
   PROTOCOL_VERSION,
   type ReceivedFrame,
-  RequestKind,
   shortened,
 } from './frames.ts';
 
-/** The memory that each command of a request takes in addition to its bytes, roughly. */
-const COMMAND_OVERHEAD_BYTES = 256;
+/** The memory that each item of a list in a request takes in addition to its bytes, roughly. */
+const ITEM_OVERHEAD_BYTES = 256;
 
 /** Answers a request; what it throws becomes the error of the caller. */
 export type RequestHandler = (kind: number, body: unknown) => Promise<unknown>;
 
-/** What a {@link PeerServer} needs. */
-export interface PeerServerOptions {
+/** Limits on what a {@link RequestServer} holds at once. */
+export interface RequestLimits {
+  /** Connections at a time; a new one closes the least useful one. */
+  readonly connections: number;
+  /** Bytes of incomplete requests. */
+  readonly incompleteBytes: number;
+  /** Requests of one connection that are started before others have their turn. */
+  readonly startedAtOnce: number;
+  /** Requests of one connection without an answer, before it is no longer read. */
+  readonly unanswered: number;
+  /** The same, in bytes; one request may have more. */
+  readonly unansweredBytes: number;
+}
+
+/** What a {@link RequestServer} needs. */
+export interface RequestServerOptions {
   /** Connections that begin with the header of the protocol. */
   readonly layer: StreamLayer;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The largest request with commands that is accepted. */
-  readonly maxFrameBytes: number;
-  readonly limits: ReplicaLimits;
+  /** The largest request of a kind that is accepted, in bytes. */
+  readonly maxRequestBytes: (kind: number) => number;
+  readonly limits: RequestLimits;
   readonly handle: RequestHandler;
 }
 
 /** Answers the requests of one connection, in any order. */
-class PeerConversation implements StreamHandler, LimitedConnection {
+class AnsweringConnection implements StreamHandler, LimitedConnection {
   readonly #stream: StreamConnection;
-  readonly #options: PeerServerOptions;
+  readonly #options: RequestServerOptions;
   readonly #limits: ConnectionLimiter;
   readonly #frames: FrameReader;
   #heldBytes = 0;
@@ -58,7 +68,7 @@ class PeerConversation implements StreamHandler, LimitedConnection {
   #isGreeted = false;
   #unanswered = 0;
   #unansweredBytes = 0;
-  /** The other replica does not read its answers. */
+  /** The client does not read its answers. */
   #isCongested = false;
   /** More of its requests are started in the next turn of the loop. */
   #isNextTurn = false;
@@ -66,14 +76,11 @@ class PeerConversation implements StreamHandler, LimitedConnection {
   #hasEnded = false;
   #isClosed = false;
 
-  constructor(stream: StreamConnection, options: PeerServerOptions, limits: ConnectionLimiter) {
+  constructor(stream: StreamConnection, options: RequestServerOptions, limits: ConnectionLimiter) {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
-    this.#frames = new FrameReader((kind) => {
-      if (kind === RequestKind.Propose) return options.maxFrameBytes;
-      return kind === RequestKind.Join ? MAX_JOIN_BYTES : MAX_SMALL_REQUEST_BYTES;
-    });
+    this.#frames = new FrameReader(options.maxRequestBytes);
     this.#lastUse = limits.now();
     limits.add(this);
     stream.start(this);
@@ -206,7 +213,7 @@ class PeerConversation implements StreamHandler, LimitedConnection {
   async #answer({ id, kind, body, sizeBytes }: ReceivedFrame): Promise<void> {
     this.#hasRequested = true;
     this.#unanswered += 1;
-    const costBytes = sizeBytes + (Array.isArray(body) ? body.length * COMMAND_OVERHEAD_BYTES : 0);
+    const costBytes = sizeBytes + (Array.isArray(body) ? body.length * ITEM_OVERHEAD_BYTES : 0);
     this.#unansweredBytes += costBytes;
     let answer: Uint8Array;
     try {
@@ -248,12 +255,12 @@ class PeerConversation implements StreamHandler, LimitedConnection {
   }
 }
 
-/** Answers other replicas. */
-export class PeerServer {
+/** Answers the requests of all connections of a stream layer. */
+export class RequestServer {
   readonly #accepting: AcceptLoop;
-  readonly #conversations = new Map<StreamConnection, PeerConversation>();
+  readonly #conversations = new Map<StreamConnection, AnsweringConnection>();
 
-  constructor(options: PeerServerOptions) {
+  constructor(options: RequestServerOptions) {
     const { layer, clock, logger } = options;
     const { connections, incompleteBytes } = options.limits;
     const limits = new ConnectionLimiter(
@@ -266,7 +273,7 @@ export class PeerServer {
       logger,
     );
     this.#accepting = new AcceptLoop(layer, options, (stream) => {
-      this.#conversations.set(stream, new PeerConversation(stream, options, limits));
+      this.#conversations.set(stream, new AnsweringConnection(stream, options, limits));
       void stream.closed.then(() => this.#conversations.delete(stream));
     });
   }

@@ -8,7 +8,7 @@ import { RaftState } from '../../raft/state.ts';
 import { decodeEntry, encodeEntry } from '../commands/entry.ts';
 import { encodeVersions } from '../commands/version-list.ts';
 import { MAX_ADDING } from '../membership/leader-duties.ts';
-import { RequestKind } from './frames.ts';
+import { RequestKind } from './replica-protocol.ts';
 
 const code = encodeVersions([]);
 const IDS = ['a', 'b', 'c'];

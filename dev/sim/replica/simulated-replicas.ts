@@ -4,8 +4,9 @@ import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { StateMachine } from '../../../replica/commands/state-machine.ts';
 import type { ReplicaListeners } from '../../../replica/events/listeners.ts';
-import { PROTOCOL_HEADER, type RequestKind } from '../../../replica/peers/frames.ts';
-import { PeerClient } from '../../../replica/peers/peer-client.ts';
+import { PROTOCOL_HEADER } from '../../../replica/peers/frames.ts';
+import { RequestClient } from '../../../replica/peers/peer-client.ts';
+import type { RequestKind } from '../../../replica/peers/replica-protocol.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../../../replica/replica-limits.ts';
 import type { ReplicaRunner } from '../../../replica/runner.ts';
@@ -170,7 +171,7 @@ export class SimulatedReplicas<M extends StateMachine> {
   asStranger<T>(act: (ask: Ask) => Promise<T>): Promise<T> {
     const process = new SimProcess(this.scheduler, 'stranger');
     const layer = newMux(this.#openPort('sim:stranger', process)).layer(PROTOCOL_HEADER);
-    const client = new PeerClient({ layer, clock: process });
+    const client = new RequestClient({ layer, clock: process });
     const ask: Ask = (to, kind, body) => client.call(this.addressOf(to), kind, body, 20_000);
     return this.#inProcess(process, () => act(ask));
   }
