@@ -8,6 +8,7 @@ import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
+import { PROTOCOL_HEADER } from '../transport/requests/frames.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import {
@@ -31,7 +32,6 @@ import type { Machine } from './map/replicated-map.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
-import { PROTOCOL_HEADER } from './peers/frames.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';

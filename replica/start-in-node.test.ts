@@ -7,12 +7,12 @@ import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { freeAddress } from '../dev/processes/cluster/ports.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
+import { PROTOCOL_HEADER } from '../transport/requests/frames.ts';
+import { RequestClient } from '../transport/requests/request-client.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { type ReplicatedMap, replicatedMap, startReplica } from './index.ts';
-import { PROTOCOL_HEADER } from './peers/frames.ts';
-import { RequestClient } from './peers/peer-client.ts';
 import { RequestKind } from './peers/replica-protocol.ts';
 
 let directory = '';

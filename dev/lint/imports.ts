@@ -69,6 +69,8 @@ const ARROWS: Record<string, readonly string[]> = {
   runtime: ['internal', 'words', 'core', 'runtime'],
   face: ['internal', 'words', 'core', 'runtime', 'face'],
   transport: ['internal', 'words', 'transport'],
+  // The body of a request is a value, packed as the values of snapshots are.
+  requests: ['internal', 'words', 'transport', 'snapshot', 'requests'],
   store: ['internal', 'words', 'store'],
   // A page has one database for everything: snapshots are in it, too.
   indexeddb: ['internal', 'words', 'store', 'snapshot', 'indexeddb'],
@@ -87,6 +89,7 @@ export function zoneOf(path: string): string {
   const folders = path.split('/').slice(0, -1);
   const [top, second] = folders;
   if (top === undefined) return /^(index|browser)\.ts$/.test(path) ? 'front' : 'settings';
+  if (top === 'transport' && second === 'requests') return second;
   if (top === 'store' && second === 'indexeddb') return second;
   if (top === 'examples' && second === 'playground') return second;
   if (top !== 'raft') return top;

@@ -5,6 +5,9 @@ import type { Clock } from '../../internal/time/clock.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
+import { shortened } from '../../transport/requests/frames.ts';
+import { RequestClient } from '../../transport/requests/request-client.ts';
+import { RequestServer } from '../../transport/requests/request-server.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
@@ -12,9 +15,6 @@ import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
-import { shortened } from './frames.ts';
-import { RequestClient } from './peer-client.ts';
-import { RequestServer } from './peer-server.ts';
 import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
 /** Limits for an answer, in milliseconds. */

@@ -3,7 +3,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { readValue } from '../../snapshot/value/read-value.ts';
 import type { ValueLimits } from '../../snapshot/value/value-format.ts';
 import { writeValue } from '../../snapshot/value/write-value.ts';
-import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
+import { ReceiveBuffer } from '../network/receive-buffer.ts';
 
 /** The first byte of a connection for requests; see `docs/formats.md`. */
 export const PROTOCOL_HEADER = 0x71;

@@ -1,12 +1,12 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { meet, Stranger } from '../../dev/fixtures/transport/strangers.ts';
+import { RequestKind } from '../../replica/peers/replica-protocol.ts';
+import { REPLICA_LIMITS } from '../../replica/replica-limits.ts';
 import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';
-import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
-import { REPLICA_LIMITS } from '../replica-limits.ts';
+import type { StreamLayer } from '../stream/stream-layer.ts';
 import { AnswerKind, encodeFrame, FrameReader, PROTOCOL_VERSION } from './frames.ts';
-import { MAX_IDLE_CONNECTIONS, RequestClient } from './peer-client.ts';
-import { RequestKind } from './replica-protocol.ts';
+import { MAX_IDLE_CONNECTIONS, RequestClient } from './request-client.ts';
 
 const greeting = Uint8Array.of(PROTOCOL_VERSION);
 const request = (kind: RequestKind, body: unknown) => encodeFrame({ id: 1, kind, body });

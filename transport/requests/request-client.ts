@@ -4,11 +4,7 @@ import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
-import type {
-  StreamConnection,
-  StreamHandler,
-  StreamLayer,
-} from '../../transport/stream/stream-layer.ts';
+import type { StreamConnection, StreamHandler, StreamLayer } from '../stream/stream-layer.ts';
 import {
   AnswerKind,
   encodeFrame,

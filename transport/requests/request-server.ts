@@ -2,17 +2,13 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { asError } from '../../raft/errors.ts';
-import { AcceptLoop } from '../../transport/network/accept-loop.ts';
+import { AcceptLoop } from '../network/accept-loop.ts';
 import {
   ConnectionLimiter,
   DEFAULT_SILENCE_MS,
   type LimitedConnection,
-} from '../../transport/network/connection-limiter.ts';
-import type {
-  StreamConnection,
-  StreamHandler,
-  StreamLayer,
-} from '../../transport/stream/stream-layer.ts';
+} from '../network/connection-limiter.ts';
+import type { StreamConnection, StreamHandler, StreamLayer } from '../stream/stream-layer.ts';
 import {
   AnswerKind,
   encodeFrame,

@@ -7,15 +7,15 @@ import { newDeferred } from '../../internal/deferred.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { receivedError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { DEFAULT_SILENCE_MS } from '../../transport/network/connection-limiter.ts';
-import { newNetworkTransport } from '../../transport/network/new-network-transport.ts';
-import { newMux } from '../../transport/stream/mux.ts';
-import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
-import { REPLICA_LIMITS as limits } from '../replica-limits.ts';
+import { maxRequestBytes, RequestKind } from '../../replica/peers/replica-protocol.ts';
+import { REPLICA_LIMITS as limits } from '../../replica/replica-limits.ts';
+import { DEFAULT_SILENCE_MS } from '../network/connection-limiter.ts';
+import { newNetworkTransport } from '../network/new-network-transport.ts';
+import { newMux } from '../stream/mux.ts';
+import { newTCPStreamLayer } from '../stream/tcp-stream-layer.ts';
 import { encodeFrame, FrameReader, PROTOCOL_HEADER, PROTOCOL_VERSION } from './frames.ts';
-import { RequestClient } from './peer-client.ts';
-import { type RequestHandler, RequestServer } from './peer-server.ts';
-import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
+import { RequestClient } from './request-client.ts';
+import { type RequestHandler, RequestServer } from './request-server.ts';
 
 const ends: { close(): unknown }[] = [];
 afterEach(async () => {
