@@ -7,7 +7,8 @@ export const MARKED_IN_RAFT: readonly string[] = [
   'raft/runtime/',
   'snapshot/',
   'store/',
-  'transport/',
+  'transport/inbox.ts',
+  'transport/network/',
 ];
 /** The comment in or after a branch that handles a fault or a reached limit, and says which. */
 const MARK = /\/\/ (?:Fault|Limit): (.+)$/gm;
@@ -42,10 +43,10 @@ export function markedBranches(source: string): Branch[] {
 export async function markedSources(paths: readonly string[]): Promise<URL[]> {
   const found: URL[] = [];
   for (const path of paths) {
-    const directory = new URL(`../../${path}`, import.meta.url);
-    const all = await readdir(directory, { recursive: true });
+    const url = new URL(`../../${path}`, import.meta.url);
+    const all = path.endsWith('/') ? await readdir(url, { recursive: true }) : [url.href];
     const names = all.filter((name) => /(?<!\.test|\.d)\.[jt]s$/.test(name));
-    found.push(...names.sort().map((name) => new URL(name, directory)));
+    found.push(...names.sort().map((name) => new URL(name, url)));
   }
   return found;
 }

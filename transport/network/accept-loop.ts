@@ -11,33 +11,43 @@ import {
 const FIRST_RETRY_MS = 5;
 const LAST_RETRY_MS = 1000;
 
-/** Accepts the connections of a stream layer, one after the other, until it is closed. */
-export class AcceptLoop {
+/** What an {@link AcceptLoop} needs. */
+export interface AcceptLoopOptions<Connection> {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Starts to serve a stream that was accepted. */
+  serve(stream: StreamConnection): Connection;
+  /** Called when the stream of a connection has closed. */
+  closed?(connection: Connection): void;
+}
+
+/** Accepts the connections of a stream layer, and keeps them until they are closed. */
+export class AcceptLoop<Connection extends { destroy(): void }> {
   readonly #layer: StreamLayer;
-  readonly #clock: Clock;
-  readonly #logger: Logger;
-  readonly #serve: (stream: StreamConnection) => void;
+  readonly #options: AcceptLoopOptions<Connection>;
+  readonly #connections = new Map<StreamConnection, Connection>();
   #isClosed = false;
   #endWait: () => void = () => {};
 
-  /** @param serve gets each connection */
-  constructor(
-    layer: StreamLayer,
-    { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
-    serve: (stream: StreamConnection) => void,
-  ) {
+  constructor(layer: StreamLayer, options: AcceptLoopOptions<Connection>) {
     this.#layer = layer;
-    this.#clock = clock;
-    this.#logger = logger;
-    this.#serve = serve;
+    this.#options = options;
     void this.#listen();
   }
 
-  /** Stops listening; connections that were accepted stay. */
-  close(): Promise<void> {
+  /** The open connections. */
+  get connections(): Connection[] {
+    return [...this.#connections.values()];
+  }
+
+  /** Stops listening and closes every connection; resolves when all are closed. */
+  async close(): Promise<void> {
     this.#isClosed = true;
     this.#endWait();
-    return this.#layer.close();
+    await this.#layer.close();
+    const closing = [...this.#connections];
+    for (const [, connection] of closing) connection.destroy();
+    await Promise.all(closing.map(([stream]) => stream.closed));
   }
 
   async #listen(): Promise<void> {
@@ -52,16 +62,25 @@ export class AcceptLoop {
       } catch (error) {
         // A closed layer accepts no connection any more.
         if (this.#isClosed || hasCode(error, 'ERR_LISTENER_CLOSED')) return;
-        this.#logger.error({ error }, 'failed to accept connection');
+        this.#options.logger.error({ error }, 'failed to accept connection');
         retryMs = retryMs === 0 ? FIRST_RETRY_MS : Math.min(retryMs * 2, LAST_RETRY_MS);
         await this.#wait(retryMs);
       }
     }
   }
 
+  #serve(stream: StreamConnection): void {
+    const connection = this.#options.serve(stream);
+    this.#connections.set(stream, connection);
+    void stream.closed.then(() => {
+      this.#connections.delete(stream);
+      this.#options.closed?.(connection);
+    });
+  }
+
   #wait(delayMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const timer = this.#clock.setTimer(delayMs, resolve);
+      const timer = this.#options.clock.setTimer(delayMs, resolve);
       this.#endWait = () => {
         timer.cancel();
         resolve();

@@ -19,18 +19,27 @@ export const DEFAULT_SILENCE_MS = 10_000;
  */
 const WARNING_INTERVAL_MS = 10_000;
 
-/** What the limits need to know of a connection. */
+/** What the limiter asks of a connection. */
 export interface LimitedConnection {
-  /** Bytes of incomplete messages. */
-  readonly heldBytes: number;
-  /** When it was opened or last began a message, as a number of {@link ConnectionLimiter.now}. */
-  readonly lastUse: number;
-  readonly hasRequested: boolean;
-  /** Called regularly while a message is incomplete; false when it is complete. */
-  checkProgress(silenceMs: number): boolean;
+  /** True when it waits only for the rest of a message. */
+  awaitsRest(): boolean;
+  /** The rest has not come for `silenceMs`: logs that, and closes. */
+  timedOut(silenceMs: number): void;
   /** There is room for more requests. */
-  proceed(): void;
+  proceed?(): void;
   destroy(): void;
+}
+
+/** What the limiter knows of a connection. The connection sets the two flags. */
+export interface ConnectionUsage {
+  readonly connection: LimitedConnection;
+  /** Bytes of incomplete messages. */
+  heldBytes: number;
+  /** When it was opened or last began a message, as a number that grows with each use. */
+  lastUse: number;
+  hasRequested: boolean;
+  /** True when bytes arrived since the last check. */
+  hasMoved: boolean;
 }
 
 /**
@@ -42,11 +51,11 @@ export class ConnectionLimiter {
   readonly #limits: ConnectionLimits;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  readonly #connections = new Set<LimitedConnection>();
-  readonly #incomplete = new Set<LimitedConnection>();
+  readonly #connections = new Set<ConnectionUsage>();
+  readonly #incomplete = new Set<ConnectionUsage>();
   /** Runs while there are incomplete messages. */
   readonly #timer: DeadlineTimer;
-  #now = 0;
+  #uses = 0;
   #heldBytes = 0;
   #queuedBytes = 0;
   #closed = 0;
@@ -64,33 +73,40 @@ export class ConnectionLimiter {
     return this.#queuedBytes >= this.#limits.maxBytes;
   }
 
-  /** A counter that grows with every call. */
-  now(): number {
-    this.#now += 1;
-    return this.#now;
-  }
-
   /** Adds a connection, and closes another if there are too many. */
-  add(connection: LimitedConnection): void {
-    this.#connections.add(connection);
-    if (this.#connections.size <= this.#limits.maxConnections) return;
+  add(connection: LimitedConnection): ConnectionUsage {
+    const usage = { connection, heldBytes: 0, lastUse: 0, hasRequested: false, hasMoved: false };
+    this.used(usage);
+    this.#connections.add(usage);
+    if (this.#connections.size <= this.#limits.maxConnections) return usage;
     // Limit: connections
-    const all = [...this.#connections].filter((other) => other !== connection);
+    const all = [...this.#connections].filter((other) => other !== usage);
     const useless = all.filter((other) => !other.hasRequested);
     this.#close(leastRecent(useless.length > 0 ? useless : all), 'too many connections');
+    return usage;
+  }
+
+  /** A connection has begun a message. */
+  used(usage: ConnectionUsage): void {
+    this.#uses += 1;
+    usage.lastUse = this.#uses;
   }
 
   /** A connection was closed. */
-  remove(connection: LimitedConnection): void {
-    this.#connections.delete(connection);
-    this.#incomplete.delete(connection);
+  remove(usage: ConnectionUsage): void {
+    this.hold(usage, 0);
+    this.#connections.delete(usage);
+    this.#incomplete.delete(usage);
     if (this.#incomplete.size === 0) this.#timer.cancel();
   }
 
-  /** Adds `bytes` to those in incomplete messages; may be negative. */
-  hold(bytes: number): void {
-    this.#heldBytes += bytes;
-    while (bytes > 0 && this.#heldBytes > this.#limits.maxBytes) {
+  /** Sets the bytes that a connection has in incomplete messages. May close any connection. */
+  hold(usage: ConnectionUsage, bytes: number): void {
+    const moreBytes = bytes - usage.heldBytes;
+    if (moreBytes === 0 || !this.#connections.has(usage)) return;
+    usage.heldBytes = bytes;
+    this.#heldBytes += moreBytes;
+    while (moreBytes > 0 && this.#heldBytes > this.#limits.maxBytes) {
       const holders = [...this.#connections].filter(({ heldBytes }) => heldBytes > 0);
       // The last one may continue, or a message larger than the limit could never arrive.
       if (holders.length < 2) return; // Limit: bytes of a single incomplete message
@@ -108,28 +124,33 @@ export class ConnectionLimiter {
     if (!wasFull || this.isQueueFull) return;
     // Limit: bytes of requests in the queue of the node
     runMicrotask(() => {
-      for (const connection of this.#connections) connection.proceed();
+      for (const { connection } of this.#connections) connection.proceed?.();
     });
   }
 
-  /** Checks a connection regularly while a message is incomplete. */
-  watch(connection: LimitedConnection): void {
+  /** Checks a connection regularly, if and while it waits for the rest of a message. */
+  watch(usage: ConnectionUsage): void {
+    if (!usage.connection.awaitsRest()) return;
     if (this.#incomplete.size === 0) this.#timer.set(this.#limits.silenceMs);
-    this.#incomplete.add(connection);
+    this.#incomplete.add(usage);
   }
 
   #check(): void {
     const watched = [...this.#incomplete];
     this.#incomplete.clear();
-    for (const connection of watched) {
-      if (connection.checkProgress(this.#limits.silenceMs)) this.watch(connection);
+    for (const usage of watched) {
+      const { connection, hasMoved } = usage;
+      if (!connection.awaitsRest()) continue;
+      usage.hasMoved = false;
+      if (hasMoved) this.watch(usage);
+      else connection.timedOut(this.#limits.silenceMs);
     }
   }
 
-  #close(connection: LimitedConnection | undefined, reason: string): void {
-    if (connection === undefined) return;
-    connection.destroy();
-    this.remove(connection);
+  #close(usage: ConnectionUsage | undefined, reason: string): void {
+    if (usage === undefined) return;
+    usage.connection.destroy();
+    this.remove(usage);
     this.#closed += 1;
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#warnedMs < WARNING_INTERVAL_MS) return;
@@ -143,7 +164,7 @@ export class ConnectionLimiter {
   }
 }
 
-function leastRecent(connections: readonly LimitedConnection[]): LimitedConnection | undefined {
+function leastRecent(connections: readonly ConnectionUsage[]): ConnectionUsage | undefined {
   let least = connections[0];
   for (const connection of connections) {
     if (least === undefined || connection.lastUse < least.lastUse) least = connection;

@@ -13,44 +13,40 @@ export interface RPCServerOptions extends ServerContext {
 export class RPCServer {
   readonly #layer: StreamLayer;
   readonly #context: RPCServerOptions;
-  readonly #accepting: AcceptLoop;
-  readonly #connections = new Map<StreamConnection, ServerConnection>();
+  readonly #accepting: AcceptLoop<ServerConnection>;
 
   constructor(layer: StreamLayer, context: RPCServerOptions) {
     this.#layer = layer;
     this.#context = context;
-    this.#accepting = new AcceptLoop(layer, context, (stream) => this.#serve(stream));
+    this.#accepting = new AcceptLoop(layer, {
+      clock: context.clock,
+      logger: context.logger,
+      serve: (stream) => this.#serve(stream),
+      closed: (connection) => this.#closed(connection),
+    });
   }
 
   /** Closes every connection after the replies to its current requests. */
   drainConnections(): void {
-    for (const connection of this.#connections.values()) connection.drain();
+    for (const connection of this.#accepting.connections) connection.drain();
   }
 
   /** Stops listening and closes every connection; resolves when all are closed. */
-  async close(): Promise<void> {
-    await this.#accepting.close();
-    const closing = [...this.#connections];
-    for (const [, connection] of closing) connection.destroy();
-    await Promise.all(closing.map(([stream]) => stream.closed));
+  close(): Promise<void> {
+    return this.#accepting.close();
   }
 
-  #serve(stream: StreamConnection): void {
+  #serve(stream: StreamConnection): ServerConnection {
     this.#context.logger.debug(
       { 'local-address': this.#layer.addr(), 'remote-address': stream.remoteAddress },
       'accepted connection',
     );
-    const connection = new ServerConnection(stream, this.#context);
-    this.#connections.set(stream, connection);
-    void stream.closed.then(() => {
-      this.#connections.delete(stream);
-      this.#closed(connection);
-    });
+    return new ServerConnection(stream, this.#context);
   }
 
   #closed({ peer }: ServerConnection): void {
     if (peer === null) return;
-    const others = [...this.#connections.values()];
+    const others = this.#accepting.connections;
     if (!others.some((other) => other.peer?.id === peer.id)) this.#context.disconnected(peer);
   }
 }

@@ -11,7 +11,11 @@ import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport
 import type { Inbox } from '../inbox.ts';
 import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
-import type { ConnectionLimiter, LimitedConnection } from './connection-limiter.ts';
+import type {
+  ConnectionLimiter,
+  ConnectionUsage,
+  LimitedConnection,
+} from './connection-limiter.ts';
 import { labelsOf, type NetInstruments } from './net-telemetry.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { IncomingSnapshot } from './snapshot-stream.ts';
@@ -51,15 +55,12 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   readonly #stream: StreamConnection;
   readonly #context: ServerContext;
   readonly #limits: TransportLimits;
+  readonly #usage: ConnectionUsage;
   readonly #buffer = new ReceiveBuffer();
   /** One for each request without a complete reply, oldest first. */
   readonly #slots = new RingBuffer<Slot>();
   #slotBytes = 0;
-  #heldBytes = 0;
-  #lastUse: number;
   #peer: PeerName | null = null;
-  /** True when bytes arrived since the last check. */
-  #hasMoved = false;
   /** The type of the request that is incomplete. */
   #type: number | null = null;
   /** Start of the wait for the next request, or for the rest of it once its type is known. */
@@ -81,21 +82,8 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     this.#context = context;
     this.#limits = context.own;
     this.#waitingSinceMs = context.clock.monotonicMs();
-    this.#lastUse = context.limits.now();
-    context.limits.add(this);
+    this.#usage = context.limits.add(this);
     stream.start(this);
-  }
-
-  get heldBytes(): number {
-    return this.#heldBytes;
-  }
-
-  get lastUse(): number {
-    return this.#lastUse;
-  }
-
-  get hasRequested(): boolean {
-    return this.#peer !== null;
   }
 
   /** The peer that opened it; null before its first request. */
@@ -103,15 +91,16 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     return this.#peer;
   }
 
-  checkProgress(silenceMs: number): boolean {
-    if (this.#isClosed || !this.#awaitsRest()) return false;
-    const hasMoved = this.#hasMoved;
-    this.#hasMoved = false;
-    if (!hasMoved) {
-      const text = `i/o timeout: ${this.#stream.remoteAddress} began a message and was silent for`;
-      this.failed(new RaftError('ERR_TRANSPORT_TIMEOUT', `${text} ${silenceMs} ms`));
-    }
-    return hasMoved;
+  awaitsRest(): boolean {
+    if (this.#isClosed) return false;
+    // The node itself times out a snapshot that it has not answered.
+    if (this.#snapshot !== null) return this.#slots.length === 0;
+    return (this.#type !== null || this.#buffer.length > 0) && !this.#isBlocked();
+  }
+
+  timedOut(silenceMs: number): void {
+    const text = `i/o timeout: ${this.#stream.remoteAddress} began a message and was silent for`;
+    this.failed(new RaftError('ERR_TRANSPORT_TIMEOUT', `${text} ${silenceMs} ms`));
   }
 
   proceed(): void {
@@ -131,12 +120,12 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     this.#snapshot?.fail('connection closed');
     this.#withdrawRequest();
     this.#stream.destroy();
-    this.#letGo();
+    this.#context.limits.remove(this.#usage);
   }
 
   received(chunk: Uint8Array): void {
-    this.#hasMoved = true;
-    if (this.#snapshot !== null) this.#lastUse = this.#context.limits.now();
+    this.#usage.hasMoved = true;
+    if (this.#snapshot !== null) this.#context.limits.used(this.#usage);
     const rest = this.#snapshot?.feed(chunk) ?? chunk;
     if (rest.length > 0) this.#buffer.push(rest);
     if (this.#snapshot?.isOver) this.#planFlush();
@@ -197,7 +186,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
       checkRequestType(type);
       this.#buffer.dropByte();
       this.#type = type;
-      this.#lastUse = this.#context.limits.now();
+      this.#context.limits.used(this.#usage);
       this.#context.instruments()['raft.net.getRPCType'].record(this.#waited());
     }
     const head = this.#buffer.peek();
@@ -222,13 +211,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     return false;
   }
 
-  /** True when the connection waits only for the rest of a message. */
-  #awaitsRest(): boolean {
-    // The node itself times out a snapshot that it has not answered.
-    if (this.#snapshot !== null) return this.#slots.length === 0;
-    return (this.#type !== null || this.#buffer.length > 0) && !this.#isBlocked();
-  }
-
   #dispatch(command: RPCRequest, sizeBytes: number): void {
     if (command.kind === 'InstallSnapshotRequest') {
       this.#snapshot = new IncomingSnapshot(command.size, () => this.#regulate());
@@ -242,6 +224,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     limits.queue(sizeBytes);
     const { id, addr } = command.rpcHeader;
     this.#peer ??= { id: utf8ToString(id), address: utf8ToString(addr) };
+    this.#usage.hasRequested = true;
     const instruments = this.#context.instruments();
     const labels = labelsOf(command);
     instruments['raft.net.rpcDecode'].record(this.#waited(), labels);
@@ -307,11 +290,9 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   #regulate(): void {
     const unread = this.#buffer.length + (this.#snapshot?.heldBytes ?? 0);
     const { limits } = this.#context;
-    const moreBytes = unread - this.#heldBytes;
-    this.#heldBytes = unread;
-    if (moreBytes !== 0) limits.hold(moreBytes);
+    limits.hold(this.#usage, unread);
     if (this.#isClosed) return;
-    if (this.#awaitsRest()) limits.watch(this);
+    limits.watch(this.#usage);
     const isFull = unread >= this.#limits.maxBufferedBytes && this.#isBlocked();
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
@@ -359,13 +340,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   #close(): void {
     this.#isClosed = true;
     this.#stream.end();
-    this.#letGo();
-  }
-
-  #letGo(): void {
-    this.#context.limits.hold(-this.#heldBytes);
-    this.#heldBytes = 0;
-    this.#context.limits.remove(this);
+    this.#context.limits.remove(this.#usage);
   }
 }
 

@@ -7,7 +7,7 @@ import { newDeferred } from '../../internal/deferred.ts';
 import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { receivedError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { maxRequestBytes, RequestKind } from '../../replica/peers/replica-protocol.ts';
+import { RequestKind } from '../../replica/peers/replica-protocol.ts';
 import { REPLICA_LIMITS as limits } from '../../replica/replica-limits.ts';
 import { DEFAULT_SILENCE_MS } from '../network/connection-limiter.ts';
 import { newNetworkTransport } from '../network/new-network-transport.ts';
@@ -21,6 +21,8 @@ const ends: { close(): unknown }[] = [];
 afterEach(async () => {
   for (const end of ends.splice(0).reverse()) await end.close();
 });
+
+const maxRequestBytes = () => 1000;
 
 async function open(handle: RequestHandler) {
   const mux = newMux(await newTCPStreamLayer('127.0.0.1:0', null));

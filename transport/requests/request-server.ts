@@ -5,6 +5,7 @@ import { asError } from '../../raft/errors.ts';
 import { AcceptLoop } from '../network/accept-loop.ts';
 import {
   ConnectionLimiter,
+  type ConnectionUsage,
   DEFAULT_SILENCE_MS,
   type LimitedConnection,
 } from '../network/connection-limiter.ts';
@@ -56,11 +57,7 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
   readonly #options: RequestServerOptions;
   readonly #limits: ConnectionLimiter;
   readonly #frames: FrameReader;
-  #heldBytes = 0;
-  #lastUse: number;
-  #hasRequested = false;
-  /** True when bytes arrived since the last check. */
-  #hasMoved = false;
+  readonly #usage: ConnectionUsage;
   #isGreeted = false;
   #unanswered = 0;
   #unansweredBytes = 0;
@@ -77,45 +74,28 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
     this.#options = options;
     this.#limits = limits;
     this.#frames = new FrameReader(options.maxRequestBytes);
-    this.#lastUse = limits.now();
-    limits.add(this);
+    this.#usage = limits.add(this);
     stream.start(this);
   }
 
-  get heldBytes(): number {
-    return this.#heldBytes;
+  awaitsRest(): boolean {
+    return !this.#isClosed && this.#usage.heldBytes > 0 && !this.#isBlocked();
   }
 
-  get lastUse(): number {
-    return this.#lastUse;
+  timedOut(silenceMs: number): void {
+    const text = `i/o timeout: it began a message and was silent for ${silenceMs} ms`;
+    this.#refuse(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
   }
-
-  get hasRequested(): boolean {
-    return this.#hasRequested;
-  }
-
-  checkProgress(silenceMs: number): boolean {
-    if (this.#isClosed || this.#heldBytes === 0) return false;
-    const isWaiting = this.#hasMoved || this.#isBlocked();
-    this.#hasMoved = false;
-    if (!isWaiting) {
-      const text = `i/o timeout: it began a message and was silent for ${silenceMs} ms`;
-      this.#refuse(new RaftError('ERR_TRANSPORT_TIMEOUT', text));
-    }
-    return isWaiting;
-  }
-
-  proceed(): void {}
 
   destroy(): void {
     this.#isClosed = true;
     this.#stream.destroy();
-    this.#letGo();
+    this.#limits.remove(this.#usage);
   }
 
   received(chunk: Uint8Array): void {
     if (this.#isClosed) return;
-    this.#hasMoved = true;
+    this.#usage.hasMoved = true;
     try {
       this.#frames.push(this.#greeted(chunk));
     } catch (error) {
@@ -157,12 +137,9 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
       this.#refuse(asError(error));
       return;
     }
-    if (started > 0 || this.#heldBytes === 0) this.#lastUse = this.#limits.now();
-    const moreBytes = this.#frames.heldBytes - this.#heldBytes;
-    this.#heldBytes += moreBytes;
-    this.#limits.hold(moreBytes);
-    if (this.#isClosed) return;
-    if (this.#heldBytes > 0) this.#limits.watch(this);
+    if (started > 0 || this.#usage.heldBytes === 0) this.#limits.used(this.#usage);
+    this.#limits.hold(this.#usage, this.#frames.heldBytes);
+    this.#limits.watch(this.#usage);
     this.#regulate();
   }
 
@@ -207,7 +184,7 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
   }
 
   async #answer({ id, kind, body, sizeBytes }: ReceivedFrame): Promise<void> {
-    this.#hasRequested = true;
+    this.#usage.hasRequested = true;
     this.#unanswered += 1;
     const costBytes = sizeBytes + (Array.isArray(body) ? body.length * ITEM_OVERHEAD_BYTES : 0);
     this.#unansweredBytes += costBytes;
@@ -235,13 +212,7 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
   #end(): void {
     this.#isClosed = true;
     this.#stream.end();
-    void this.#stream.closed.then(() => this.#letGo());
-  }
-
-  #letGo(): void {
-    this.#limits.hold(-this.#heldBytes);
-    this.#heldBytes = 0;
-    this.#limits.remove(this);
+    void this.#stream.closed.then(() => this.#limits.remove(this.#usage));
   }
 
   #refuse(error: Error): void {
@@ -253,8 +224,7 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
 
 /** Answers the requests of all connections of a stream layer. */
 export class RequestServer {
-  readonly #accepting: AcceptLoop;
-  readonly #conversations = new Map<StreamConnection, AnsweringConnection>();
+  readonly #accepting: AcceptLoop<AnsweringConnection>;
 
   constructor(options: RequestServerOptions) {
     const { layer, clock, logger } = options;
@@ -268,17 +238,12 @@ export class RequestServer {
       clock,
       logger,
     );
-    this.#accepting = new AcceptLoop(layer, options, (stream) => {
-      this.#conversations.set(stream, new AnsweringConnection(stream, options, limits));
-      void stream.closed.then(() => this.#conversations.delete(stream));
-    });
+    const serve = (stream: StreamConnection) => new AnsweringConnection(stream, options, limits);
+    this.#accepting = new AcceptLoop(layer, { clock, logger, serve });
   }
 
   /** Stops listening and closes every connection. */
-  async close(): Promise<void> {
-    await this.#accepting.close();
-    const closing = [...this.#conversations];
-    for (const [, conversation] of closing) conversation.destroy();
-    await Promise.all(closing.map(([stream]) => stream.closed));
+  close(): Promise<void> {
+    return this.#accepting.close();
   }
 }
