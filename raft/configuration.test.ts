@@ -12,13 +12,13 @@ import {
   hasVote,
   inConfiguration,
   nextConfiguration,
-  quorumSize,
   type Server,
   ServerSuffrage,
   serverOf,
   serverSuffrageToString,
   votersOf,
 } from './configuration.ts';
+import { quorumSize } from './core/quorum.ts';
 
 const { Voter, Nonvoter, Staging } = ServerSuffrage;
 
@@ -65,18 +65,6 @@ describe('a configuration', () => {
     ]);
     expect(votersOf(mixed).map(({ id }) => id)).toEqual(['v']);
     expect(serverOf(mixed, 'n')).toBe(mixed.servers[1]);
-  });
-
-  it.each([
-    [0, 1],
-    [1, 1],
-    [2, 2],
-    [3, 2],
-    [4, 3],
-    [5, 3],
-  ])('of %i voters needs %i of them', (voters, quorum) => {
-    const servers = Array.from({ length: voters }, (_, i) => server(`v${i}`));
-    expect(quorumSize(configuration(...servers, server('n', Nonvoter)))).toBe(quorum);
   });
 
   it('is printed as Go prints it', () => {

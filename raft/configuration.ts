@@ -120,11 +120,6 @@ export function votersOf(configuration: Configuration): Server[] {
   return configuration.servers.filter((server) => server.suffrage === ServerSuffrage.Voter);
 }
 
-/** How many voters make a majority. */
-export function quorumSize(configuration: Configuration): number {
-  return Math.floor(votersOf(configuration).length / 2) + 1;
-}
-
 function invalid(text: string, configuration: Configuration): RaftError {
   return new RaftError(
     'ERR_INVALID_CONFIGURATION',

@@ -102,7 +102,7 @@ describe('sharedJudgement', () => {
   });
 
   it.each([
-    "import { quorumSize } from '../../raft/configuration.ts';",
+    "import { votersOf } from '../../raft/configuration.ts';",
     "export { newestFirst } from '../../snapshot/snapshot-name.ts';",
   ])('forbids a helper of an invariant to say %s', (statement) => {
     expect(importsOf(statement)).toEqual([

@@ -41,11 +41,11 @@ export const electionBugs: readonly PlantedBug[] = [
   {
     name: 'half-elects-a-leader',
     title: 'half of an even number of voters is a quorum',
-    file: 'raft/configuration.ts',
-    find: 'Math.floor(votersOf(configuration).length / 2) + 1',
-    replace: 'Math.ceil(votersOf(configuration).length / 2)',
+    file: 'raft/core/quorum.ts',
+    find: 'Math.floor(voters / 2) + 1',
+    replace: 'Math.ceil(voters / 2)',
     search: 'raft',
-    test: 'raft/configuration.test.ts',
+    test: 'raft/core/quorum.test.ts',
   },
   {
     name: 'lease-from-the-answer',

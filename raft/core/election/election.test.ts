@@ -21,23 +21,8 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import { Tally } from './candidacy.ts';
 
 const noPreVote = { config: { preVote: false } };
-
-describe('Tally', () => {
-  it('counts each server once, for or against', () => {
-    const tally = new Tally(2);
-    expect(tally.count('a', true)).toBe(true);
-    expect(tally.count('a', true)).toBe(false);
-    expect(tally.count('a', false)).toBe(false);
-    expect([tally.granted, tally.refused, tally.won, tally.lost]).toEqual([1, 0, false, false]);
-    tally.count('b', true);
-    tally.count('c', false);
-    tally.count('d', false);
-    expect([tally.granted, tally.refused, tally.won, tally.lost]).toEqual([2, 2, true, true]);
-  });
-});
 
 describe('a candidate', () => {
   it('saves its term and its own vote before it sends requests (S37)', () => {

@@ -12,11 +12,12 @@ import type { Effects } from '../effect.ts';
 import type { Now, RPCOutcome, VoteAnswer } from '../input.ts';
 import { startLeadership } from '../leader.ts';
 import { describeNode, lastEntryOf, type NodeState } from '../node-state.ts';
+import { Tally } from '../quorum.ts';
 import { becomeCandidate, becomeLeader } from '../role.ts';
 import type { Rule } from '../rule.ts';
 import { followNewerTerm } from '../term.ts';
 import { randomTimeoutMs } from '../timers.ts';
-import { type Candidacy, Tally } from './candidacy.ts';
+import type { Candidacy } from './candidacy.ts';
 
 /** Sets a new election timeout for a candidacy. */
 export function limitCandidacy(
@@ -200,7 +201,7 @@ function countPreVote(
  */
 function startElection(node: NodeState, candidacy: Candidacy, now: Now, out: Effects): void {
   candidacy.phase = 'asking-votes';
-  candidacy.tally = new Tally(candidacy.tally.needed);
+  candidacy.tally = new Tally(node.configurations.latest);
   node.currentTerm += 1;
   const term = node.currentTerm;
   const { id, address, header } = node.self;

@@ -1,8 +1,9 @@
 import { formatDuration } from '../../../internal/time/duration.ts';
-import { quorumSize, votersOf } from '../../configuration.ts';
+import { votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
+import { quorumSize } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { becomeFollower } from '../role.ts';
 import type { Leadership } from '../state-parts.ts';

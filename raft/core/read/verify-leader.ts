@@ -1,7 +1,8 @@
-import { quorumSize, votersOf } from '../../configuration.ts';
+import { votersOf } from '../../configuration.ts';
 import { ErrNotLeader } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
+import { reachedByQuorum } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import type { Rule } from '../rule.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
@@ -85,10 +86,8 @@ export function answerConfirmed(node: NodeState, leadership: Leadership, out: Ef
  * round.
  */
 function confirmedByQuorum(node: NodeState, leadership: Leadership): number {
-  const { latest } = node.configurations;
-  const rounds = votersOf(latest).map(({ id }) =>
+  const rounds = votersOf(node.configurations.latest).map(({ id }) =>
     id === node.self.id ? Number.MAX_SAFE_INTEGER : (leadership.peers.get(id)?.confirmedRound ?? 0),
   );
-  rounds.sort((a, b) => b - a);
-  return rounds[quorumSize(latest) - 1] ?? 0;
+  return reachedByQuorum(rounds);
 }

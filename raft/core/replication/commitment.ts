@@ -1,4 +1,5 @@
 import { type Configuration, type ServerID, votersOf } from '../../configuration.ts';
+import { reachedByQuorum } from '../quorum.ts';
 
 /**
  * The commit rule (§5.3, §5.4.2): an entry is committed once a majority of voters have it on disk,
@@ -56,9 +57,7 @@ export class Commitment {
   }
 
   #recalculate(): boolean {
-    if (this.#matchIndexes.size === 0) return false;
-    const sorted = new Float64Array([...this.#matchIndexes.values()]).sort();
-    const majority = sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
+    const majority = reachedByQuorum([...this.#matchIndexes.values()]);
     if (majority <= this.#commitIndex || majority < this.startIndex) return false;
     this.#commitIndex = majority;
     return true;
