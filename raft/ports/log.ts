@@ -126,8 +126,9 @@ export interface TailReplacingLogStore extends LogStore {
 /** Optional ability: reads neighbouring entries in one call. Beyond Go. */
 export interface RangeReadingLogStore extends LogStore {
   /**
-   * Entries from `first` to `last`, both included, in order, stopping early once their data exceed
-   * `maxBytes` (at least one entry is returned). Throws `ErrLogNotFound` when one is missing.
+   * Entries from `first` on, in order and without gaps: at least one, and none after `last`. Stops
+   * before their data exceed `maxBytes`. It may stop earlier, for example at the end of a file, so
+   * callers ask again for the rest. Throws `ErrLogNotFound` when the log lacks `first` or `last`.
    */
   getLogRange(first: number, last: number, maxBytes: number): MaybePromise<Log[]>;
 }
