@@ -35,7 +35,6 @@ export type RaftErrorCode =
   // Elections and transfers of leadership
   | 'ERR_LEADERSHIP_TRANSFER_IN_PROGRESS'
   | 'ERR_LEADERSHIP_TRANSFER_TIMEOUT'
-  | 'ERR_NO_PRE_VOTE'
   | 'ERR_NO_TRANSFER_TARGET'
   | 'ERR_PRE_VOTE_UNKNOWN'
   | 'ERR_TIMEOUT_NOW_FAILED'

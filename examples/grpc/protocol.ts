@@ -73,7 +73,6 @@ const MESSAGES = `
 
   message TimeoutNowRequest {
     Header rpcHeader = 1;
-    bool askFirst = 1000;
   }
   message TimeoutNowResponse {
     Header rpcHeader = 1;

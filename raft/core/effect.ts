@@ -17,7 +17,6 @@ import type {
   NewSnapshot,
   Progress,
   Transfer,
-  TransferOffer,
   Vote,
 } from './state-parts.ts';
 import type { PeerTimerName, TimerName } from './timers.ts';
@@ -124,12 +123,6 @@ export type StartedEffect =
       readonly transfer: Transfer;
       readonly id: ServerID;
       readonly address: ServerAddress;
-    }
-  /** Asks the leader whether it still wants the transfer; the reply is `transferConfirmed`. */
-  | {
-      readonly kind: 'confirmTransfer';
-      readonly transferOffer: TransferOffer;
-      readonly request: RequestPreVoteRequest;
     }
   /** Lets the FSM apply all entries up to `upTo`. */
   | { readonly kind: 'apply'; readonly upTo: number }

@@ -17,7 +17,7 @@ import type { PeerName } from '../ports/transport.ts';
 import type { Candidacy } from './election/candidacy.ts';
 import type { CoreConfig } from './node-state.ts';
 import type { RequestID } from './request-id.ts';
-import type { CatchUp, Leadership, Progress, Transfer, TransferOffer } from './state-parts.ts';
+import type { CatchUp, Leadership, Progress, Transfer } from './state-parts.ts';
 import type { PeerTimerName, TimerName } from './timers.ts';
 
 /** The time at which an input is handled. */
@@ -126,11 +126,6 @@ export type MainInput =
       readonly outcome: RPCOutcome<TimeoutNowResponse>;
     }
   | { readonly kind: 'transferFailed'; readonly transfer: Transfer }
-  | {
-      readonly kind: 'transferConfirmed';
-      readonly transferOffer: TransferOffer;
-      readonly outcome: RPCOutcome<RequestPreVoteResponse>;
-    }
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
   | { readonly kind: 'announceFormerMembers'; readonly leadership: Leadership }
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }

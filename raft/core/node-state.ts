@@ -16,7 +16,6 @@ import type {
   NewSnapshot,
   ProposedClusterID,
   RefusedSnapshots,
-  TransferOffer,
   Vote,
 } from './state-parts.ts';
 import type { TermIndex } from './term-index.ts';
@@ -135,8 +134,6 @@ export class NodeState {
   readonly addresses = new Addresses();
   /** For errors about messages, which their senders repeat. */
   readonly limitedLogger: LimitedLogger;
-  /** A leader asked this server to take over, and is being asked to confirm it. */
-  transferOffer: TransferOffer | null = null;
   /** When contact resumed after a silence in which another leader may have been elected. */
   silenceEndedMs: number | undefined;
 

@@ -6,7 +6,6 @@ import type {
   ServerAddress,
   ServerID,
 } from '../configuration.ts';
-import type { PeerName } from '../ports/transport.ts';
 import type { Candidacy } from './election/candidacy.ts';
 import { PendingReads } from './read/pending-reads.ts';
 import type { Commitment } from './replication/commitment.ts';
@@ -219,13 +218,6 @@ export interface Transfer {
   phase: 'catching-up' | 'told';
   /** Only a reply to a later request proves that the target is running. */
   readonly round: number;
-}
-
-/** A leader's request to take over, which that leader is asked to confirm. */
-export interface TransferOffer {
-  readonly leader: PeerName;
-  readonly term: number;
-  readonly askedAtMs: number;
 }
 
 /** A user's snapshot that is replacing the state of the whole cluster. */

@@ -22,7 +22,7 @@ import {
 import { onLeaseTimeout } from './election/lease.ts';
 import { onRequestPreVote } from './election/pre-vote.ts';
 import { onRequestVote } from './election/request-vote.ts';
-import { onTimeoutNow, onTransferConfirmed } from './election/timeout-now.ts';
+import { onTimeoutNow } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
 import {
@@ -104,7 +104,6 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
     // A target that was told to campaign may still win.
     if (transfer.phase === 'catching-up') onTargetFailed(node, transfer, now, out);
   },
-  transferConfirmed: onTransferConfirmed,
   commitAdvanced: onCommitAdvanced,
   announceFormerMembers,
   newerTerm: onNewerTerm,

@@ -232,14 +232,8 @@ export class InstallSnapshotResponse extends RPCMessage {
 export class TimeoutNowRequest extends RPCMessage {
   /** The type of the message; in Go its struct type. */
   readonly kind = 'TimeoutNowRequest';
-  /**
-   * Asks the receiver to confirm the transfer with a pre-vote request to the leader first, because
-   * this message may be outdated. Beyond Go, which ignores this field.
-   */
-  readonly askFirst: boolean;
   constructor(fields: MessageFields<TimeoutNowRequest> = {}) {
     super(fields.rpcHeader);
-    this.askFirst = fields.askFirst ?? false;
   }
 }
 

@@ -2,8 +2,6 @@ import { utf8 } from '../../internal/bytes.ts';
 import {
   AppendEntriesRequest,
   AppendEntriesResponse,
-  TimeoutNowRequest,
-  TimeoutNowResponse,
 } from '../../raft/ports/messages.ts';
 import { assertEqual } from './compare.ts';
 import type { Checks } from './conformance.ts';
@@ -49,12 +47,4 @@ export const details: Checks<TransportPair> = {
       (args) => caller.appendEntries('id', server.localAddr(), args),
     );
   },
-
-  'askFirst of TimeoutNow arrives': ({ caller, server }) =>
-    exchange(
-      server,
-      new TimeoutNowRequest({ rpcHeader, askFirst: true }),
-      new TimeoutNowResponse({ rpcHeader }),
-      (args) => caller.timeoutNow('id', server.localAddr(), args),
-    ),
 };

@@ -264,12 +264,6 @@ const faults: Record<string, Wrong> = {
   'the ID of the cluster arrives, in a request and in a reply': altered(({ rpcHeader }) => ({
     rpcHeader: { ...rpcHeader, clusterID: null },
   })),
-  'askFirst of TimeoutNow arrives': (caller) => ({
-    caller: {
-      timeoutNow: (id, target, { rpcHeader }) =>
-        caller.timeoutNow(id, target, new TimeoutNowRequest({ rpcHeader })),
-    },
-  }),
   'InstallSnapshot brings exactly its bytes': copied(async function* (data) {
     for await (const chunk of data) yield chunk.map((byte) => byte ^ 1);
   }),

@@ -148,9 +148,7 @@ function structFor(kind: string): Struct<unknown> {
 
 /** A message with nothing in it yet. */
 function draftOf(kind: string): object {
-  // What Go does not have is in no vector.
-  const message = { kind: '', askFirst: false, ...(zeroOf[kind]?.() ?? {}) };
-  const { kind: _kind, askFirst: _askFirst, ...zero } = message;
+  const { kind: _kind, ...zero } = { kind: '', ...(zeroOf[kind]?.() ?? {}) };
   return { ...zero, rpcHeader: { protocolVersion: 0, id: null, addr: null } };
 }
 

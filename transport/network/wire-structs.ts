@@ -249,10 +249,6 @@ export const structs = {
     uint('Term', 'term'),
     bool('Success', 'success'),
   ]),
-  /** In Go a header and nothing else. */
-  TimeoutNowRequest: new Struct<MessageDraft<TimeoutNowRequest>>([
-    ...header,
-    { ...bool('AskFirst', 'askFirst'), isAbsent: ({ askFirst }) => !askFirst },
-  ]),
+  TimeoutNowRequest: new Struct<MessageDraft<TimeoutNowRequest>>(header),
   TimeoutNowResponse: new Struct<MessageDraft<TimeoutNowResponse>>(header),
 };

@@ -173,13 +173,16 @@ describe('an answer', () => {
       'TimeoutNow',
       {
         kind: 'timeoutNow',
-        request: new TimeoutNowRequest({ rpcHeader, askFirst: true }),
+        request: new TimeoutNowRequest({ rpcHeader }),
         requestID: 7,
       },
       headerOf('a'),
     ],
   ])('to %s names its sender (S99)', (_, input, header) => {
-    const { reply } = theOnly(step(newNode({ currentTerm: 5 }), input), 'reply');
+    const node = newNode({ currentTerm: 5 });
+    const heartbeat = new AppendEntriesRequest({ rpcHeader, term: 5 });
+    step(node, { kind: 'appendEntries', request: heartbeat, requestID: 6 });
+    const { reply } = theOnly(step(node, input), 'reply');
     expect(reply.rpcHeader).toEqual(header);
   });
 });

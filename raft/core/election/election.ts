@@ -86,7 +86,7 @@ function otherVoters({ configurations, self, addresses }: NodeState): readonly P
 }
 
 /** The question whether a server would vote for this one in the next term. */
-export function preVoteRequest(node: NodeState): RequestPreVoteRequest {
+function preVoteRequest(node: NodeState): RequestPreVoteRequest {
   const last = lastEntryOf(node);
   return new RequestPreVoteRequest({
     rpcHeader: node.self.header,

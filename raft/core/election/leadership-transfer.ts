@@ -169,8 +169,3 @@ export function endTransfer(
   if (error !== null) out.fail(transfer.requestID, error);
   else out.push({ kind: 'settle', requestID: transfer.requestID, value: undefined });
 }
-
-/** True for the target of a transfer: it may campaign although the leader is alive. */
-export function isTransferringTo({ leadership }: NodeState, id: ServerID): boolean {
-  return leadership?.transfer?.phase === 'told' && leadership.transfer.id === id;
-}

@@ -5,7 +5,6 @@ import { senderOf } from '../admit/sender-identity.ts';
 import type { Now } from '../input.ts';
 import { lastEntryOf, type NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
-import { isTransferringTo } from './leadership-transfer.ts';
 import { hasAnotherLeader, isUnknownCandidate, isUpToDate } from './request-vote.ts';
 
 const REJECTING = 'rejecting pre-vote request since';
@@ -22,7 +21,7 @@ function grants(node: NodeState, request: RequestPreVoteRequest, now: Now): bool
   if (isUnknownCandidate(node, request, !inConfiguration(latest, id))) {
     return reject({ from }, 'node is not in configuration');
   }
-  if (hasAnotherLeader(node, sender) && !isTransferringTo(node, id)) {
+  if (hasAnotherLeader(node, sender)) {
     // Fault: a pre-vote request while a leader is alive
     const leader = { leader: node.leaderAddress, 'leader-id': node.leaderID };
     return reject({ from, ...leader }, 'we have a leader');
@@ -73,10 +72,6 @@ export const onRequestPreVote: Rule<'requestPreVote'> = (
   if (granted && node.deadLeader !== null) {
     node.deadLeader.candidacy = null;
     out.cancelTimer('deadLeader');
-  }
-  // The transfer's target is campaigning: restart its timeout.
-  if (granted && isTransferringTo(node, senderOf(node.self, request).id)) {
-    out.setTimer('transfer', node.config.electionTimeoutMs);
   }
   const reply = new RequestPreVoteResponse({
     rpcHeader: node.self.header,

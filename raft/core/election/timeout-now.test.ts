@@ -14,7 +14,7 @@ import {
   voteFor,
 } from '../../../dev/fixtures/core.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
-import { RequestPreVoteResponse, type RPCHeader, TimeoutNowRequest } from '../../ports/messages.ts';
+import { type RPCHeader, TimeoutNowRequest } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { NodeState } from '../node-state.ts';
 
@@ -89,49 +89,5 @@ describe('a server that receives TimeoutNow', () => {
     expect(order(newNode(), ofOldGo, 10)).toEqual(['fail']);
     expect(order(follower(), { ...headerOf('c'), addr: null }, 10)).toEqual(['fail']);
     expect(order(follower(), ofOldGo, 10)).toContain('persistHardState');
-  });
-});
-
-describe('a server that receives TimeoutNow, and can ask its leader', () => {
-  const request = new TimeoutNowRequest({ rpcHeader: headerOf('b'), askFirst: true });
-
-  function asked() {
-    const node = newNode();
-    step(node, { kind: 'appendEntries', request: appendBy('b', { term: 1 }), requestID: 2 });
-    const out = step(node, { kind: 'timeoutNow', request, requestID: 1 });
-    expect(kindsOf(out)).toEqual(['reply', 'confirmTransfer']);
-    expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 1, leaderID: 'b' });
-    const { transferOffer } = theOnly(out, 'confirmTransfer');
-    const answer = (granted: boolean, ms: number) => {
-      const reply = new RequestPreVoteResponse({ rpcHeader: headerOf('b'), term: 2, granted });
-      return step(node, { kind: 'transferConfirmed', transferOffer, outcome: { reply } }, ms);
-    };
-    return { node, transferOffer, answer };
-  }
-
-  it('campaigns if the leader confirms the transfer', () => {
-    const { node, answer } = asked();
-    expect(only(answer(true, 10), 'sendVote')[0]?.request.leadershipTransfer).toBe(true);
-    expect(node).toMatchObject({ role: RaftState.Candidate, currentTerm: 2 });
-  });
-
-  it('changes nothing if the leader has cancelled the transfer, or cannot be reached', () => {
-    for (const outcome of ['no', 'unreachable']) {
-      const { node, transferOffer, answer } = asked();
-      const error = new Error('unreachable');
-      if (outcome === 'no') answer(false, 10);
-      else step(node, { kind: 'transferConfirmed', transferOffer, outcome: { error } });
-      expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 1, leaderID: 'b' });
-    }
-  });
-
-  it('ignores a reply that it reads late, or in another term', () => {
-    const late = asked();
-    late.answer(true, 2001);
-    expect(late.node).toMatchObject({ role: RaftState.Follower, currentTerm: 1 });
-    const { node, answer } = asked();
-    step(node, { kind: 'appendEntries', request: appendBy('c', { term: 2 }), requestID: 3 });
-    answer(true, 10);
-    expect(node).toMatchObject({ role: RaftState.Follower, currentTerm: 2 });
   });
 });

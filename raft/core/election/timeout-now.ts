@@ -1,25 +1,23 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { hasCode } from '../../errors.ts';
 import { type TimeoutNowRequest, TimeoutNowResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
-import { isSameServer, outcomeFrom, senderOf } from '../admit/sender-identity.ts';
+import { isSameServer, senderOf } from '../admit/sender-identity.ts';
 import { reasonNotToCampaign } from '../follower.ts';
 import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
-import { campaign, preVoteRequest } from './election.ts';
+import { campaign } from './election.ts';
 
 /**
  * Why a TimeoutNow is rejected; null when it is accepted. A server that was suspended or
  * partitioned may read it long after the transfer has failed, and would depose a leader. It also
- * does not name its target, and the address may have belonged to another server. So if the sender
- * cannot be asked, as in Go, it must be the leader that this server follows.
+ * does not name its target, and the address may have belonged to another server. So the sender
+ * must be the leader that this server follows, and has heard without a long silence.
  */
 function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: Now): string | null {
   if (node.role === RaftState.Leader) return 'this server leads';
   const reason = reasonNotToCampaign(node);
   if (reason !== null) return reason;
-  if (request.askFirst) return null;
   const sender = senderOf(node.self, request);
   const leader = { id: node.leaderID, address: node.leaderAddress };
   if (leader.address === '') return 'no leader is known, so the sender is not the leader';
@@ -37,10 +35,7 @@ function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: N
     : null;
 }
 
-/**
- * TimeoutNow receiver: starts an election without pre-votes. If the leader can confirm the
- * transfer, it is asked first.
- */
+/** TimeoutNow receiver: starts an election without pre-votes. */
 export const onTimeoutNow: Rule<'timeoutNow'> = (node, { request, requestID }, now, out) => {
   const reason = reasonNotToTakeOver(node, request, now);
   if (reason !== null) {
@@ -54,35 +49,5 @@ export const onTimeoutNow: Rule<'timeoutNow'> = (node, { request, requestID }, n
     requestID,
     reply: new TimeoutNowResponse({ rpcHeader: node.self.header }),
   });
-  if (!request.askFirst) return campaign(node, now, out, { fromTransfer: true });
-  const leader = senderOf(node.self, request);
-  node.transferOffer = { leader, term: node.currentTerm, askedAtMs: now.ms };
-  const preVote = preVoteRequest(node);
-  out.push({ kind: 'confirmTransfer', transferOffer: node.transferOffer, request: preVote });
-};
-
-/**
- * The leader has replied whether it still wants the transfer. A reply that took long may be
- * outdated too. If the transport cannot ask, the TimeoutNow counts.
- */
-export const onTransferConfirmed: Rule<'transferConfirmed'> = (node, input, now, out) => {
-  const { transferOffer, outcome } = input;
-  const { reply, error } = outcomeFrom(node, transferOffer.leader.id, outcome, now.ms);
-  if (node.transferOffer !== transferOffer) return;
-  node.transferOffer = null;
-  if (node.currentTerm !== transferOffer.term || node.role === RaftState.Leader) return;
-  const cannotAsk = hasCode(error, 'ERR_NO_PRE_VOTE');
-  const isWanted = reply?.granted === true || cannotAsk;
-  if (isWanted && now.ms - transferOffer.askedAtMs <= node.config.electionTimeoutMs) {
-    return campaign(node, now, out, { fromTransfer: true });
-  }
-  // Fault: the leader has cancelled the transfer
-  node.log.warn(
-    {
-      leader: transferOffer.leader.address,
-      'leader-id': transferOffer.leader.id,
-      error: error ?? null,
-    },
-    'not taking over, the leader no longer wants to transfer its leadership',
-  );
+  campaign(node, now, out, { fromTransfer: true });
 };

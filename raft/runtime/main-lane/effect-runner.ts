@@ -222,7 +222,6 @@ export class EffectRunner {
       const isWanted = (): boolean => this.#context.node.leadership?.transfer === effect.transfer;
       return void this.#performers.outbound.timeoutNow(effect, isWanted);
     },
-    confirmTransfer: (effect) => void this.#performers.outbound.confirmTransfer(effect),
     dialLeader: (effect) => void this.#performers.outbound.dialLeader(effect),
     sendHeartbeat: (effect) => void this.#performers.peers.heartbeat(effect),
     sendAppend: (effect) => void this.#performers.peers.append(effect),

@@ -1,3 +1,4 @@
+import { assert } from '../../../internal/assert.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
@@ -84,15 +85,9 @@ export class Outbound {
   ): Promise<RPCOutcome<RequestPreVoteResponse>> {
     const trans = this.#trans;
     return outcomeOf(async () => {
-      if (supportsPreVote(trans)) return trans.requestPreVote(id, address, request);
-      throw new RaftError('ERR_NO_PRE_VOTE', 'the transport cannot ask for pre-votes');
+      assert(supportsPreVote(trans), 'a node asks for pre-votes only if its transport can');
+      return trans.requestPreVote(id, address, request);
     });
-  }
-
-  /** Asks the leader that sent TimeoutNow whether it still wants the transfer. */
-  async confirmTransfer({ transferOffer, request }: EffectOf<'confirmTransfer'>): Promise<void> {
-    const outcome = await this.#preVote(transferOffer.leader, request);
-    this.#context.post({ kind: 'transferConfirmed', transferOffer, outcome });
   }
 
   /** Checks whether the leader still accepts connections. */
@@ -108,10 +103,7 @@ export class Outbound {
     { transfer, id, address }: EffectOf<'sendTimeoutNow'>,
     isWanted: () => boolean,
   ): Promise<void> {
-    const request = new TimeoutNowRequest({
-      rpcHeader: this.#context.node.self.header,
-      askFirst: true,
-    });
+    const request = new TimeoutNowRequest({ rpcHeader: this.#context.node.self.header });
     const outcome = await outcomeOf(() => this.#trans.timeoutNow(id, address, request, isWanted));
     this.#context.post({ kind: 'timeoutNowReply', transfer, outcome });
   }
