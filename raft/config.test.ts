@@ -124,20 +124,26 @@ describe('validateConfig', () => {
     [{ electionTimeoutMax: '2s' }, 'electionTimeoutMax must be a finite number, got "2s"'],
     [{ commitTimeout: '50' }, 'commitTimeout must be a finite number, got "50"'],
     [{ protocolVersion: undefined }, /protocolVersion must be a finite number, got undefined/],
-    [{ trailingLogs: 1.5 }, 'trailingLogs must be a whole number, got 1.5'],
-    [{ trailingLogs: -1 }, 'trailingLogs must be 0 or more, got -1'],
-    [{ snapshotThreshold: -1 }, 'snapshotThreshold must be 0 or more, got -1'],
+    [{ trailingLogs: 1.5 }, 'trailingLogs must be a whole number from 0 on, got 1.5'],
+    [{ trailingLogs: -1 }, 'trailingLogs must be a whole number from 0 on, got -1'],
+    [{ snapshotThreshold: -1 }, 'snapshotThreshold must be a whole number from 0 on, got -1'],
     [{ snapshotThreshold: 2 ** 53 }, /snapshotThreshold must be a whole number/],
     [{ maxAppendEntries: 2.5 }, 'maxAppendEntries must be a whole number, got 2.5'],
     [{ localID: 7 }, 'localID must be a string, got 7'],
     [{ localID: 'ä'.repeat(257) }, /^localID must be a string of at most 512 bytes, got "ä/],
     [{ localID: 'a\ud800' }, /^localID must be a string that UTF-8 can carry, got /],
     [{ localID: '\ufeffa' }, /^localID must be a string that UTF-8 can carry, got /],
-    [{ maxCommandSize: 0.5 }, 'maxCommandSize must be a whole number of bytes from 1 on, got 0.5'],
-    [{ maxCommandSize: 0 }, 'maxCommandSize must be a whole number of bytes from 1 on, got 0'],
+    [
+      { maxCommandSize: 0.5 },
+      'maxCommandSize must be a whole number of bytes from 1 to 134217728, got 0.5',
+    ],
+    [
+      { maxCommandSize: 0 },
+      'maxCommandSize must be a whole number of bytes from 1 to 134217728, got 0',
+    ],
     [
       { maxCommandSize: 2 ** 27 + 1 },
-      'maxCommandSize must be at most 134217728 bytes, got 134217729',
+      'maxCommandSize must be a whole number of bytes from 1 to 134217728, got 134217729',
     ],
   ])('refuses %o, which Go’s compiler would', (changes, message) => {
     expect(complaint(changes)).toMatch(message);

@@ -11,7 +11,7 @@ import { type Random, systemRandom } from '../internal/random.ts';
 import { type Clock, hasFakeTimers, systemClock } from '../internal/time/clock.ts';
 import { formatDuration } from '../internal/time/duration.ts';
 import { isEntryName } from './apply-failure.ts';
-import { nameFault } from './arguments.ts';
+import { isIndex, nameFault } from './arguments.ts';
 import type { ServerID } from './configuration.ts';
 import { type ProtocolVersion, ProtocolVersionMax } from './ports/messages.ts';
 import { isMeter, type Meter } from './ports/metrics.ts';
@@ -216,119 +216,102 @@ function throwInvalid(message: string): never {
   throw new RaftError('ERR_INVALID_CONFIG', message);
 }
 
-const numericFields = [
-  'protocolVersion',
-  'heartbeatTimeout',
-  'electionTimeout',
-  'commitTimeout',
-  'maxAppendEntries',
-  'trailingLogs',
-  'snapshotInterval',
-  'snapshotThreshold',
-  'leaderLeaseTimeout',
-] as const;
+/** Checks one field: null, or the rest of the sentence "the field must …". */
+type FieldCheck = (value: unknown) => string | null;
 
-function checkNumber(field: string, value: unknown): void {
-  if (typeof value === 'number' && Number.isFinite(value)) return;
-  throwInvalid(`${field} must be a finite number, got ${describe(value)}`);
+function must(words: string, isRight: (value: unknown) => boolean): FieldCheck {
+  return (value) => (isRight(value) ? null : `${words}, got ${describe(value)}`);
 }
 
-/** All keys of a config; the compiler compares them with the interface. */
-const configKeys: Readonly<Record<keyof Config, unknown>> = {
-  ...defaultConfig(),
-  notifyCh: true,
-  logOutput: true,
-  logger: true,
-  restoreCommittedLogs: true,
-  electionTimeoutMax: true,
-  slowApplyThreshold: true,
-  diskTimeout: true,
-  eagerCommit: true,
-  meter: true,
-  maxCommandSize: true,
-  skipEntries: true,
-  clock: true,
-  strictTestGuard: true,
-  random: true,
+function optional(check: FieldCheck): FieldCheck {
+  return (value) => (value === undefined ? null : check(value));
+}
+
+function withMethods(words: string, ...methods: string[]): FieldCheck {
+  return must(words, (value) => methods.every((method) => hasMethod(value, method)));
+}
+
+const unchecked: FieldCheck = () => null;
+const finite = must('be a finite number', Number.isFinite);
+const whole = must('be a whole number', Number.isSafeInteger);
+const count = must('be a whole number from 0 on', isIndex);
+const commandSize = must(
+  `be a whole number of bytes from 1 to ${MAX_RAW_BYTES}`,
+  (value) => isIndex(value) && value >= 1 && value <= MAX_RAW_BYTES,
+);
+const level = must(`be one of ${logLevels.join(', ')}`, (value) =>
+  logLevels.some((known) => known === String(value).toUpperCase()),
+);
+
+const serverName: FieldCheck = (value) => {
+  const expected = typeof value === 'string' ? nameFault(value) : 'a string';
+  return expected === null ? null : `be ${expected}, got ${describe(value)}`;
+};
+
+const entryNames: FieldCheck = (value) => {
+  if (Array.isArray(value) && value.every(isEntryName)) return null;
+  const got = Array.isArray(value) ? value.join(', ') : describe(value);
+  return `list entries as the log names them, "57@2:0a1b2c3d", got ${got}`;
+};
+
+const pinoLike: FieldCheck = (value) => {
+  const missing = ['trace', 'debug', 'info', 'warn', 'error'].find((one) => !hasMethod(value, one));
+  return missing === undefined ? null : `have the methods of pino, got one without ${missing}`;
+};
+
+/** The type of each field; the compiler compares the keys with the interface. */
+const fieldChecks: Readonly<Record<keyof Config, FieldCheck>> = {
+  protocolVersion: finite,
+  heartbeatTimeout: finite,
+  electionTimeout: finite,
+  commitTimeout: finite,
+  maxAppendEntries: whole,
+  batchApplyCh: unchecked,
+  shutdownOnRemove: unchecked,
+  trailingLogs: count,
+  snapshotInterval: finite,
+  snapshotThreshold: count,
+  leaderLeaseTimeout: finite,
+  localID: serverName,
+  notifyCh: optional(withMethods('be a Channel', 'send')),
+  logOutput: optional(withMethods('have the method write', 'write')),
+  logLevel: optional(level),
+  logger: optional(pinoLike),
+  noSnapshotRestoreOnStart: unchecked,
+  preVoteDisabled: unchecked,
+  noLegacyTelemetry: unchecked,
+  restoreCommittedLogs: unchecked,
+  electionTimeoutMax: optional(finite),
+  slowApplyThreshold: optional(finite),
+  diskTimeout: optional(finite),
+  eagerCommit: unchecked,
+  meter: optional(must('have createCounter, createGauge and createHistogram', isMeter)),
+  maxCommandSize: optional(commandSize),
+  skipEntries: optional(entryNames),
+  clock: optional(withMethods('have the methods of systemClock', 'setTimer', 'monotonicMs')),
+  strictTestGuard: unchecked,
+  random: optional(withMethods('have next()', 'next')),
 };
 
 /** The keys that a config may have. */
-export const CONFIG_KEYS: readonly string[] = Object.keys(configKeys);
+export const CONFIG_KEYS: readonly string[] = Object.keys(fieldChecks);
 
-/** JavaScript callers can pass anything; NaN and strings would slip through every comparison. */
+/** JavaScript callers can pass anything; NaN and strings would pass every comparison. */
 function checkTypes(config: Config): void {
   if (typeof config !== 'object' || config === null) {
     throwInvalid(`config must be an object as defaultConfig() makes it, got ${String(config)}`);
   }
-  const misspelled = findMisspelled(config, Object.keys(configKeys));
+  const misspelled = findMisspelled(config, CONFIG_KEYS);
   if (misspelled !== null) throwInvalid(`config has no key ${misspelled}`);
-  for (const field of numericFields) {
-    checkNumber(field, config[field]);
-  }
-  for (const field of ['electionTimeoutMax', 'slowApplyThreshold', 'diskTimeout'] as const) {
-    if (config[field] !== undefined) checkNumber(field, config[field]);
-  }
-  const { maxCommandSize = 1 } = config;
-  if (!(Number.isSafeInteger(maxCommandSize) && maxCommandSize >= 1)) {
-    throwInvalid(`maxCommandSize must be a whole number of bytes from 1 on, got ${maxCommandSize}`);
-  }
-  if (maxCommandSize > MAX_RAW_BYTES) {
-    throwInvalid(`maxCommandSize must be at most ${MAX_RAW_BYTES} bytes, got ${maxCommandSize}`);
-  }
-  for (const field of ['trailingLogs', 'snapshotThreshold', 'maxAppendEntries'] as const) {
-    if (!Number.isSafeInteger(config[field])) {
-      throwInvalid(`${field} must be a whole number, got ${config[field]}`);
-    }
-  }
-  if (config.trailingLogs < 0)
-    throwInvalid(`trailingLogs must be 0 or more, got ${config.trailingLogs}`);
-  if (config.snapshotThreshold < 0) {
-    throwInvalid(`snapshotThreshold must be 0 or more, got ${config.snapshotThreshold}`);
-  }
-  if (typeof config.localID !== 'string') {
-    throwInvalid(`localID must be a string, got ${String(config.localID)}`);
-  }
-  const [clock, random] = [clockOf(config), randomOf(config)];
-  if (!hasMethod(clock, 'setTimer') || !hasMethod(clock, 'monotonicMs')) {
-    throwInvalid(`clock must have the methods of systemClock, got ${describe(clock)}`);
-  }
-  if (!hasMethod(random, 'next')) throwInvalid(`random must have next(), got ${describe(random)}`);
-  const { skipEntries = [] } = config;
-  if (!Array.isArray(skipEntries) || !skipEntries.every(isEntryName)) {
-    const got = Array.isArray(skipEntries) ? skipEntries.join(', ') : describe(skipEntries);
-    throwInvalid(
-      `skipEntries must list entries as the log names them, "57@2:0a1b2c3d", got ${got}`,
-    );
-  }
-  const expected = nameFault(config.localID);
-  if (expected !== null)
-    throwInvalid(`localID must be ${expected}, got ${describe(config.localID)}`);
-  if (config.notifyCh !== undefined && !hasMethod(config.notifyCh, 'send')) {
-    throwInvalid(`notifyCh must be a Channel, got ${describe(config.notifyCh)}`);
-  }
-  if (config.meter !== undefined && !isMeter(config.meter)) {
-    throwInvalid('meter must have createCounter, createGauge and createHistogram');
-  }
-}
-
-/** Checks the logger now, not when the first warning is due. */
-function checkLogging({ logLevel = 'DEBUG', logOutput, logger }: Config): void {
-  if (!logLevels.some((level) => level === String(logLevel).toUpperCase())) {
-    throwInvalid(`logLevel must be one of ${logLevels.join(', ')}, got ${describe(logLevel)}`);
-  }
-  if (logOutput !== undefined && !hasMethod(logOutput, 'write')) {
-    throwInvalid(`logOutput must have the method write, got ${describe(logOutput)}`);
-  }
-  for (const method of ['trace', 'debug', 'info', 'warn', 'error'] as const) {
-    if (logger === undefined || hasMethod(logger, method)) continue;
-    throwInvalid(`logger must have the methods of pino, got one without ${method}`);
+  for (const [field, check] of Object.entries(fieldChecks)) {
+    const fault = check(Reflect.get(config, field));
+    if (fault !== null) throwInvalid(`${field} must ${fault}`);
   }
 }
 
 /** Throws a `RaftError` (`ERR_INVALID_CONFIG`) naming the first bad field. Go: `ValidateConfig`. */
 export function validateConfig(config: Config): void {
   checkTypes(config);
-  checkLogging(config);
   if (!(config.protocolVersion >= 1 && config.protocolVersion <= ProtocolVersionMax)) {
     throwInvalid(
       `ProtocolVersion ${config.protocolVersion} must be >= 1 and <= ${ProtocolVersionMax}`,

@@ -1,8 +1,5 @@
 import { utf8 } from '../../internal/bytes.ts';
-import {
-  AppendEntriesRequest,
-  AppendEntriesResponse,
-} from '../../raft/ports/messages.ts';
+import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
 import { assertEqual } from './compare.ts';
 import type { Checks } from './conformance.ts';
 import {
