@@ -11,12 +11,15 @@ export function silenceMs(node: NodeState, now: Now): number {
   return node.lastContactMs === undefined ? Number.POSITIVE_INFINITY : now.ms - node.lastContactMs;
 }
 
-/** Records contact with the leader, and when a long silence ended. */
+/**
+ * Records contact with the leader, and when a long silence ended. A silence before the first
+ * contact in a term does not count: a leader sends TimeoutNow only to a server that has
+ * answered it.
+ */
 export function noteLeaderContact(node: NodeState, nowMs: number): void {
-  const { lastContactMs, config } = node;
-  if (lastContactMs !== undefined && nowMs - lastContactMs >= config.heartbeatTimeoutMs) {
-    node.silenceEndedMs = nowMs;
-  }
+  const { contact, currentTerm: term, lastContactMs = nowMs, config } = node;
+  if (contact.term !== term) node.contact = { term };
+  else if (nowMs - lastContactMs >= config.heartbeatTimeoutMs) contact.silenceEndedMs = nowMs;
   node.lastContactMs = nowMs;
 }
 

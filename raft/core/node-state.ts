@@ -134,8 +134,8 @@ export class NodeState {
   readonly addresses = new Addresses();
   /** For errors about messages, which their senders repeat. */
   readonly limitedLogger: LimitedLogger;
-  /** When contact resumed after a silence in which another leader may have been elected. */
-  silenceEndedMs: number | undefined;
+  /** The last term whose leader was heard, and when that leader's last long silence ended. */
+  contact: { readonly term: number; silenceEndedMs?: number } = { term: 0 };
 
   constructor(self: Self, config: CoreConfig, random: Random, log: Logger, initial: InitialState) {
     this.self = self;

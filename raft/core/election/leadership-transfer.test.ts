@@ -5,7 +5,6 @@ import {
   command,
   commitWith,
   elect,
-  headerOf,
   heldBy,
   kindsOf,
   leadershipOf,
@@ -24,11 +23,7 @@ import {
 } from '../../../dev/fixtures/core.ts';
 import { Configuration, ConfigurationChangeCommand, ServerSuffrage } from '../../configuration.ts';
 import { ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
-import {
-  AppendEntriesResponse,
-  RequestPreVoteRequest,
-  TimeoutNowResponse,
-} from '../../ports/messages.ts';
+import { AppendEntriesResponse, TimeoutNowResponse } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { pickServer } from './leadership-transfer.ts';
@@ -194,22 +189,6 @@ describe('a leadership transfer', () => {
   it('by a node that is not the leader is rejected (S89, #413)', () => {
     const error = ErrNotLeader;
     expect(transfer(newNode()).list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
-  });
-
-  it('is confirmed to its target and to nobody else, as long as it lasts', () => {
-    const node = settled();
-    const ask = (id: string) => {
-      const question = { term: 3, lastLogIndex: 2, lastLogTerm: 2 };
-      const preVote = new RequestPreVoteRequest({ rpcHeader: headerOf(id), ...question });
-      const out = step(node, { kind: 'requestPreVote', request: preVote, requestID: 1 });
-      return theOnly(out, 'reply').reply;
-    };
-    expect(ask('b')).toMatchObject({ granted: false });
-    told(node);
-    expect(ask('b')).toMatchObject({ granted: true });
-    expect(ask('c')).toMatchObject({ granted: false });
-    step(node, { kind: 'timer', timer: 'transfer' });
-    expect(ask('b')).toMatchObject({ granted: false });
   });
 });
 

@@ -83,6 +83,12 @@ describe('a server that receives TimeoutNow', () => {
     expect(order(follower(), headerOf('b'), 10)).toContain('persistHardState');
   });
 
+  it('accepts one of a new leader, however long the election took', () => {
+    const node = follower(5000, follower());
+    step(node, { kind: 'appendEntries', request: appendBy('c', { term: 2 }), requestID: 3 }, 9000);
+    expect(order(node, headerOf('c'), 9001)).toContain('persistHardState');
+  });
+
   it('rejects one that may be for another server: it does not follow the sender', () => {
     const ofOldGo = { protocolVersion: 3, id: null, addr: null };
     expect(order(newNode(), headerOf('b'), 10)).toEqual(['fail']);

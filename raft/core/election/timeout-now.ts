@@ -26,7 +26,8 @@ function reasonNotToTakeOver(node: NodeState, request: TimeoutNowRequest, now: N
   if (isNamed && !isSameServer(sender, leader)) {
     return `the leader is ${leader.id} at ${leader.address}, not ${sender.id} at ${sender.address}`;
   }
-  const { lastContactMs = now.ms, silenceEndedMs, config } = node;
+  const { lastContactMs = now.ms, config } = node;
+  const { silenceEndedMs } = node.contact;
   const isCutOff = now.ms - lastContactMs >= config.heartbeatTimeoutMs;
   const wasCutOff =
     silenceEndedMs !== undefined && now.ms - silenceEndedMs <= config.electionTimeoutMs;
