@@ -278,8 +278,8 @@ export interface RaftNode {
    * - unchanged: {@link ErrNotLeader}, {@link ErrEnqueueTimeout},
    *   {@link ErrLeadershipTransferInProgress}, `ERR_RESTORE_IN_PROGRESS`, `ERR_RESTORE_TOO_EARLY`
    *   (a configuration is not committed yet), `ERR_UNSUPPORTED_SNAPSHOT`, `ERR_SNAPSHOT_SIZE`,
-   *   `ERR_SNAPSHOT` (the copy failed)
-   * - may be replaced: {@link ErrLeadershipLost}, {@link ErrRaftShutdown}
+   *   `ERR_SNAPSHOT` (the copy failed), `ERR_FSM_RESTORE` (`checkRestore` refused it)
+   * - may be replaced: {@link ErrLeadershipLost}, {@link ErrRaftShutdown}, and the error in `fatal`
    * - thrown at once: `ERR_INVALID_ARGUMENT`
    */
   restore(meta: SnapshotMeta, reader: AsyncIterable<Uint8Array>, timeout?: Timeout): Future<void>;

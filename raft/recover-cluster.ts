@@ -19,6 +19,7 @@ import {
   readUint64,
   type StableStore,
   writeIdentity,
+  writeNeededSnapshot,
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { persistInto } from './runtime/fsm/persist.ts';
@@ -201,5 +202,6 @@ export async function recoverCluster(
   await raiseTerm(stable, last.term);
   await allowCampaigns(stable);
   await forgetFormerMembers(stable);
+  await step('failed to note the snapshot', () => writeNeededSnapshot(stable, last));
   await dropLog(checkedLogs);
 }

@@ -115,7 +115,13 @@ export type StartedEffect =
       readonly commitIndex: number;
       readonly pipelined: boolean;
     } & ToPeer)
-  | ({ readonly kind: 'sendSnapshot'; readonly epoch: number } & ToPeer)
+  | ({
+      readonly kind: 'sendSnapshot';
+      readonly epoch: number;
+      /** The last entry of the snapshot. */
+      readonly index: number;
+      readonly term: number;
+    } & ToPeer)
   /** Closes the pipeline to a peer; requests in flight fail. */
   | { readonly kind: 'closePipeline'; readonly peer: Progress }
   | {

@@ -15,7 +15,6 @@ import type {
   Leadership,
   NewSnapshot,
   ProposedClusterID,
-  RefusedSnapshots,
   Vote,
 } from './state-parts.ts';
 import type { TermIndex } from './term-index.ts';
@@ -130,7 +129,6 @@ export class NodeState {
   candidateFromTransfer = false;
   /** The snapshot that is being received; the main lane handles nothing else meanwhile. */
   installation: NewSnapshot | null = null;
-  refusedSnapshots: RefusedSnapshots | null = null;
   readonly addresses = new Addresses();
   /** For errors about messages, which their senders repeat. */
   readonly limitedLogger: LimitedLogger;

@@ -49,16 +49,6 @@ export interface NewSnapshot {
   readonly size: number;
 }
 
-/** Consecutive snapshots that the FSM could not restore. */
-export interface RefusedSnapshots {
-  readonly count: number;
-  /** The leader that sent the last one. */
-  readonly leaderAddress: string;
-  /** Until this time its snapshots are rejected without being read. */
-  readonly untilMs: number;
-  readonly error: RaftError;
-}
-
 /** A leader whose process has ended, as far as this follower can tell; see `dead-leader.ts`. */
 export interface DeadLeader {
   readonly id: ServerID;

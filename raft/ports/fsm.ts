@@ -29,11 +29,20 @@ export interface FSM {
   /**
    * Replaces the whole state by the one in `reader`. No other method runs meanwhile, but a snapshot
    * may still be written. It fails if it throws, rejects, returns an error, or ignores a failed
-   * read of `reader`. Then the operation that needed it fails: the start, the installation of a
-   * leader's snapshot, or a user's restore. Each chunk is a plain `Uint8Array`; chunks need not end
-   * where the writes of `persist` ended. Go: `FSM.Restore`.
+   * read of `reader`. **A failure stops a running node**, as the state is then unknown; its next
+   * start restores the newest stored snapshot. To refuse a snapshot and go on, use
+   * {@link FSM.checkRestore}. Each chunk is a plain `Uint8Array`; chunks need not end where the
+   * writes of `persist` ended. Go: `FSM.Restore`.
    */
   restore(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
+  /**
+   * Optional: throws or rejects for a snapshot that {@link FSM.restore} could not read. The node
+   * calls it for a leader's snapshot and a user's restore, before anything changes. It then refuses
+   * the snapshot with `ERR_FSM_RESTORE`, and goes on. It must depend only on the bytes and change
+   * nothing: other methods run meanwhile. It is not called at a start, or if the snapshot store
+   * has no `ReadableSnapshotSink`. Beyond Go.
+   */
+  checkRestore?(reader: AsyncIterable<Uint8Array>): MaybePromise<void>;
 }
 
 /** Optional ability: applies many entries in one call. Go: `BatchingFSM`. */

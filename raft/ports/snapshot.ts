@@ -58,8 +58,7 @@ export interface SnapshotSink {
   write(chunk: Uint8Array): Promise<number>;
   /**
    * Makes the snapshot durable and visible. Does nothing after `cancel()` or the second time. If it
-   * rejects, no restart may find the snapshot. A store that cannot promise this rejects with a
-   * `RaftError` (`ERR_STORE_FAILED`), which stops a node that restores. Go: `SnapshotSink.Close`.
+   * rejects, the store has the whole snapshot or nothing of it. Go: `SnapshotSink.Close`.
    */
   close(): Promise<void>;
   /**
@@ -72,14 +71,14 @@ export interface SnapshotSink {
 }
 
 /**
- * Optional ability of a sink: the FSM can restore the data before it becomes a snapshot. Without
- * it, a node that receives a snapshot has to close the sink first, and stops if the FSM then cannot
- * restore it. Beyond Go.
+ * Optional ability of a sink: the FSM can check and restore the data before it becomes a snapshot.
+ * Without it, a node closes the sink first and skips `FSM.checkRestore`: a snapshot that the FSM
+ * cannot read then stops the node, and stays the newest one in the store. Beyond Go.
  */
 export interface ReadableSnapshotSink extends SnapshotSink {
   /**
    * Ends writing and opens the data. The snapshot is not listed before `close()`, and `cancel()`
-   * still deletes it.
+   * still deletes it. Each call gives a new reader, from the first byte.
    */
   read(): Promise<OpenSnapshot>;
 }

@@ -66,6 +66,15 @@ export const KEY_CAMPAIGN_INDEX = encoder.encode('CatchUpIndex');
 /** Key of the list of the servers that were removed. Beyond Go. */
 export const KEY_FORMER_MEMBERS = encoder.encode('FormerMembers');
 
+/**
+ * Key that is 1 from before a running node calls `FSM.restore` until the snapshot is stored: the
+ * state of the FSM may then fit no snapshot and no log. Beyond Go.
+ */
+export const KEY_RESTORING = encoder.encode('Restoring');
+
+/** Key of the last entry of the snapshot for which the log was last shortened. Beyond Go. */
+export const KEY_NEEDED_SNAPSHOT = encoder.encode('NeededSnapshot');
+
 /** Reads a number; a missing key is 0. */
 export async function readUint64(store: StableStore, key: Uint8Array): Promise<number> {
   try {
@@ -111,4 +120,24 @@ export async function readIdentity(store: StableStore): Promise<Identity> {
 /** Saves the ids of the cluster and the server, in one write. */
 export function writeIdentity(store: StableStore, identity: Identity): MaybePromise<void> {
   return store.set(KEY_CLUSTER_ID, encoder.encode(identity.clusterID + identity.serverID));
+}
+
+/** The last entry of a snapshot. */
+export interface SnapshotEnd {
+  /** Its index; 0 for no snapshot. */
+  readonly index: number;
+  /** Its term. */
+  readonly term: number;
+}
+
+/** Reads how far snapshot and log must reach together; index 0 if no entry was ever deleted. */
+export async function readNeededSnapshot(store: StableStore): Promise<SnapshotEnd> {
+  const text = utf8ToString(await readBytes(store, KEY_NEEDED_SNAPSHOT));
+  const [term = 0, index = 0] = text.split('-').map(Number);
+  return { index, term };
+}
+
+/** Saves the end of a durable snapshot, before entries are deleted for it. */
+export function writeNeededSnapshot(store: StableStore, end: SnapshotEnd): MaybePromise<void> {
+  return store.set(KEY_NEEDED_SNAPSHOT, encoder.encode(`${end.term}-${end.index}`));
 }

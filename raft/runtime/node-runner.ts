@@ -92,7 +92,7 @@ export class NodeRunner implements NodeContext {
     this.watchdog = this.#writer.watchdog;
     this.entries = new Entries(this.parts.logs, this.watchdog, given.limits);
     this.fsm = new FsmLoop(this, () => this.#main.wake());
-    this.#receiver = new SnapshotReceiver(this, this.fsm);
+    this.#receiver = new SnapshotReceiver(this, this.fsm, this.#writer);
     this.#restores = new UserRestores(this, this.#receiver);
     this.#peers = new PeerSenders(this);
     const snapshotSender = new SnapshotSender(this);

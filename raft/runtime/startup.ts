@@ -34,15 +34,15 @@ import {
   KEY_LAST_VOTE_TERM,
   readBytes,
   readIdentity,
+  readNeededSnapshot,
   readUint64,
+  type SnapshotEnd,
   type StableStore,
   writeIdentity,
+  writeNeededSnapshot,
 } from '../ports/stable.ts';
-import {
-  type ReadableSnapshots,
-  type RestoreSources,
-  restoreNewestSnapshot,
-} from './fsm/restore-fsm.ts';
+import type { ReadableSnapshots, RestoreSources } from './fsm/restore-fsm.ts';
+import { startFsm } from './fsm/start-fsm.ts';
 import { missing, readTermIndex } from './log/read-term-index.ts';
 import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
 
@@ -75,19 +75,13 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const lastLog = lastIndex > 0 ? await lastEntry(logs, lastIndex) : null;
   await syncEverything(sources, currentTerm, lastLog);
 
-  const failures: Error[] = [];
-  const snapshots = await (sources.config.noSnapshotRestoreOnStart
-    ? sources.snaps.list()
-    : restoreNewestSnapshot(sources, (error) => failures.push(error)));
-  if (snapshots === null) {
-    const [cause] = failures;
-    throw new RaftError('ERR_STARTUP', 'failed to load any existing snapshots', { cause });
-  }
+  const snapshots = await startFsm(sources, sources.config.noSnapshotRestoreOnStart);
   const snapshot = snapshots[0] ?? null;
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
   const stored = await step('failed to read log', () => readTermIndex(logs, snapshotIndex));
   const terms = await logAfter(snapshot, stored, sources.snaps);
+  await renewNeededSnapshot(stable, { index: snapshotIndex, term: snapshotTerm }, terms);
   if (terms !== stored) await logs.deleteRange(stored.firstIndex, stored.lastIndex);
   const lastTerm = Math.max(terms.lastTerm, snapshotTerm);
   if (currentTerm < lastTerm) {
@@ -233,6 +227,28 @@ export async function logAfter(
     `snapshot ${lost.id} cannot be read, ${other}, and the log does not have entry ` +
       `${lost.index} of term ${lost.term}`,
   );
+}
+
+/**
+ * Throws if the snapshot for which entries were deleted is gone, and neither a newer one nor the
+ * log has its last entry. From now on the node needs `used`.
+ */
+async function renewNeededSnapshot(
+  stable: StableStore,
+  used: SnapshotEnd,
+  terms: TermIndex,
+): Promise<void> {
+  const { index, term } = await readNeededSnapshot(stable);
+  const ahead = used.term - term || used.index - index;
+  if (ahead === 0) return;
+  if (ahead < 0 && terms.termAt(index) !== term) {
+    const found = used.index === 0 ? 'none' : `one up to ${used.index}`;
+    throw damaged(
+      `expected a snapshot up to entry ${index} of term ${term}, got ${found}: were snapshots ` +
+        'deleted or replaced by older ones? Put them back, or replace this server',
+    );
+  }
+  await writeNeededSnapshot(stable, used);
 }
 
 /** The snapshots that are newer than the one that is used, because they could not be read. */

@@ -52,7 +52,7 @@ export interface TypedStateMachine<Command, Response, Item> {
    * encoded. If the declaration is wrong, commands count twice after a restore. Default: false.
    */
   readonly immutableItems?: boolean;
-  /** Replaces the whole state by the items of a snapshot. */
+  /** Replaces the whole state by the items of a snapshot. If it fails, the node stops. */
   restore(items: AsyncIterable<Item>): MaybePromise<void>;
   /** Optional: receives every committed configuration, unless the machine has `applyBatch`. */
   storeConfiguration?(index: number, configuration: Configuration): MaybePromise<void>;
@@ -63,7 +63,10 @@ export interface TypedStateMachine<Command, Response, Item> {
    * that the old one accepted: a rejected entry in the log stops the node.
    */
   parseCommand?(value: unknown): Command;
-  /** Optional: the same for the items of a snapshot. */
+  /**
+   * Optional: the same for the items of a snapshot. A running node parses all items before it calls
+   * `restore`. If one is invalid, it refuses the snapshot and goes on.
+   */
   parseItem?(value: unknown): Item;
 }
 
@@ -143,16 +146,23 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    * another kind of state machine wrote it, or it is incomplete.
    */
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    const machine = this.#machine;
     await restoreItems(
       this.#format.read(reader),
-      // Without `parseItem`, the items are trusted to be what `snapshot` returned.
-      (value) =>
-        machine.parseItem
-          ? checkParsed('parseItem', value, machine.parseItem(value))
-          : (value as Item),
-      (items) => machine.restore(items),
+      (value) => this.#parseItem(value),
+      (items) => this.#machine.restore(items),
     );
+  }
+
+  /** Decodes and parses all items of a snapshot, and keeps none. See `FSM.checkRestore`. */
+  async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const value of this.#format.read(reader)) this.#parseItem(value);
+  }
+
+  #parseItem(value: unknown): Item {
+    const machine = this.#machine;
+    // Without `parseItem`, the items are trusted to be what `snapshot` returned.
+    if (machine.parseItem === undefined) return value as Item;
+    return checkParsed('parseItem', value, machine.parseItem(value));
   }
 
   async #applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {

@@ -205,3 +205,19 @@ it('after a failed restore, a snapshot that lacks a changed machine is refused',
   await expect(fsm.restore(chunkOf(older))).rejects.toThrow(/a failed restore has changed/);
   await fsm.restore(chunkOf(newer));
 });
+
+it('checks all items of a snapshot and its end, and restores none', async () => {
+  const parseItem = vi.fn((value: unknown) => value);
+  const restore = vi.fn();
+  const { fsm } = afterOneCommand({ apply() {}, snapshot: () => [1, 2], parseItem, restore });
+  const bytes = await snapshotOf(fsm);
+  await fsm.checkRestore(chunkOf(bytes));
+  expect(parseItem.mock.calls).toEqual([
+    [1, 1],
+    [2, 1],
+  ]);
+  await expect(fsm.checkRestore(chunkOf(Uint8Array.of(...bytes, 0)))).rejects.toThrow('its end');
+  parseItem.mockReturnValue(new Error('no item'));
+  await expect(fsm.checkRestore(chunkOf(bytes))).rejects.toThrow('no item');
+  expect(restore).not.toHaveBeenCalled();
+});

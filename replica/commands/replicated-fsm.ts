@@ -5,7 +5,6 @@ import { type Configuration, type ServerID, votersOf } from '../../raft/configur
 import { wrapError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { copyLog, type Log, type MaybePromise } from '../../raft/ports/log.ts';
-import { NEVER_GOES_BACK } from '../../raft/runtime/fsm/replace-state.ts';
 import { copyValue } from '../../raft/typed/copy-value.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-fsm.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
@@ -47,8 +46,6 @@ export interface ReplicatedFSMOptions {
  * the state machine that a replica gives to Raft.
  */
 export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVersions {
-  /** Jobs have started and listeners were called for the state so far. */
-  readonly [NEVER_GOES_BACK] = true;
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
   readonly code: VersionList;
@@ -148,6 +145,15 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     const time = this.time.snapshot();
     const header = { sessions: this.#sessions.entries(), voters, time, machines };
     return captureSnapshot(header, (name) => this.#machineOf(name));
+  }
+
+  async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    const snapshot = new SnapshotReader(reader);
+    const { machines } = await snapshot.header();
+    // Code that is too old for the cluster must not go on: `restore` stops the replica.
+    if (validateCode(this.#options.server, this.code, machines) !== null) return;
+    for (const [name, version] of machines) await snapshot.check(this.#machineOf(name), version);
+    await snapshot.expectEnd();
   }
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {

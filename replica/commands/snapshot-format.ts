@@ -2,12 +2,11 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { FrameReader, framesOf } from '../../raft/typed/item-frames.ts';
-import { checkParsed } from '../../raft/typed/parsed.ts';
 import { captureItems, restoreItems } from '../../raft/typed/snapshot-items.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ClockItem } from '../time/cluster-clock.ts';
 import type { Session } from './session-table.ts';
-import type { StateMachine } from './state-machine.ts';
+import { itemOf, type StateMachine } from './state-machine.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
 
 /** The replicated state that belongs to no state machine. */
@@ -73,6 +72,11 @@ export class SnapshotReader {
     return restoreMachine(machine, this.#frames.list(), version);
   }
 
+  /** Parses the next list of items, and keeps none. */
+  async check(machine: StateMachine, version: number): Promise<void> {
+    for await (const value of this.#frames.list()) itemOf(machine, value, version);
+  }
+
   /** The last step. */
   expectEnd(): Promise<void> {
     return this.#frames.expectEnd();
@@ -87,10 +91,7 @@ export function restoreMachine(
 ): Promise<void> {
   return restoreItems(
     values,
-    (value) =>
-      machine.parseItem
-        ? checkParsed('parseItem', value, machine.parseItem(value, version))
-        : value,
+    (value) => itemOf(machine, value, version),
     (items) => machine.restore(items, version),
   );
 }

@@ -40,6 +40,7 @@ export interface StateMachine {
   readonly immutableItems?: boolean;
   /**
    * Replaces the whole state by the items of a snapshot. It fails unless it has read all of them.
+   * If it fails, the replica stops.
    *
    * @param version the version that `snapshot` got
    */
@@ -52,7 +53,11 @@ export interface StateMachine {
    * @param version the version in force
    */
   parseCommand?(value: unknown, version: number): unknown;
-  /** Optional: the same for the items of a snapshot, with the version that `snapshot` got. */
+  /**
+   * Optional: the same for the items of a snapshot, with the version that `snapshot` got. A running
+   * replica parses all items before it calls `restore`. If one is invalid, it refuses the snapshot
+   * and goes on.
+   */
   parseItem?(value: unknown, version: number): unknown;
 }
 
@@ -61,6 +66,12 @@ export function commandOf(machine: StateMachine, data: Uint8Array, version: numb
   const value = msgpackCodec.decode(data);
   if (machine.parseCommand === undefined) return value;
   return checkParsed('parseCommand', value, machine.parseCommand(value, version));
+}
+
+/** Parses a decoded item of a snapshot. Throws if it is none in this version. */
+export function itemOf(machine: StateMachine, value: unknown, version: number): unknown {
+  if (machine.parseItem === undefined) return value;
+  return checkParsed('parseItem', value, machine.parseItem(value, version));
 }
 
 /** The versions of the code of these state machines. */

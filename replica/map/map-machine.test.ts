@@ -199,12 +199,8 @@ describe('a snapshot', () => {
     }
   });
 
-  it('of another state machine is refused', async () => {
-    async function* items() {
-      yield ['a', 1];
-    }
-    const restoring = new MapOnLog().machine.restore(items());
-    await expect(restoring).rejects.toMatchObject({ code: 'ERR_MALFORMED_SNAPSHOT' });
+  it('of another state machine is refused', () => {
+    expect(() => new MapOnLog().machine.parseItem(['a', 1])).toThrow(/of another state machine/);
   });
 });
 

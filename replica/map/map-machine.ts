@@ -9,14 +9,14 @@ import { isEqual } from './equal-values.ts';
 import type { TransactionResult } from './map-command.ts';
 import { MapHistory } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
-import { itemsOf, readItems } from './map-snapshot.ts';
+import { itemsOf, type MapItem, parseItem, readItems } from './map-snapshot.ts';
 import { MapStore } from './map-store.ts';
 import { packValue } from './packed-bytes.ts';
 import { type Check, type ParsedCommand, parseCommand, type Write } from './parse-command.ts';
 
 /** The state machine behind a `ReplicatedMap`: the rules of its commands and revisions. */
 export class MapMachine
-  implements TypedStateMachine<ParsedCommand, unknown, unknown>, TimedMachine
+  implements TypedStateMachine<ParsedCommand, unknown, MapItem>, TimedMachine
 {
   readonly [TIMED] = true;
   readonly immutableItems = true;
@@ -43,6 +43,10 @@ export class MapMachine
     return parseCommand(value);
   }
 
+  parseItem(value: unknown): MapItem {
+    return parseItem(value);
+  }
+
   apply(command: ParsedCommand, log: Log): unknown {
     if (command.kind === 'transaction') return this.#transact(command.checks, command.writes, log);
     const { check, write } = command;
@@ -63,14 +67,14 @@ export class MapMachine
     return true;
   }
 
-  snapshot(): SnapshotItems<unknown> {
+  snapshot(): SnapshotItems<MapItem> {
     const header = { revision: this.#revision, position: this.history.position };
     const entries = this.#store.snapshot();
     return { [Symbol.iterator]: () => itemsOf(header, entries), release: () => entries.release() };
   }
 
   /** Readers see the old state until all items are read. */
-  async restore(items: AsyncIterable<unknown>): Promise<void> {
+  async restore(items: AsyncIterable<MapItem>): Promise<void> {
     const { store, revision, position } = await readItems(items);
     this.#replace(store, revision, position);
   }

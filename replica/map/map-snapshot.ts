@@ -37,7 +37,7 @@ const newPage = (): Page<PackedBytes[]> => {
 export function* itemsOf(
   header: MapHeader,
   all: Iterable<[MapKey, Stored]>,
-): Generator<MapHeader | Page, void> {
+): Generator<MapItem, void> {
   yield header;
   let page = newPage();
   let sizeBytes = 0;
@@ -65,21 +65,27 @@ function join(values: readonly PackedBytes[]): Uint8Array {
   return joined;
 }
 
-/**
- * Reads what {@link itemsOf} gave, and decodes no value. No items are an empty map. Rejects with
- * `ERR_MALFORMED_SNAPSHOT` for the items of another state machine.
- */
+/** An item of a snapshot of a map. */
+export type MapItem = MapHeader | Page;
+
+/** Throws `ERR_MALFORMED_SNAPSHOT` for anything that {@link itemsOf} does not give. */
+export function parseItem(item: unknown): MapItem {
+  if (isPage(item)) return item;
+  const { revision, position }: Record<string, unknown> = Object(item);
+  if (typeof revision === 'number' && typeof position === 'string') return { revision, position };
+  const text = 'expected the snapshot of a replicatedMap, got that of another state machine';
+  throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
+}
+
+/** Reads what {@link itemsOf} gave, and decodes no value. No items are an empty map. */
 export async function readItems(
-  items: AsyncIterable<unknown>,
+  items: AsyncIterable<MapItem>,
 ): Promise<MapHeader & { readonly store: MapStore }> {
   const store = new MapStore();
   let header: MapHeader = { revision: 0, position: '' };
   for await (const item of items) {
-    const { revision, position }: Record<string, unknown> = Object(item);
-    if (isPage(item)) readPage(store, item);
-    else if (typeof revision === 'number' && typeof position === 'string') {
-      header = { revision, position };
-    } else throw malformed();
+    if ('keys' in item) readPage(store, item);
+    else header = item;
   }
   return { ...header, store };
 }
@@ -92,23 +98,18 @@ function readPage(store: MapStore, page: Page): void {
     store.set(key, { bytes, revision, endsMs: page.endsMs[at] ?? null });
     start += sizeBytes;
   });
-  if (start !== page.values.length) throw malformed();
 }
 
 function isPage(item: unknown): item is Page {
   const { keys, sizesBytes, revisions, endsMs, values }: Record<string, unknown> = Object(item);
-  const isList = (list: unknown, fits: (field: unknown) => boolean): boolean =>
+  const isList = (list: unknown, fits: (field: unknown) => boolean): list is unknown[] =>
     Array.isArray(list) && list.length === Object(keys).length && list.every(fits);
   return (
     values instanceof Uint8Array &&
     isList(keys, (key) => typeof key === 'string' || typeof key === 'number') &&
     isList(sizesBytes, (size) => Number.isSafeInteger(size) && Number(size) > 0) &&
+    sizesBytes.reduce((sum: number, size) => sum + Number(size), 0) === values.length &&
     isList(revisions, (revision) => typeof revision === 'number') &&
     isList(endsMs, (end) => end === null || typeof end === 'number')
   );
-}
-
-function malformed(): RaftError {
-  const text = 'expected the snapshot of a replicatedMap, got that of another state machine';
-  return new RaftError('ERR_MALFORMED_SNAPSHOT', text);
 }

@@ -148,7 +148,7 @@ it('syncs the directories that get a new name when it is opened', async () => {
   expect(disk.calls.slice(0, 2)).toEqual(['makeDirectory snapshots', `syncDirectory ${made}`]);
 });
 
-it('leaves only the snapshot before it, whichever call fails (S173)', async () => {
+it('leaves a whole snapshot or nothing of it, whichever call fails (S173)', async () => {
   const practice = new WatchedFileSystem();
   const practised = await newStore(practice);
   await take(practised, 10);
@@ -170,55 +170,28 @@ it('leaves only the snapshot before it, whichever call fails (S173)', async () =
     if (failed) failures += 1;
     const what = `after ${disk.calls[disk.failAt]}`;
     expect(disk.openHandles, what).toBe(0);
-    if (failed) expect(await readdir(join(base, 'snapshots')), what).toHaveLength(1);
+    const isRenamed = disk.calls
+      .slice(disk.failAt - nth, disk.failAt)
+      .some((call) => call.startsWith('rename '));
+    if (!isRenamed) expect(await readdir(join(base, 'snapshots')), what).toHaveLength(1);
     expect(await (await newStore(nodeFileSystem)).list(), what).toMatchObject([
-      { index: failed ? 10 : 11 },
+      { index: isRenamed ? 11 : 10 },
     ]);
   }
   expect(failures).toBeGreaterThan(9);
 });
 
-it('takes its name back before it deletes files, if the name cannot be synced', async () => {
+it('leaves a whole snapshot if its name cannot be synced', async () => {
   const disk = new WatchedFileSystem();
   const store = await newStore(disk);
-  const before = disk.calls.length;
-  let isFirst = true;
-  disk.failOn = (call) => {
-    const isOther = disk.calls.length < before + 5 || !isFirst;
-    if (call !== 'syncDirectory snapshots' || isOther) return false;
-    isFirst = false;
-    return true;
-  };
-  await expect(take(store, 10)).rejects.toThrow('failed on purpose: syncDirectory snapshots');
-  const failed = disk.calls.findIndex((call) => call.startsWith('rename ')) + 1;
-  expect(disk.calls.slice(failed).map((call) => call.replace(/3-10-\d+/, 'ID'))).toEqual([
-    'syncDirectory snapshots',
-    expect.stringMatching(/^rename ID 3-10-\d+\.tmp$/),
-    'syncDirectory snapshots',
-    'remove ID.tmp',
-  ]);
-});
-
-it('takes back a rename that has happened although it failed', async () => {
-  const disk = new WatchedFileSystem();
-  const store = await newStore(disk);
-  const rename = disk.rename.bind(disk);
-  disk.rename = async (from, to) => {
-    await rename(from, to);
-    if (from.endsWith('.tmp')) throw new Error('EIO: i/o error, rename');
-  };
-  await expect(take(store, 10)).rejects.toThrow(/^EIO: i\/o error, rename$/);
-  expect(await readdir(join(base, 'snapshots'))).toEqual([]);
-});
-
-it('says so if it can neither sync its name nor take it back for sure', async () => {
-  const disk = new WatchedFileSystem();
-  const sink = await (await newStore(disk)).create(1, 10, 3, configuration, 2, addressTransport);
+  const sink = await store.create(1, 10, 3, configuration, 2, addressTransport);
+  await sink.write(utf8('some bytes'));
   disk.failOn = (call) => call === 'syncDirectory snapshots';
-  await expect(sink.close()).rejects.toMatchObject({
-    code: 'ERR_STORE_FAILED',
-    message: expect.stringContaining('could be neither synced nor removed: failed on purpose'),
-  });
+  await expect(sink.close()).rejects.toThrow('failed on purpose');
+  await sink.cancel();
+  const { meta, reader } = await store.open(sink.id());
+  await reader[Symbol.asyncIterator]().return?.();
+  expect(meta.size).toBe(10);
 });
 
 it('leaves neither handle nor directory when fsync fails (S174, #714)', async () => {

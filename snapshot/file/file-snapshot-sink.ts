@@ -3,7 +3,7 @@ import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { asError, wrapError } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import type {
   OpenSnapshot,
   ReadableSnapshotSink,
@@ -63,8 +63,6 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   readonly #cancelled = new AbortController();
   /** Set when writing has ended; resolves when the file is durable. */
   #finished: Promise<void> | null = null;
-  /** True while the directory has its final name. */
-  #isInPlace = false;
   #outcome: Promise<void> | null = null;
   #lastTask: Promise<unknown> = Promise.resolve();
 
@@ -118,9 +116,9 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   /**
-   * Makes the snapshot durable and visible. When it rejects, nothing of the snapshot is left,
-   * except with `ERR_STORE_FAILED`: then the disk has also failed to remove it, and a restart may
-   * find it. A second time it does nothing and settles as the first. Go: `FileSnapshotSink.Close`.
+   * Makes the snapshot durable and visible. When it rejects, nothing of the snapshot is left, or
+   * all of it if it had been renamed. A second time it does nothing and settles as the first.
+   * Go: `FileSnapshotSink.Close`.
    */
   close(): Promise<void> {
     this.#outcome ??= this.#inOrder(() => this.#complete());
@@ -230,30 +228,18 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
   }
 
   async #complete(): Promise<void> {
-    const { fileSystem, temporaryDirectory, parentDirectory, afterwards } = this.#init;
+    const { fileSystem, temporaryDirectory, finalDirectory, parentDirectory, afterwards } =
+      this.#init;
     await this.#step('failed to finalize snapshot', () => this.#finishStateFile());
     await this.#step('failed to write metadata', () => this.#writeMeta());
     await this.#step('failed to move snapshot into place', async () => {
       await fileSystem.syncDirectory(temporaryDirectory);
-      await this.#moveIntoPlace();
+      await fileSystem.rename(temporaryDirectory, finalDirectory);
     });
     await this.#step('failed syncing parent directory', () =>
       fileSystem.syncDirectory(parentDirectory),
     );
     await afterwards();
-  }
-
-  async #moveIntoPlace(): Promise<void> {
-    const { fileSystem, temporaryDirectory, finalDirectory } = this.#init;
-    this.#isInPlace = true;
-    try {
-      await fileSystem.rename(temporaryDirectory, finalDirectory);
-    } catch (thrown) {
-      // A rename that fails may have happened. It has not if the old name is still there.
-      const old = await fileSystem.list(temporaryDirectory).catch(() => null);
-      this.#isInPlace = old === null;
-      throw thrown;
-    }
   }
 
   async #step(complaint: string, step: () => Promise<void>): Promise<void> {
@@ -262,9 +248,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     } catch (thrown) {
       this.#init.logger.error({ error: asError(thrown) }, complaint);
       await this.#removeAll().catch(() => {});
-      if (!this.#isInPlace) throw thrown;
-      const text = `snapshot ${this.id()} could be neither synced nor removed`;
-      throw wrapError('ERR_STORE_FAILED', text, thrown);
+      throw thrown;
     }
   }
 
@@ -315,14 +299,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
 
   async #removeAll(): Promise<void> {
     const { fileSystem, logger, temporaryDirectory: path } = this.#init;
-    const { finalDirectory, parentDirectory } = this.#init;
     try {
-      if (this.#isInPlace) {
-        // A power failure must not leave some of the files under the name of a snapshot.
-        await fileSystem.rename(finalDirectory, path);
-        await fileSystem.syncDirectory(parentDirectory);
-        this.#isInPlace = false;
-      }
       await fileSystem.remove(path);
     } catch (thrown) {
       const error = asError(thrown);

@@ -1,7 +1,6 @@
 import type { Channel } from '../../internal/channel.ts';
 import { checkBytes, checkStream } from '../../internal/checks.ts';
 import { newDeferred } from '../../internal/deferred.ts';
-import { silentLogger } from '../../internal/log/logger.ts';
 import {
   checkChange,
   checkedMeta,
@@ -55,14 +54,13 @@ import type { ObservationSink } from '../../raft/observation.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
-import { restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
 import { afterwards, applyEntry } from './fake-calls.ts';
 import { FakeLog, type NewEntry } from './fake-log.ts';
 import { FakeRole, NOBODY } from './fake-role.ts';
-import { FakeSnapshot, persisted } from './fake-snapshot.ts';
+import { FakeSnapshot, persisted, restoreChecked } from './fake-snapshot.ts';
 import type { FakeRaftOptions } from './options.ts';
 
 /**
@@ -255,7 +253,7 @@ export class FakeRaft implements RaftNode {
     checkStream('reader', reader);
     checkedMeta(meta);
     return this.#propose({ type: LogType.LogNoop }, parseTimeout(timeout).signal, () =>
-      restoreFsm({ fsm: this.#fsm, log: silentLogger }, { meta, reader }),
+      restoreChecked(this.#fsm, { meta, reader }),
     );
   }
 

@@ -1,8 +1,12 @@
 import { concatBytes, copyBytes } from '../../internal/bytes.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { systemClock } from '../../internal/time/clock.ts';
 import { SettableFuture, type SnapshotFuture } from '../../raft/future.ts';
-import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
+import type { FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { OpenSnapshot, SnapshotMeta, SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { persistInto } from '../../raft/runtime/fsm/persist.ts';
+import { checkRestore, restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
+import { allBytes } from '../kit/all-bytes.ts';
 
 /** The bytes that a snapshot writes. */
 export async function persisted(snapshot: FSMSnapshot): Promise<Uint8Array> {
@@ -48,4 +52,14 @@ export class FakeSnapshot extends SettableFuture<void> implements SnapshotFuture
     if (taken === null) throw new Error('there is no snapshot to open, or it was opened before');
     return taken;
   }
+}
+
+/** Restores a state machine, as a node does: only if its `checkRestore` accepts the snapshot. */
+export async function restoreChecked(fsm: FSM, { meta, reader }: OpenSnapshot): Promise<void> {
+  const bytes = await allBytes(reader);
+  async function* read(): AsyncGenerator<Uint8Array> {
+    yield bytes.slice();
+  }
+  await checkRestore(fsm, { meta, reader: read() }, systemClock);
+  await restoreFsm({ fsm, log: silentLogger }, { meta, reader: read() });
 }

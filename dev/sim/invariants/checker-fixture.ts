@@ -85,6 +85,7 @@ export class CheckerFixture {
         commitIndex: () => shown.commit,
         lastIndex: () => shown.last,
         appliedIndex: () => shown.applied,
+        stats: () => ({}),
         getConfiguration: () => new KnownConfiguration(shown.servers, shown.serversAt),
       };
       const node = {

@@ -68,6 +68,14 @@ const scenarios: Scenarios = {
     },
   ),
 
+  'a snapshot that ends behind the log of its sender': breaks(
+    'sent-snapshots-are-known',
+    (fixture) => {
+      fixture.elect(3);
+      fixture.checker.requestSent('sim:a', 'sim:c', snapshotOf(10, 1));
+    },
+  ),
+
   'snapshots without end': breaks('one-snapshot-is-enough', (fixture) => {
     fixture.elect(1);
     for (const index of [10, 20, 30]) fixture.installed('c', index, 1);
@@ -92,6 +100,7 @@ const scenarios: Scenarios = {
     (fixture) => {
       fixture.elect(1);
       const request = snapshotOf(10, 1);
+      fixture.step('a', { last: 10 });
       fixture.checker.requestSent('sim:a', 'sim:c', request);
       fixture.nowMs = 10;
       fixture.store('a', configured(2, 1, members.servers.slice(0, 2)));

@@ -234,10 +234,6 @@ describe('a restore that fails', () => {
       ({ snaps }) => hookSink(snaps, { write: () => Promise.reject(new Error('bad disk')) }),
     ],
     [
-      'failed to close snapshot: bad disk',
-      ({ snaps }) => hookSink(snaps, { close: () => Promise.reject(new Error('bad disk')) }),
-    ],
-    [
       'failed to create snapshot: the snapshot store was silent for 10000 ms',
       ({ snaps }) => {
         snaps.create = () => new Promise(() => {});
@@ -254,6 +250,14 @@ describe('a restore that fails', () => {
     expect(error?.message).toBe(text);
     await applyAll(cluster, leader, ['next']);
     expect(leader.applied.at(-1)).toBe('next');
+    await cluster.close();
+  });
+
+  it('stops the leader if the store cannot close the snapshot', async () => {
+    const { cluster, time, leader, raft } = await started();
+    hookSink(leader.snaps, { close: () => Promise.reject(new Error('bad disk')) });
+    const error = await time.error(raft.restore(metaOf(NEW), bytesOf(NEW)));
+    expect([error, error?.message]).toEqual([raft.fatal, 'failed to close snapshot: bad disk']);
     await cluster.close();
   });
 

@@ -170,8 +170,10 @@ function refused(
     { peer: formatPeer(peer.server), next: peer.nextIndex },
     'appendEntries rejected, sending older logs',
   );
-  if (reply.noRetryBackoff) peer.failures = 0;
-  else backOff(peer, out);
+  if (!reply.noRetryBackoff) return backOff(peer, out);
+  // After a snapshot has failed, the follower refuses this request, and the snapshot is sent again.
+  // If that counted as a success, the pause between two snapshots would never grow.
+  if (peer.matchIndex >= peer.snapshotIndex) peer.failures = 0;
 }
 
 /** True when a removed server knows that its removal is committed. */

@@ -100,7 +100,9 @@ export function sendSnapshot(node: NodeState, peer: Progress, out: Effects): voi
   peer.state = 'snapshot';
   peer.snapshotIndex = node.snapshotIndex;
   peer.leadership.round += 1;
-  out.push({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: peer.leadership.round });
+  const { snapshotIndex: index, snapshotTerm: term } = node;
+  const { epoch, leadership } = peer;
+  out.push({ kind: 'sendSnapshot', peer, epoch, round: leadership.round, index, term });
 }
 
 /** Ends pipelining: the next request starts after the last acknowledged entry. */

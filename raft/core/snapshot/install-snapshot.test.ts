@@ -15,7 +15,6 @@ import {
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import { InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
@@ -145,47 +144,6 @@ describe('a snapshot from the leader', () => {
     expect(node).toMatchObject({ snapshotIndex: 0, lastApplied: 2, installation: null });
     expect(node.terms.lastIndex).toBe(5);
     expect(step(node, { kind: 'snapshotReceived', error }).list).toEqual([]);
-  });
-});
-
-describe('a snapshot that the state machine cannot restore', () => {
-  const cause = new RaftError('ERR_FSM_RESTORE', 'failed to restore snapshot 3-9-1: not JSON');
-  const refuse = (node: NodeState, ms: number) => {
-    expect(kindsOf(install(node, {}, ms))).toEqual(['receiveSnapshot']);
-    return theOnly(step(node, { kind: 'snapshotReceived', error: cause }, ms), 'fail');
-  };
-
-  it('is rejected with advice, and changes nothing', () => {
-    const node = follower();
-    expect(refuse(node, 0).error.message).toBe(
-      'the state machine of server "a" cannot restore the snapshot of server "b" at b:1: failed ' +
-        'to restore snapshot 3-9-1: not JSON. It keeps the state that it had, and gets no new ' +
-        'entries until it can. Run the same version of the service on both servers',
-    );
-    expect(node).toMatchObject({ snapshotIndex: 0, lastApplied: 2, installation: null });
-  });
-
-  it('delays the next one of that leader, longer each time until one is restored', () => {
-    const node = follower();
-    const { electionTimeoutMs } = node.config;
-    let ms = 0;
-    for (const timeouts of [1, 1, 2, 4]) {
-      const { error } = refuse(node, ms);
-      ms += timeouts * electionTimeoutMs;
-      expect(install(node, {}, ms - 1).list).toEqual([
-        { kind: 'fail', requestID: REQUEST_ID, error },
-      ]);
-    }
-    install(node, {}, ms);
-    complete(node, ms);
-    expect(node).toMatchObject({ snapshotIndex: 9, refusedSnapshots: null });
-  });
-
-  it('does not delay those of another leader', () => {
-    const node = follower();
-    refuse(node, 0);
-    const other = { rpcHeader: headerOf('c'), term: 4 };
-    expect(kindsOf(install(node, other, 1))).toContain('receiveSnapshot');
   });
 });
 

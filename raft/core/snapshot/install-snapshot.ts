@@ -15,7 +15,6 @@ import type { RequestID } from '../request-id.ts';
 import type { Rule } from '../rule.ts';
 import type { NewSnapshot } from '../state-parts.ts';
 import { followLeader } from '../term.ts';
-import { rejectSnapshots, validateNextSnapshot } from './refused-snapshots.ts';
 
 function answer(node: NodeState, requestID: RequestID, success: boolean, out: Effects): void {
   const fields = { rpcHeader: node.self.header, term: node.currentTerm, success };
@@ -100,8 +99,6 @@ export const onInstallSnapshot: Rule<'installSnapshot'> = (
     node.lastContactMs = now.ms;
     return answer(node, requestID, true, out);
   }
-  const tooEarly = validateNextSnapshot(node, now);
-  if (tooEarly !== null) return out.fail(requestID, tooEarly);
   receive(node, request, requestID, out);
 };
 
@@ -138,7 +135,7 @@ export const onSnapshotReceived: Rule<'snapshotReceived'> = (node, { error }, no
   node.installation = null;
   if (error === null) return install(node, installation, now, out);
   // Fault: a snapshot transfer fails
-  out.fail(installation.requestID, rejectSnapshots(node, error, now));
+  out.fail(installation.requestID, error);
 };
 
 /**
@@ -150,7 +147,6 @@ function install(node: NodeState, installation: NewSnapshot, now: Now, out: Effe
   const { index, term, configuration, configurationIndex, clusterID, requestID } = installation;
   const keepsSuffix = node.terms.termAt(index) === term;
 
-  node.refusedSnapshots = null;
   node.snapshotIndex = index;
   node.snapshotTerm = term;
   node.lastApplied = index;

@@ -16,11 +16,12 @@ import {
   isConfigurationStore,
 } from '../../ports/fsm.ts';
 import { copyLog, isLogType, type Log, LogType } from '../../ports/log.ts';
+import type { OpenSnapshot } from '../../ports/snapshot.ts';
 import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
-import { type Replacement, replaceState } from './replace-state.ts';
+import { restoreFsm } from './restore-fsm.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 
@@ -34,6 +35,17 @@ export interface CapturedState {
   readonly snapshot: FSMSnapshot;
   /** How long no command could be applied. */
   readonly heldUpMs: number;
+}
+
+/** A snapshot that replaces the state of the FSM. */
+export interface Replacement {
+  /** The last entry in it. */
+  readonly index: number;
+  readonly term: number;
+  /** Called before the FSM restores it. */
+  readonly open: () => Promise<OpenSnapshot>;
+  /** Called after that, and before anybody may read the new state. */
+  readonly keep: () => Promise<void>;
 }
 
 /** A task other than applying, during which the FSM does nothing else. */
@@ -142,30 +154,23 @@ export class FsmLoop {
   }
 
   /**
-   * Replaces the FSM's state by a snapshot, after all entries enqueued so far. Resolves with the
-   * reason if the FSM keeps its old state; rejects if that is lost too.
+   * Replaces the FSM's state by a snapshot, after all entries enqueued so far. If this rejects, the
+   * state is unknown, and nothing more is applied.
    */
-  restore(snapshot: Replacement): Promise<Error | null> {
+  restore({ index, term, open, keep }: Replacement): Promise<void> {
     // Nobody waits for the results of a replay, and the node does not vote until this is done.
     const after = this.#enqueued > this.#replayedTo ? this.#enqueued : 0;
     return this.#task(after, async () => {
       const { clock, telemetry } = this.#context;
       const sources = { fsm: this.#fsm, log: this.#log, clock, telemetry };
       this.#isReplaced = true;
-      const failed = await replaceState({ ...sources, snaps: snapshot.snaps }, snapshot);
+      await restoreFsm(sources, await open());
+      await keep();
       this.#isReplaced = false;
-      if (failed === null) {
-        const { index, term } = snapshot;
-        this.#enqueued = index;
-        this.#lastIndex = index;
-        this.#lastTerm = term;
-        this.#finish(index);
-        return null;
-      }
-      // As after a restart, the entries after an older state are applied again.
-      if (failed.index !== null) this.#lastIndex = 0;
-      this.#finish(failed.index ?? this.#finished);
-      return failed.error;
+      this.#enqueued = index;
+      this.#lastIndex = index;
+      this.#lastTerm = term;
+      this.#finish(index);
     });
   }
 
@@ -219,7 +224,7 @@ export class FsmLoop {
         if (task !== undefined && task.after <= this.#finished) {
           this.#tasks.shift();
           await task.run();
-          // Still set if a restore has rejected: the old state is lost, so no entry may follow.
+          // Still set if a restore has rejected: the state is unknown, so no entry may follow.
           if (this.#isReplaced) this.#stopped ??= ErrRaftShutdown;
         } else if (this.#finished < this.#enqueued) {
           const pending = this.#applyBatch();

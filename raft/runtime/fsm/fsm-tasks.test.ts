@@ -4,13 +4,11 @@ import { configurationEntry, newNode, voters } from '../../../dev/fixtures/core.
 import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM, logOf, turn } from '../../../dev/fixtures/runtime.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { Configuration } from '../../configuration.ts';
 import { ErrNothingNewToSnapshot, ErrRaftShutdown } from '../../errors.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import type { OpenSnapshot } from '../../ports/snapshot.ts';
-import { FsmLoop } from './fsm-loop.ts';
-import type { Replacement } from './replace-state.ts';
+import { FsmLoop, type Replacement } from './fsm-loop.ts';
 
 function setUp({ logs = [] as readonly Log[], count = 0, maxBatch = 64, appliedIndex = 0 } = {}) {
   const fsm = new ListFSM();
@@ -58,8 +56,7 @@ function snapshotOf(words: readonly string[]): OpenSnapshot & { readonly closed:
 }
 
 function replacing(index: number, term: number, opened: OpenSnapshot): Replacement {
-  const snaps = newInmemSnapshotStore();
-  return { index, term, snaps, open: async () => opened, keep: async () => {} };
+  return { index, term, open: async () => opened, keep: async () => {} };
 }
 
 describe('a snapshot', () => {
@@ -170,8 +167,7 @@ describe('a restore', () => {
     const { loop, fsm } = setUp();
     const opened = snapshotOf([]);
     fsm.restore = () => Promise.reject(new Error('bad bytes'));
-    const noWayBack = { ...replacing(9, 1, opened), keep: null };
-    await expect(loop.restore(noWayBack)).rejects.toThrow(
+    await expect(loop.restore(replacing(9, 1, opened))).rejects.toThrow(
       'failed to restore snapshot snap: bad bytes',
     );
     expect(opened.closed()).toBe(true);
@@ -212,7 +208,7 @@ describe('stopping', () => {
   });
 });
 
-it('applies nothing more after a restore has lost the old state', async () => {
+it('applies nothing more after a restore has failed', async () => {
   const { loop, fsm } = setUp({ count: 3, appliedIndex: 3 });
   const keep = () => Promise.reject(new RaftError('ERR_STORE_FAILED', 'EIO'));
   const restored = loop.restore({ ...replacing(9, 1, snapshotOf(['new'])), keep });

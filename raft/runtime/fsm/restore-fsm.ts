@@ -1,5 +1,5 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
-import type { Logger } from '../../../internal/log/logger.ts';
+import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
 import { asError, throwIfError, wrapError } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
@@ -86,30 +86,47 @@ function fieldsOf({ id, index, term, size }: Described) {
   return { id, 'last-index': index, 'last-term': term, 'size-in-bytes': size };
 }
 
-/** Restores an FSM from an open snapshot. Go: `fsmRestoreAndMeasure`. */
-export async function restoreFsm(
-  sources: Omit<RestoreSources, 'snaps'>,
-  { meta, reader }: Pick<OpenSnapshot, 'reader'> & { readonly meta: Described },
+type Opened = Pick<OpenSnapshot, 'reader'> & { readonly meta: Described };
+
+/** Lets a method of the FSM read a snapshot, and releases it. Rejects with `ERR_FSM_RESTORE`. */
+async function readWith(
+  method: (reader: CountedReader) => unknown,
+  { meta, reader }: Opened,
+  log: Logger,
+  clock: Clock,
 ): Promise<void> {
-  const { fsm, log, telemetry = silentTelemetry(), clock = systemClock } = sources;
   const message = 'snapshot restore progress';
   const progress = new SnapshotProgress(log, clock, message, meta.size, fieldsOf(meta));
   const held = new HeldReader(reader);
-  const startMs = telemetry.nowMs();
   try {
     const counted = new CountedReader(reader, held, progress);
-    throwIfError(await fsm.restore(counted));
-    // An FSM that ignores a failed read has only a part of the state.
+    throwIfError(await method(counted));
+    // An FSM that ignores a failed read has seen only a part of the state.
     if (counted.failure !== null) throw counted.failure;
-    const durationMs = telemetry.nowMs() - startMs;
-    telemetry.instruments['raft.fsm.restore'].record(durationMs);
-    telemetry.instruments['raft.fsm.lastRestoreDuration'].record(durationMs);
   } catch (error) {
     throw wrapError('ERR_FSM_RESTORE', `failed to restore snapshot ${meta.id}`, error);
   } finally {
     progress.end();
     void held.release();
   }
+}
+
+/** Rejects if the FSM says that it could not restore an open snapshot. */
+export function checkRestore(fsm: FSM, opened: Opened, clock: Clock): Promise<void> {
+  return readWith((reader) => fsm.checkRestore?.(reader), opened, silentLogger, clock);
+}
+
+/** Restores an FSM from an open snapshot. Go: `fsmRestoreAndMeasure`. */
+export async function restoreFsm(
+  sources: Omit<RestoreSources, 'snaps'>,
+  opened: Opened,
+): Promise<void> {
+  const { fsm, log, telemetry = silentTelemetry(), clock = systemClock } = sources;
+  const startMs = telemetry.nowMs();
+  await readWith((reader) => fsm.restore(reader), opened, log, clock);
+  const durationMs = telemetry.nowMs() - startMs;
+  telemetry.instruments['raft.fsm.restore'].record(durationMs);
+  telemetry.instruments['raft.fsm.lastRestoreDuration'].record(durationMs);
 }
 
 /**

@@ -93,7 +93,7 @@ function setUp() {
   });
   const fsm = new FsmLoop(context, () => {});
   context.watchdog = new Watchdog(time.clock, DISK_LIMIT_MS, ({ what }) => gaveUp.push(what));
-  const receiver = new SnapshotReceiver(context, fsm);
+  const receiver = new SnapshotReceiver(context, fsm, { persistRestoring: async () => {} });
   const receive = (size: number, requestID = 1) =>
     receiver.receive({
       kind: 'receiveSnapshot',
@@ -168,11 +168,11 @@ describe('a received snapshot', () => {
     expect(lines).toEqual(['error: failed to create snapshot to install']);
   });
 
-  it('that the store cannot take or keep is thrown away (S120)', async () => {
-    const texts = { onWrite: 'failed to copy snapshot', onClose: 'failed to finalize snapshot' };
-    for (const fault of ['onWrite', 'onClose'] as const) {
+  it('that the store cannot take or finish is thrown away (S120)', async () => {
+    const texts = { onWrite: 'failed to copy snapshot', read: 'failed to finalize snapshot' };
+    for (const fault of ['onWrite', 'read'] as const) {
       const { sink, receiver, receive, lines } = setUp();
-      sink[fault] = () => Promise.reject(new Error('disk is full'));
+      sink[fault] = () => Promise.reject<never>(new Error('disk is full'));
       receiver.expect(1, chunks(5).reader);
       expect((await receive(50))?.message).toBe('disk is full');
       expect(lines).toContain(`error: ${texts[fault]}`);

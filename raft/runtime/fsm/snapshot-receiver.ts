@@ -4,10 +4,11 @@ import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
 import { asError, hasCode, wrapError } from '../../errors.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
+import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
 import type { FsmLoop } from './fsm-loop.ts';
-import { replacementIn } from './replace-state.ts';
+import { type Replacers, replaceState, validateReplacement } from './replace-state.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
 
 /**
@@ -19,16 +20,16 @@ const CONTACT_ELECTION_TIMEOUTS = 2;
 /** Receives snapshots from a leader and restores the FSM from them (§7). */
 export class SnapshotReceiver {
   readonly #context: NodeContext;
-  readonly #fsm: FsmLoop;
+  readonly #replacers: Replacers;
   readonly #readers = new Map<RequestID, HeldReader>();
   /** One stream at a time: the main lane waits meanwhile. */
   readonly #pump: ChunkPump;
   /** True if a leader has sent entries or another snapshot since the present one began. */
   #isOvertaken = false;
 
-  constructor(context: NodeContext, fsm: FsmLoop) {
+  constructor(context: NodeContext, fsm: FsmLoop, writer: Replacers['writer']) {
     this.#context = context;
-    this.#fsm = fsm;
+    this.#replacers = { context, fsm, writer };
     const { node } = context;
     this.#pump = new ChunkPump(context, {
       // After a newer request, the snapshot may be abandoned: only its bytes count as contact.
@@ -57,7 +58,7 @@ export class SnapshotReceiver {
 
   /**
    * Copies the stream into the store and restores the FSM from it. The core gets the error, or
-   * null. Rejects if the FSM has lost its state.
+   * null. Rejects if the node stops.
    */
   async receive(effect: EffectOf<'receiveSnapshot'>): Promise<Error | null> {
     let sink: SnapshotSink;
@@ -67,31 +68,42 @@ export class SnapshotReceiver {
     } catch (error) {
       return asError(error);
     }
-    const error = await this.restore(sink, effect, true);
-    // The core logs a failed restore, as it knows which leader sent the snapshot.
-    if (error !== null && !hasCode(error, 'ERR_FSM_RESTORE')) {
-      this.#context.node.log.error({ error }, 'failed to finalize snapshot');
+    const error = await this.restore(sink, effect);
+    if (error === null) return null;
+    const { log, self, leaderID, leaderAddress } = this.#context.node;
+    if (!hasCode(error, 'ERR_FSM_RESTORE')) {
+      log.error({ error }, 'failed to finalize snapshot');
+      return error;
     }
-    return error;
+    const refusal = new RaftError(
+      'ERR_FSM_RESTORE',
+      `the state machine of server "${self.id}" cannot restore the snapshot of server ` +
+        `"${leaderID}" at ${leaderAddress}: ${error.message}. It keeps the state that it had, and ` +
+        'gets no new entries until it can. Run the same version of the service on both servers',
+      { cause: error },
+    );
+    log.error({ error: refusal }, 'failed to restore snapshot');
+    return refusal;
   }
 
   /**
    * Restores the FSM from the snapshot in `sink` and makes it the newest. Resolves with the reason
-   * if the FSM keeps its old state.
+   * if the snapshot is refused before anything has changed. Any later failure stops the node.
    */
-  readonly restore = async (
-    sink: SnapshotSink,
-    last: { readonly index: number; readonly term: number },
-    isFromLeader = false,
-  ): Promise<Error | null> => {
-    let isKept = false;
+  readonly restore = async (sink: SnapshotSink, last: SnapshotEnd): Promise<Error | null> => {
+    const refusal = await validateReplacement(this.#context, sink);
+    if (refusal !== null) {
+      await this.#cancel(sink);
+      return refusal;
+    }
     try {
-      const stores = { snaps: this.#context.parts.snaps, watchdog: this.#context.watchdog };
-      const error = await this.#fsm.restore({ ...replacementIn(sink, last, stores), isFromLeader });
-      isKept = error === null;
-      return error;
-    } finally {
-      if (!isKept) await this.#cancel(sink);
+      await replaceState(this.#replacers, sink, last);
+      return null;
+    } catch (thrown) {
+      // First, because the node would go on answering while the store cancels.
+      this.#context.fail(asError(thrown));
+      await this.#cancel(sink);
+      throw thrown;
     }
   };
 

@@ -13,7 +13,10 @@ import {
   KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
+  KEY_RESTORING,
+  type SnapshotEnd,
   writeIdentity,
+  writeNeededSnapshot,
 } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import { diskLimitMs } from '../time-limits.ts';
@@ -46,6 +49,7 @@ export class StoreWriter {
   #failure: Error | null = null;
   #durableIndex: number;
   #durableTerm: number;
+  #neededSnapshot: SnapshotEnd;
   #pendingBytes = 0;
   #compactTo = 0;
   #compactSinceMs = 0;
@@ -60,6 +64,7 @@ export class StoreWriter {
     });
     this.#durableIndex = node.terms.lastIndex;
     this.#durableTerm = node.currentTerm;
+    this.#neededSnapshot = { index: node.snapshotIndex, term: node.snapshotTerm };
   }
 
   /** The log is durable up to this index. */
@@ -155,12 +160,30 @@ export class StoreWriter {
     return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CAMPAIGN_INDEX, index));
   }
 
+  /** Saves whether the state of the FSM is being replaced. */
+  persistRestoring(isRestoring: boolean): Promise<void> {
+    const { stable } = this.#context.parts;
+    return this.#run('persistRestoring', () =>
+      stable.setUint64(KEY_RESTORING, Number(isRestoring)),
+    );
+  }
+
+  /** Saves which snapshot replaces the entries to be deleted, so that a start notices its loss. */
+  async #persistNeededSnapshot(): Promise<void> {
+    const { snapshotIndex: index, snapshotTerm: term } = this.#context.node;
+    if (index === this.#neededSnapshot.index && term === this.#neededSnapshot.term) return;
+    this.#neededSnapshot = { index, term };
+    await writeNeededSnapshot(this.#context.parts.stable, this.#neededSnapshot);
+    if (this.#failure !== null) throw this.#failure;
+  }
+
   /** Deletes the whole log. */
   dropLog(): Promise<void> {
     const { parts, telemetry } = this.#context;
     return this.#run('dropLog', async () => {
       const startMs = telemetry.nowMs();
       this.#compactTo = 0;
+      await this.#persistNeededSnapshot();
       await this.#deleteTail(await parts.logs.firstIndex());
       this.#durableIndex = 0;
       telemetry.took('raft.removeOldLogs', startMs);
@@ -275,6 +298,7 @@ export class StoreWriter {
     const { parts, telemetry } = this.#context;
     const { logs, limits } = parts;
     const perform = async (): Promise<void> => {
+      await this.#persistNeededSnapshot();
       const first = await logs.firstIndex();
       const end = Math.min(upTo, first + limits.deletedEntries - 1);
       if (first > 0 && end >= first) await logs.deleteRange(first, end);

@@ -44,7 +44,7 @@ function setUp() {
   const clock = Object.assign(new VirtualTime().clock, { monotonicMs: () => 777 });
   const context = newContext({ node, clock, post: ({ kind }) => void posted.push(kind) });
   const fsm = new FsmLoop(context, () => {});
-  const receiver = new SnapshotReceiver(context, fsm);
+  const receiver = new SnapshotReceiver(context, fsm, { persistRestoring: async () => {} });
   const crowd = { gate: new Gate(), isThere: false };
   const main = {
     untilRoom: () => (crowd.isThere ? Promise.resolve(crowd.gate.pass()) : undefined),

@@ -5,7 +5,9 @@ import { turn, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { newInmemTransport } from '../../../transport/inmem-transport.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
+import type { EffectOf } from '../../core/effect.ts';
 import type { PeerInput } from '../../core/input.ts';
+import type { Progress } from '../../core/state-parts.ts';
 import { InstallSnapshotResponse } from '../../ports/messages.ts';
 import type { SnapshotMeta, SnapshotStore } from '../../ports/snapshot.ts';
 import type { Transport } from '../../ports/transport.ts';
@@ -33,6 +35,10 @@ function snapshotStore(reader: AsyncIterable<Uint8Array> | null): SnapshotStore 
       return { meta, reader };
     },
   };
+}
+
+function effectFor(peer: Progress, index = 7): EffectOf<'sendSnapshot'> {
+  return { kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4, index, term: 1 };
 }
 
 function setUp(reader: AsyncIterable<Uint8Array> | null = null) {
@@ -80,7 +86,7 @@ describe('a snapshot for a follower', () => {
         }
         return new InstallSnapshotResponse({ term: 1, success: true });
       };
-      sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+      sender.send(effectFor(peer));
       await turn();
       expect(request).toMatchObject({
         lastLogIndex: 7,
@@ -96,10 +102,31 @@ describe('a snapshot for a follower', () => {
     }
   });
 
+  // The leader's log has the entries 1 and 2, and its snapshot ends at 1.
+  it.each([
+    ['not a restore that is only in the store', [9, 1], ['1']],
+    ['not a later one that the start could not read', [2, 1], ['1']],
+    ['or a later one of its log, if the store has only that', [2], ['2']],
+    ['or none, if the store has only a restore', [9], []],
+  ])('is the one that the core has named, %s', async (_what, indexes, expected) => {
+    const { node, sender, snaps, peer } = setUp(readerOf().reader);
+    const { meta } = await snaps.open('snap');
+    const term = node.terms.termAt(2) ?? 0;
+    snaps.list = () =>
+      indexes.map((index) => ({ ...meta, id: `${index}`, index, term: index > 1 ? term : 1 }));
+    const opened: string[] = [];
+    snaps.open = (id) => {
+      opened.push(id);
+      return { meta, reader: readerOf().reader };
+    };
+    await sender.send(effectFor(peer, 1));
+    expect(opened).toEqual(expected);
+  });
+
   it('that is not there, or cannot be sent, is reported as a failure (S79)', async () => {
     const none = setUp();
     const { peer } = none;
-    none.sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+    none.sender.send(effectFor(peer));
     await turn();
     expect(none.inputs).toMatchObject([
       { kind: 'snapshotReply', outcome: { error: { message: 'no snapshots found' } } },
@@ -110,12 +137,7 @@ describe('a snapshot for a follower', () => {
     failing.trans.installSnapshot = () => {
       throw new Error('refused');
     };
-    failing.sender.send({
-      kind: 'sendSnapshot',
-      peer: failing.peer,
-      epoch: failing.peer.epoch,
-      round: 4,
-    });
+    failing.sender.send(effectFor(failing.peer));
     await turn();
     expect(failing.inputs).toMatchObject([
       { kind: 'snapshotReply', outcome: { error: { message: 'refused' } } },
@@ -132,7 +154,7 @@ describe('a snapshot for a follower', () => {
       return new InstallSnapshotResponse({});
     };
     snaps.open = () => Promise.reject(new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch'));
-    sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+    sender.send(effectFor(peer));
     await turn();
     expect(calls).toBe(0);
     expect(fatal.map(String)).toEqual([
@@ -148,7 +170,7 @@ describe('a snapshot for a follower', () => {
       calls += 1;
       return new InstallSnapshotResponse({});
     };
-    sender.send({ kind: 'sendSnapshot', peer, epoch: peer.epoch, round: 4 });
+    sender.send(effectFor(peer));
     node.leadership = null;
     await turn();
     expect([calls, inputs]).toEqual([0, []]);

@@ -3,6 +3,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
+import { termOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import { asError, DAMAGE_ADVICE, isDamage } from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
@@ -20,10 +21,10 @@ export class SnapshotSender {
     this.#context = context;
   }
 
-  /** Sends the newest snapshot. The reply or the error becomes an input of the peer's lane. */
+  /** Sends the snapshot. The reply or the error becomes an input of the peer's lane. */
   async send(effect: EffectOf<'sendSnapshot'>): Promise<void> {
     const { peer, epoch, round } = effect;
-    const { parts, node, clock } = this.#context;
+    const { node, clock } = this.#context;
     const sentAtMs = clock.monotonicMs();
     let index = 0;
     const answered = (outcome: RPCOutcome<InstallSnapshotResponse>): void =>
@@ -38,10 +39,9 @@ export class SnapshotSender {
       });
     let reader: HeldReader | null = null;
     try {
-      const newest = await newestSnapshot(parts.snaps);
-      if (newest === null) throw new RaftError('ERR_NO_SNAPSHOT', 'no snapshots found');
-      node.log.info({ id: newest.id }, 'opening snapshot');
-      const opened = await this.#open(newest.id);
+      const id = await this.#find(effect);
+      node.log.info({ id }, 'opening snapshot');
+      const opened = await this.#open(id);
       reader = new HeldReader(opened.reader);
       const { meta } = opened;
       index = meta.index;
@@ -66,6 +66,23 @@ export class SnapshotSender {
     } finally {
       void reader?.release();
     }
+  }
+
+  /**
+   * The id of the snapshot that the core has named. If the store has dropped that for a later one,
+   * the later one, provided that the core has its last entry. The newest in the store may be a
+   * user's restore that can still fail, or one that the start could not read.
+   */
+  async #find(named: EffectOf<'sendSnapshot'>): Promise<string> {
+    const { parts, node } = this.#context;
+    // The list leaves out a snapshot with damaged metadata, which `#open` must report.
+    const all = [...(await parts.snaps.list()), await newestSnapshot(parts.snaps)];
+    const stored = all.filter((snapshot) => snapshot !== null);
+    const found =
+      stored.find(({ index, term }) => index === named.index && term === named.term) ??
+      stored.find(({ index, term }) => index > named.index && term === termOf(node, index));
+    if (found === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'no snapshots found');
+    return found.id;
   }
 
   /** Opens a snapshot. A damaged one is never sent: the node stops and names it. */

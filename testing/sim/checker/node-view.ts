@@ -6,7 +6,13 @@ import type { SnapshotSettings, Tuning } from '../world/profile.ts';
 /** The getters of a node that an invariant may ask. */
 export type RaftView = Pick<
   RaftNode,
-  'state' | 'currentTerm' | 'commitIndex' | 'lastIndex' | 'appliedIndex' | 'getConfiguration'
+  | 'state'
+  | 'currentTerm'
+  | 'commitIndex'
+  | 'lastIndex'
+  | 'appliedIndex'
+  | 'getConfiguration'
+  | 'stats'
 >;
 
 /** What an invariant may look at of a node. */

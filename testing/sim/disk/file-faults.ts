@@ -1,4 +1,4 @@
-/** What goes wrong with the files of snapshots; the node goes on, without the snapshot. */
+/** What goes wrong with the files of snapshots. It stops only a node that installs one. */
 export type FileFault = 'write-fails' | 'sync-fails';
 
 /** The fault that awaits one of the next changes of files. */

@@ -290,9 +290,8 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
   }),
 
   /** The state machine cannot read the snapshots of others, as one of an older version. */
-  'unreadable-snapshots': ({ node: { fsm, raft }, whileMs, later }) => {
-    // A node that starts restores a snapshot of its own into an empty state machine.
-    if (fsm === null || raft === null) return;
+  'unreadable-snapshots': ({ node: { fsm }, whileMs, later }) => {
+    if (fsm === null) return;
     fsm.readsOwnOnly = true;
     later(whileMs, () => {
       fsm.readsOwnOnly = false;

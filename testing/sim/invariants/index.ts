@@ -48,6 +48,7 @@ import { givenUpRestoresAreNotDone } from './snapshot/given-up-restores-are-not-
 import { logAgreesWithSnapshot } from './snapshot/log-agrees-with-snapshot.ts';
 import { oldSnapshotsAreRemoved } from './snapshot/old-snapshots-are-removed.ts';
 import { oneSnapshotIsEnough } from './snapshot/one-snapshot-is-enough.ts';
+import { sentSnapshotsAreKnown } from './snapshot/sent-snapshots-are-known.ts';
 import { snapshotEqualsReplay } from './snapshot/snapshot-equals-replay.ts';
 import { snapshotNamesItsLastEntry } from './snapshot/snapshot-names-its-last-entry.ts';
 import { snapshotNamesItsMembers } from './snapshot/snapshot-names-its-members.ts';
@@ -130,4 +131,5 @@ export const invariants: readonly Invariant[] = [
   oneElectionATransfer,
   termsNeverFall,
   oneCallOfTheFSM,
+  sentSnapshotsAreKnown,
 ];

@@ -167,6 +167,13 @@ export class WatchedFSM implements FSM {
     return open;
   }
 
+  async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    if (this.#fsm.checkRestore === undefined) return;
+    const stream = inChunks(await allBytes(reader), this.#platform.random);
+    enterPlatform(this.#platform);
+    await this.#fsm.checkRestore(stream);
+  }
+
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     const bytes = await allBytes(reader);
     await this.#checkUnchanged();

@@ -112,7 +112,7 @@ export class SimFSM implements CheckingFSM {
   pauseInRestore: (() => Promise<void>) | null = null;
   /** True while it restores a snapshot. */
   isRestoring = false;
-  /** True while it can restore nothing that is newer than its state. */
+  /** True while it refuses the snapshots of other servers and of users. */
   readsOwnOnly = false;
   #values = newCowMap<string, Value>();
   #index = 0;
@@ -171,6 +171,10 @@ export class SimFSM implements CheckingFSM {
     });
   }
 
+  checkRestore(): void {
+    if (this.readsOwnOnly) throw new Error('expected a snapshot of its own');
+  }
+
   restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     return this.#call('restore()', () => this.#restore(reader));
   }
@@ -208,7 +212,6 @@ export class SimFSM implements CheckingFSM {
     const [index = 0, count = 0, historyHash = 0] = header.split(' ').map(Number);
     this.#values = newCowMap();
     this.#contentHash = 0;
-    if (this.readsOwnOnly && index > this.#index) throw new Error('expected an older snapshot');
     for (const line of lines) {
       const [key, value, writtenAt] = line.split(' ');
       if (key === undefined || value === undefined) continue;

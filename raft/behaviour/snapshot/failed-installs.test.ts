@@ -1,0 +1,91 @@
+import { describe, expect, it } from 'vitest';
+import { applyMany, firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { newRaft } from '../../../index.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
+import type { Config } from '../../config.ts';
+import { recoverCluster } from '../../recover-cluster.ts';
+
+/** All have a snapshot of 3 commands. The follower is cut off, and needs the leader's of 8. */
+async function withFollowerBehind(config: Partial<Config> = {}) {
+  const cluster = await led(3, { config: { trailingLogs: 0, ...config } });
+  const { nodes, time, leader, raft, others } = cluster;
+  const [follower] = firstOf(others, 1);
+  await applyMany(nodes, leader, 3);
+  await nodes.agree(3);
+  await time.result(follower.raft.snapshot());
+  nodes.isolate(follower);
+  await applyMany(nodes, leader, 5);
+  await time.pass(200);
+  await time.result(raft.snapshot());
+  return { ...cluster, follower };
+}
+
+it('a follower that refuses a snapshot gets it less and less often', async () => {
+  const { nodes, time, follower } = await withFollowerBehind();
+  let checks = 0;
+  follower.fsm.checkRestore = () => {
+    checks += 1;
+    throw new Error('not this one');
+  };
+  nodes.connect();
+  await time.pass(3000);
+  expect(checks).toBeGreaterThan(1);
+  expect(checks).toBeLessThan(12);
+  expect([follower.raft.fatal, follower.applied.length]).toEqual([null, 3]);
+  follower.fsm.checkRestore = () => {};
+  await nodes.agree(8);
+  await nodes.close();
+});
+
+it('an FSM that keeps its own state is restored at the start after a failed restore', async () => {
+  const { nodes, time, follower } = await withFollowerBehind({ noSnapshotRestoreOnStart: true });
+  const onDisk = new ListFSM();
+  follower.fsm.restore = () => {
+    onDisk.applied = ['half of a snapshot'];
+    throw new Error('power cut');
+  };
+  nodes.connect();
+  expect(await time.result(follower.raft.stopped)).toMatchObject({ code: 'ERR_FSM_RESTORE' });
+  await time.result(follower.stop());
+  follower.renew(onDisk);
+  await time.result(follower.start());
+  expect(onDisk.applied).toEqual(['0', '1', '2']);
+  await nodes.close();
+});
+
+describe('a server whose snapshots were deleted', () => {
+  function startWithout(node: TestNode) {
+    node.renew();
+    const { config, fsm, store, transport } = node;
+    return newRaft(config, fsm, store, store, newInmemSnapshotStore(), transport);
+  }
+
+  it('does not start, whether it has compacted its log or installed a snapshot', async () => {
+    const { nodes, leader, follower } = await withFollowerBehind();
+    nodes.connect();
+    await nodes.agree(8);
+    await nodes.time.pass(20);
+    await nodes.close();
+    for (const node of [leader, follower]) {
+      const [{ index, term }] = firstOf(await node.snaps.list(), 1);
+      await expect(startWithout(node)).rejects.toMatchObject({
+        code: 'ERR_STATE_DAMAGED',
+        message: expect.stringContaining(`up to entry ${index} of term ${term}, got none`),
+      });
+    }
+  });
+
+  it('starts from an older snapshot only after recoverCluster', async () => {
+    const { nodes, time, leader, follower } = await withFollowerBehind();
+    await time.pass(20);
+    await nodes.close();
+    leader.renew();
+    const { config, fsm, store, transport } = leader;
+    const start = () => newRaft(config, fsm, store, store, follower.snaps, transport);
+    await expect(start()).rejects.toThrow(/got one up to/);
+    await recoverCluster(config, fsm, store, store, follower.snaps, transport, voters(leader.id));
+    await time.result((await start()).shutdown());
+  });
+});
