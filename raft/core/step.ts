@@ -1,8 +1,8 @@
 import { unreachable } from '../../internal/assert.ts';
 import { ErrRaftShutdown } from '../errors.ts';
 import { RaftState } from '../state.ts';
+import { admit } from './admit/admit.ts';
 import { settleClusterID } from './admit/cluster-id.ts';
-import { validateRequest } from './admit/sender-identity.ts';
 import { applyCommitted } from './apply.ts';
 import { onBootstrap } from './bootstrap.ts';
 import type { Effects } from './effect.ts';
@@ -124,11 +124,8 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
  */
 export function stepMain(node: NodeState, input: MainInput, now: Now, out: Effects): void {
   if (node.role === RaftState.Shutdown) return rejectAfterShutdown(input, out);
-  if ('request' in input) {
-    const error = validateRequest(node, input.request, now.ms);
-    if (error !== null) return out.fail(input.requestID, error);
-  }
-  followRule(input.kind, node, input, now, out);
+  const isAdmitted = !('request' in input) || admit(node, input, now, out);
+  if (isAdmitted) followRule(input.kind, node, input, now, out);
   checkInvariants(node);
 }
 

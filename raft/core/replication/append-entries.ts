@@ -1,16 +1,12 @@
-import { RaftError } from '../../../internal/raft-error.ts';
-import { checkConfiguration } from '../../configuration.ts';
-import { asError } from '../../errors.ts';
-import { isLogType } from '../../ports/log.ts';
 import { type AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
-import { assertMayCut, isNewerThanSnapshot, validateHistory } from '../admit/committed-entries.ts';
+import { assertMayCut, isNewerThanSnapshot } from '../admit/committed-entries.ts';
 import { comparisonStart } from '../admit/log-comparison.ts';
-import { validateLeader } from '../admit/term-leader.ts';
 import { applyCommitted } from '../apply.ts';
 import type { Effects } from '../effect.ts';
 import { noteCampaignIndex, noteLeaderContact, settleCampaignIndex } from '../follower.ts';
-import { configurationOf, noteEntries, truncateLog } from '../membership/configuration-entries.ts';
+import { noteEntries, truncateLog } from '../membership/configuration-entries.ts';
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
+import type { RequestID } from '../request-id.ts';
 import type { Rule } from '../rule.ts';
 import { followLeader } from '../term.ts';
 
@@ -20,26 +16,18 @@ import { followLeader } from '../term.ts';
  * Replies only when the entries are on disk.
  */
 export const onAppendEntries: Rule<'appendEntries'> = (node, { request, requestID }, now, out) => {
-  const lastIndex = lastIndexOf(node);
-  const answer = (success: boolean, noRetryBackoff: boolean, lastLog = lastIndex): void => {
-    const { header } = node.self;
-    const fields = { rpcHeader: header, term: node.currentTerm, lastLog, success, noRetryBackoff };
-    out.push({ kind: 'reply', requestID, reply: new AppendEntriesResponse(fields) });
-  };
-  if (request.term < node.currentTerm) return answer(false, false); // Fault: an old leader
-  // Nobody leads term 0: a leader asks a new server who it is. Otherwise, an empty server would
-  // follow the first one that asks, and reject the next.
-  if (request.term === 0) return answer(false, false);
-  const malformed = validateEntries(node, request);
-  if (malformed !== null) return out.fail(requestID, malformed);
-  const rival = validateLeader(node, request, now.ms) ?? validateHistory(node, request, now.ms);
-  if (rival !== null) return out.fail(requestID, rival);
-
+  if (request.term < node.currentTerm) {
+    // Fault: an old leader
+    return answerEntries(node, requestID, { success: false }, out);
+  }
   followLeader(node, request, now, out);
   noteCampaignIndex(node, request.leaderCommitIndex, out);
-  if (!previousMatches(node, request)) return answer(false, true);
-  const goBackTo = comparisonStart(node, request);
-  if (goBackTo !== null) return answer(false, true, goBackTo);
+  const lastLog = lastIndexOf(node);
+  const goBackTo = previousMatches(node, request) ? comparisonStart(node, request) : lastLog;
+  if (goBackTo !== null) {
+    const answer = { success: false, noRetryBackoff: true, lastLog: goBackTo };
+    return answerEntries(node, requestID, answer, out);
+  }
   receiveEntries(node, request, out);
 
   const lastNew = request.prevLogEntry + (request.entries?.length ?? 0);
@@ -49,38 +37,26 @@ export const onAppendEntries: Rule<'appendEntries'> = (node, { request, requestI
   applyCommitted(node, commitIndex, out);
   settleCampaignIndex(node, request.leaderCommitIndex, out);
   noteLeaderContact(node, now.ms);
-  answer(true, false);
+  answerEntries(node, requestID, { success: true, lastLog }, out);
 };
 
-/** Validates a request: an error for what no correct leader sends, else null. */
-function validateEntries(node: NodeState, request: AppendEntriesRequest): Error | null {
-  let index = request.prevLogEntry;
-  let term = request.prevLogTerm;
-  if (term > request.term || (index === 0 && term > 0)) {
-    const text = `expected a previous entry of a log of term ${request.term}, got entry ${index}`;
-    return new RaftError('ERR_MALFORMED_REQUEST', `${text} of term ${term}`);
-  }
-  for (const entry of request.entries ?? []) {
-    index += 1;
-    if (entry.index !== index || entry.term < term || entry.term > request.term) {
-      return new RaftError(
-        'ERR_MALFORMED_REQUEST',
-        `expected entry ${index} of a term from ${term} to ${request.term}, ` +
-          `got entry ${entry.index} of term ${entry.term}`,
-      );
-    }
-    term = entry.term;
-    try {
-      const configuration = configurationOf(node, entry);
-      if (configuration !== null) checkConfiguration(configuration);
-      if (!isLogType(entry.type)) throw new RaftError('ERR_LOG_TYPE', `unknown type ${entry.type}`);
-    } catch (thrown) {
-      const error = asError(thrown);
-      node.log.warn({ index, error }, 'failed to append entry');
-      return error;
-    }
-  }
-  return null;
+/** The fields of a reply that a rule decides on. */
+interface Answer {
+  readonly success: boolean;
+  readonly noRetryBackoff?: boolean;
+  readonly lastLog?: number;
+}
+
+/** Replies to AppendEntries; by default with the last index that this server has now. */
+export function answerEntries(
+  node: NodeState,
+  requestID: RequestID,
+  { success, noRetryBackoff = false, lastLog = lastIndexOf(node) }: Answer,
+  out: Effects,
+): void {
+  const { header } = node.self;
+  const fields = { rpcHeader: header, term: node.currentTerm, lastLog, success, noRetryBackoff };
+  out.push({ kind: 'reply', requestID, reply: new AppendEntriesResponse(fields) });
 }
 
 /** Figure 2, step 2: our log must hold the entry just before the new ones. */

@@ -5,8 +5,7 @@ import { asError } from '../../errors.ts';
 import { type InstallSnapshotRequest, InstallSnapshotResponse } from '../../ports/messages.ts';
 import { SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { adoptClusterID, settleClusterID } from '../admit/cluster-id.ts';
-import { isNewerThanSnapshot, validateHistory } from '../admit/committed-entries.ts';
-import { validateLeader } from '../admit/term-leader.ts';
+import { isNewerThanSnapshot } from '../admit/committed-entries.ts';
 import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
@@ -40,27 +39,9 @@ function configurationIn(
   }
 }
 
-/** Validates a request: an error for what no correct leader sends, else null. */
-function validateSnapshot(request: InstallSnapshotRequest): RaftError | null {
-  const { term, lastLogTerm, lastLogIndex, configurationIndex, size } = request;
-  const possible =
-    lastLogTerm <= term &&
-    configurationIndex <= lastLogIndex &&
-    lastLogIndex > 0 &&
-    // Leaves half of all indexes for later entries.
-    lastLogIndex <= 2 ** 52 &&
-    size >= 0;
-  if (possible) return null;
-  return new RaftError(
-    'ERR_MALFORMED_REQUEST',
-    `expected a snapshot that a leader of term ${term} can have, got last entry ${lastLogIndex} ` +
-      `of term ${lastLogTerm}, configuration at ${configurationIndex}, ${size} bytes`,
-  );
-}
-
 /**
- * InstallSnapshot receiver (§7). The main lane handles nothing else until the reply: no entry may
- * be appended to a log that is about to be replaced.
+ * InstallSnapshot receiver (§7, figure 13). The main lane handles nothing else until the reply: no
+ * entry may be appended to a log that is about to be replaced.
  */
 export const onInstallSnapshot: Rule<'installSnapshot'> = (
   node,
@@ -68,16 +49,6 @@ export const onInstallSnapshot: Rule<'installSnapshot'> = (
   now,
   out,
 ) => {
-  const { snapshotVersion: version } = request;
-  if (version < 0 || version > SnapshotVersionMax) {
-    const error = new RaftError(
-      'ERR_UNSUPPORTED_SNAPSHOT',
-      `unsupported snapshot version ${version}`,
-    );
-    return out.fail(requestID, error);
-  }
-  const malformed = validateSnapshot(request);
-  if (malformed !== null) return out.fail(requestID, malformed);
   if (request.term < node.currentTerm) {
     node.log.info(
       { 'request-term': request.term, 'current-term': node.currentTerm },
@@ -85,8 +56,6 @@ export const onInstallSnapshot: Rule<'installSnapshot'> = (
     );
     return answer(node, requestID, false, out);
   }
-  const rival = validateLeader(node, request, now.ms) ?? validateHistory(node, request, now.ms);
-  if (rival !== null) return out.fail(requestID, rival);
   followLeader(node, request, now, out);
   // This leader has deleted the entries that `comparisonStart` would ask for: asked again, it could
   // only send this snapshot again.

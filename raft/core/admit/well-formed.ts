@@ -1,0 +1,61 @@
+import { RaftError } from '../../../internal/raft-error.ts';
+import { checkConfiguration } from '../../configuration.ts';
+import { asError } from '../../errors.ts';
+import { isLogType } from '../../ports/log.ts';
+import type { AppendEntriesRequest, InstallSnapshotRequest } from '../../ports/messages.ts';
+import { SnapshotVersionMax } from '../../ports/snapshot.ts';
+import { configurationOf } from '../membership/configuration-entries.ts';
+import type { NodeState } from '../node-state.ts';
+
+/** An error for entries that no correct leader sends, else null. */
+export function validateEntries(node: NodeState, request: AppendEntriesRequest): Error | null {
+  let index = request.prevLogEntry;
+  let term = request.prevLogTerm;
+  if (term > request.term || (index === 0 && term > 0)) {
+    const text = `expected a previous entry of a log of term ${request.term}, got entry ${index}`;
+    return new RaftError('ERR_MALFORMED_REQUEST', `${text} of term ${term}`);
+  }
+  for (const entry of request.entries ?? []) {
+    index += 1;
+    if (entry.index !== index || entry.term < term || entry.term > request.term) {
+      return new RaftError(
+        'ERR_MALFORMED_REQUEST',
+        `expected entry ${index} of a term from ${term} to ${request.term}, ` +
+          `got entry ${entry.index} of term ${entry.term}`,
+      );
+    }
+    term = entry.term;
+    try {
+      const configuration = configurationOf(node, entry);
+      if (configuration !== null) checkConfiguration(configuration);
+      if (!isLogType(entry.type)) throw new RaftError('ERR_LOG_TYPE', `unknown type ${entry.type}`);
+    } catch (thrown) {
+      const error = asError(thrown);
+      node.log.warn({ index, error }, 'failed to append entry');
+      return error;
+    }
+  }
+  return null;
+}
+
+/** An error for a snapshot of an unknown version, or one that no correct leader has; else null. */
+export function validateSnapshot(request: InstallSnapshotRequest): RaftError | null {
+  const { snapshotVersion: version } = request;
+  if (version < 0 || version > SnapshotVersionMax) {
+    return new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${version}`);
+  }
+  const { term, lastLogTerm, lastLogIndex, configurationIndex, size } = request;
+  const possible =
+    lastLogTerm <= term &&
+    configurationIndex <= lastLogIndex &&
+    lastLogIndex > 0 &&
+    // Leaves half of all indexes for later entries.
+    lastLogIndex <= 2 ** 52 &&
+    size >= 0;
+  if (possible) return null;
+  return new RaftError(
+    'ERR_MALFORMED_REQUEST',
+    `expected a snapshot that a leader of term ${term} can have, got last entry ${lastLogIndex} ` +
+      `of term ${lastLogTerm}, configuration at ${configurationIndex}, ${size} bytes`,
+  );
+}
