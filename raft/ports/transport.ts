@@ -209,8 +209,8 @@ export interface WithDisconnectHandler {
   setDisconnectHandler(handler: (peer: PeerName) => void): void;
   /**
    * Opens a new connection to a peer, and closes it again. Resolves with true only if the peer's
-   * system refuses it because no process listens at the address; with false after a timeout or any
-   * other error.
+   * system refuses it, or if it ends before the first byte of an answer, as it does at a proxy whose
+   * server is dead; with false after a timeout or any other error.
    */
   isRefused(id: ServerID, target: ServerAddress): Promise<boolean>;
 }

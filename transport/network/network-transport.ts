@@ -60,6 +60,7 @@ import {
   wholeNumber,
 } from './network-transport-config.ts';
 import { BoundedPipeline } from './pipeline.ts';
+import { endsUnanswered } from './probe.ts';
 import { RPCServer } from './rpc-server.ts';
 import { sendSnapshot } from './snapshot-stream.ts';
 import {
@@ -170,12 +171,15 @@ export class NetworkTransport
   }
 
   async isRefused(id: ServerID, target: ServerAddress): Promise<boolean> {
+    const abort = new AbortController();
+    this.#dialling.add(abort);
     try {
       const stream = await this.#dial(await this.#lookUp(id, target));
-      stream.end();
-      return false;
+      return await endsUnanswered(stream, this.#clock, abort.signal);
     } catch (error) {
       return isRefusal(error);
+    } finally {
+      this.#dialling.delete(abort);
     }
   }
 

@@ -13,7 +13,7 @@ it.each([
     'one of the addresses did not answer',
     dialFailed(new AggregateError([failed('ECONNREFUSED'), failed('ETIMEDOUT')])),
   ],
-  [false, 'the connection was reset', dialFailed(failed('ECONNRESET'))],
+  [true, 'the connection was reset', dialFailed(failed('ECONNRESET'))],
   [false, 'the time was over', dialFailed(new Error('i/o timeout'))],
 ])('a dial was refused: %s, if %s', (isRefused, _why, error) => {
   expect(isRefusal(error)).toBe(isRefused);

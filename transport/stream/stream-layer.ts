@@ -90,11 +90,17 @@ export function checkConnection(from: 'accept' | 'dial', given: StreamConnection
   );
 }
 
-/** True if a dial failed because no process listens, at any address of the host. */
+/** No process listens; or a proxy has accepted the connection, found no server, and closed it. */
+const REFUSALS = ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'] as const;
+
+/**
+ * True if the error of a new connection, on which nothing was answered, means that no server is
+ * there, at any address of the host.
+ */
 export function isRefusal(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.every(isRefusal);
   if (!(error instanceof Error)) return false;
-  return hasCode(error, 'ECONNREFUSED') || isRefusal(error.cause);
+  return REFUSALS.some((code) => hasCode(error, code)) || isRefusal(error.cause);
 }
 
 /** Sends chunks, which must not change any more; false asks to wait for `drained`. */

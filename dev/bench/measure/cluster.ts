@@ -30,7 +30,7 @@ export function numberIn(line: Line, field: string): number {
 
 /** Starts a cluster of one kind on empty disks; its logs stay whole unless `config` says. */
 export function startCluster(
-  { kind, store, config: own, cachedEntries = GO_CACHED_ENTRIES }: Contender,
+  { kind, store, config: own, hasProxies, cachedEntries = GO_CACHED_ENTRIES }: Contender,
   nodes: number,
   config: object = {},
 ): Promise<ProcessCluster> {
@@ -41,7 +41,7 @@ export function startCluster(
   const metrics = kind === 'go' ? { noLegacyTelemetry: true } : {};
   const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...own, ...config };
   const specs = NODE_NAMES.slice(0, nodes).map((id) => ({ id, kind, args, config: all }));
-  return ProcessCluster.started(specs);
+  return ProcessCluster.started(specs, hasProxies);
 }
 
 /** What a runner does with its cluster beside the rounds. */

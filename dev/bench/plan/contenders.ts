@@ -14,6 +14,8 @@ export interface Contender {
   readonly hasFollowerBehind?: boolean;
   /** It asks for a leadership transfer before it stops. */
   readonly transfersFirst?: boolean;
+  /** Each link leads through a proxy, which accepts connections also when its node is dead. */
+  readonly hasProxies?: boolean;
   /** Clients write on a replica of `quorate/replica`: on the one that leads, or on another one. */
   readonly role?: Role;
 }
@@ -56,6 +58,13 @@ const all = {
     hasFollowerBehind: true,
   },
   oursLevel: { name: 'quorate, no follower behind', kind: 'ts', store: 'wal', config: {} },
+  oursProxied: {
+    name: 'quorate, behind proxies',
+    kind: 'ts',
+    store: 'wal',
+    config: {},
+    hasProxies: true,
+  },
   oursInMemory: { name: 'quorate, in memory', kind: 'ts', store: 'inmem', config: {} },
   follower: { name: 'a following replica', kind: 'ts', store: 'wal', config: {}, role: 'follower' },
   leader: { name: 'the leading replica', kind: 'ts', store: 'wal', config: {}, role: 'leader' },

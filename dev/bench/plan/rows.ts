@@ -140,6 +140,15 @@ function failovers(): Row[] {
     },
     {
       ...killed,
+      timeoutMs: 1000,
+      times: 4,
+      name: 'leader killed behind a proxy, longest wait of a client',
+      contenders: ['oursProxied', 'ours'],
+      // It may take 1.5 times as long.
+      aims: { ours: { ratio: 0.67 } },
+    },
+    {
+      ...killed,
       timeoutMs: 200,
       times: 2,
       name: 'leader killed with -9, timeouts of 200 ms',

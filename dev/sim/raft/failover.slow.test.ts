@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Profile } from '../../../testing/sim/world/profile.ts';
+import { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { runSimulation } from './simulator.ts';
@@ -109,6 +110,42 @@ describe.each([false, true])('when a leader dies, on the real transport: %s', (r
     expect(await medianOf({ realTransport }, kill)).toBeLessThan(100);
   });
 
+  it('another leads within 100 ms if a proxy accepts its connections and closes them', async () => {
+    const median = await medianOf({ realTransport }, (cluster, leader, others) => {
+      for (const { address } of cluster.nodes) cluster.world.network.proxies.add(address);
+      kill(cluster, leader, others);
+    });
+    expect(median).toBeLessThan(100);
+  });
+
+  it.each([10, 60, 300])('a proxy that is gone for %i ms costs one leader at most', async (ms) => {
+    const ledTerms = new Set<number>();
+    // The invariants check that no acknowledged write is lost.
+    const { violation } = await runSimulation({
+      seed: 1,
+      durationMs: STRIKE_AT_MS + WATCH_MS,
+      faults: [],
+      profile: { ...DEFAULTS, realTransport },
+      traceLines: 0,
+      script(cluster) {
+        const { scheduler, network } = cluster.world;
+        const look = (): void => {
+          const term = cluster.newestLeader()?.raft?.currentTerm();
+          if (term !== undefined) ledTerms.add(term);
+        };
+        for (let at = 0; at < WATCH_MS; at += 5) scheduler.schedule(STRIKE_AT_MS + at, look);
+        scheduler.schedule(STRIKE_AT_MS, () => {
+          const address = cluster.newestLeader()?.address ?? '';
+          network.proxies.restart(address);
+          network.reset(address, true);
+          scheduler.schedule(ms, () => network.heal());
+        });
+      },
+    });
+    expect(violation).toBeNull();
+    expect([1, 2]).toContain(ledTerms.size);
+  });
+
   it('another leads no later than usual if the first that asks lacks entries', async () => {
     const median = await medianOf({ realTransport }, (cluster, leader, others) => {
       const { network, scheduler } = cluster.world;
@@ -128,13 +165,12 @@ describe.each([false, true])('when a leader dies, on the real transport: %s', (r
     expect(Math.min(...times)).toBeGreaterThan(0.8 * HEARTBEAT_TIMEOUT_MS);
   });
 
-  it('followers wait for their timeout if a proxy or another program has its port', async () => {
+  it('followers wait for their timeout if a silent program has its port', async () => {
     const times = await timesUpToUsual({ realTransport }, (cluster, leader) => {
       const { network } = cluster.world;
-      const taken = network.endpointAt(leader.address);
       cluster.crash(leader, 'kill', WATCH_MS);
-      if (taken === undefined) return;
-      const other = { process: taken.process, address: leader.address, receive() {} };
+      const process = new SimProcess(cluster.world.scheduler, 'other');
+      const other = { process, address: leader.address, receive() {} };
       network.listen(leader.address, { ...other, connected() {} });
     });
     expect(Math.min(...times)).toBeGreaterThan(0.8 * HEARTBEAT_TIMEOUT_MS);

@@ -17,7 +17,8 @@ import { answerOfVoter, campaign, sendPreVotes } from './election.ts';
  * timeout:
  *
  * 1. all connections of the leader are closed, and it is silent for SILENCE_MS
- * 2. it refuses a new connection: the follower forgets it, so it grants votes to others
+ * 2. it refuses a new connection, or its proxy closes one unanswered: the follower forgets it, so
+ *    it grants votes to others
  * 3. when it is its turn, the follower asks once for pre-votes
  *
  * The heartbeat timer runs on all the while. If the pre-votes are refused, for example because

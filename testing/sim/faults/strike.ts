@@ -201,7 +201,10 @@ function rot(damage: (strike: Strike) => boolean): Fault {
 
 /** What each kind of fault does. */
 const faults: Readonly<Record<FaultKind, Fault>> = {
-  kill: ({ cluster, node, whileMs }) => cluster.crash(node, 'kill', whileMs),
+  kill: ({ cluster, node, random, whileMs }) => {
+    if (random.next() < 0.5) cluster.world.network.proxies.add(node.address);
+    cluster.crash(node, 'kill', whileMs);
+  },
   'power-loss': ({ cluster, node, whileMs }) => cluster.crash(node, 'power-loss', whileMs),
   'kill-then-power-loss': ({ cluster, node, random, whileMs, later }) => {
     cluster.crash(node, 'kill', 1);
@@ -245,8 +248,10 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
   duplication: weather({ duplicate: 0.3 }),
   reordering: weather({ straggle: 0.3 }),
   storm: weather({ drop: 0.15, duplicate: 0.1, straggle: 0.1 }),
-  reset: ({ cluster, node, random }) =>
-    cluster.world.network.reset(node.address, random.next() < 0.5),
+  reset: onNetwork((network, { node, random }, proxyCloses) => {
+    if (random.next() < 0.5) network.proxies.restart(node.address);
+    network.reset(node.address, proxyCloses);
+  }),
   'reset-in-snapshot': ({ cluster, random }) => {
     const chunks = randomInteger(random, 1, 4);
     cluster.world.network.breakSnapshotAfter(chunks, random.next() < 0.5);

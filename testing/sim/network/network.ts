@@ -7,6 +7,7 @@ import { MAX_DELAY_MS, MAX_STALL_MS } from '../world/delays.ts';
 import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { DeliveryCheck } from './delivery-check.ts';
 import { MessageGate, OPEN } from './message-gate.ts';
+import { SimProxies } from './proxies.ts';
 
 /** Where requests to an address arrive. */
 export interface SimEndpoint {
@@ -30,7 +31,7 @@ export interface NetworkWatcher {
   requestArrived?(to: ServerAddress, request: RPCRequest): void;
   /** A reply left `from`. */
   replySent(from: ServerAddress, to: ServerAddress, request: RPCRequest, reply: RPCReply): void;
-  /** Nobody listened at an address when `from` opened a connection to it. */
+  /** A connection that `from` opened to an address was refused, or ended without an answer. */
   dialRefused?(from: ServerAddress, to: ServerAddress): void;
   /** A transport broke a rule. */
   violated?(rule: string, message: string): void;
@@ -113,6 +114,8 @@ export class SimNetwork {
   #proxyCloses = false;
   /** Compares what transports deliver with what they were given. */
   readonly delivery = new DeliveryCheck();
+  /** The proxies in front of servers. */
+  readonly proxies = new SimProxies();
   /** The current faults; may be changed at any time. */
   weather: NetworkWeather = CALM;
   /** Since when nothing disturbs the cluster, in virtual milliseconds. */
@@ -168,7 +171,7 @@ export class SimNetwork {
   isRefused(from: ServerAddress, address: ServerAddress): boolean {
     const to = this.destinationOf(from, address);
     if (!this.reaches(from, to) || !this.reaches(to, from)) return false;
-    if (this.hearerOf(to) !== undefined) return false;
+    if (this.hearerOf(to) !== undefined && !this.proxies.blocks(from, to)) return false;
     this.watcherOf(from).dialRefused?.(from, address);
     return true;
   }
@@ -323,6 +326,7 @@ export class SimNetwork {
     this.#stalledUntilMs.clear();
     this.#routes.clear();
     this.#names.clear();
+    this.proxies.heal();
   }
 
   /** True when no message gets from `from` to `to`. */

@@ -176,9 +176,15 @@ export class SimConnection implements StreamConnection {
   /** The peer sends no more. */
   #end: 'open' | 'arrived' | 'told' = 'open';
   #error: Error | null = null;
+  /** Does nothing once bytes have been read. */
+  #unanswered: () => void;
 
-  /** @param process whose end this is */
-  constructor(route: ConnectionRoute, process: SimProcess) {
+  /**
+   * @param process whose end this is
+   * @param unanswered called if the connection ends before this end has read a byte
+   */
+  constructor(route: ConnectionRoute, process: SimProcess, unanswered = () => {}) {
+    this.#unanswered = unanswered;
     const { network, random, from, to, isSmooth } = route;
     this.localAddress = from;
     this.remoteAddress = to;
@@ -279,7 +285,8 @@ export class SimConnection implements StreamConnection {
   /** The connection is of no use any more; only this end learns of it. */
   break(reason: string): void {
     if (this.#isClosed || this.#error !== null) return;
-    this.#error = new Error(`read tcp ${this.remoteAddress}: ${reason}`);
+    const code = reason === 'connection reset by peer' ? 'ECONNRESET' : 'ETIMEDOUT';
+    this.#error = Object.assign(new Error(`read tcp ${this.remoteAddress}: ${reason}`), { code });
     this.#wire.dropLast(Number.POSITIVE_INFINITY);
     this.#unread = [];
     this.#look();
@@ -327,6 +334,7 @@ export class SimConnection implements StreamConnection {
     const handler = this.#handler;
     if (news === 'drained') this.#isCongested = false;
     if (news === 'ended') this.#end = 'told';
+    if (news === 'ended' || news === 'failed') this.#unanswered();
     if (news === 'received') handler?.received(this.#read());
     else if (news === 'drained' || news === 'ended') handler?.[news]();
     else if (news === 'failed' && this.#error !== null) handler?.failed(this.#error);
@@ -338,6 +346,7 @@ export class SimConnection implements StreamConnection {
     const isWhole = first !== undefined && second === undefined;
     const bytes = isWhole ? first : concatBytes(this.#unread);
     this.#unread = [];
+    this.#unanswered = () => {};
     this.#peer?.take(bytes.length);
     return bytes;
   }

@@ -105,14 +105,18 @@ export class SimStreamLayer implements StreamLayer {
   #connect(to: ServerAddress, called: ServerAddress): SimConnection | null {
     const endpoint = this.#network.hearerOf(to);
     const network = this.#network;
-    if (endpoint?.connected === undefined) {
-      network.watcherOf(this.#address).dialRefused?.(this.#address, called);
-      return null;
-    }
     const route = { network, random: this.#random, isSmooth: this.#isSmooth };
+    const refused = () => network.watcherOf(this.#address).dialRefused?.(this.#address, called);
+    if (endpoint?.connected === undefined || network.proxies.blocks(this.#address, to)) {
+      refused();
+      if (!network.proxies.has(to)) return null;
+      const toProxy = new SimConnection({ ...route, from: this.#address, to }, this.#process);
+      toProxy.arrive(this.#random.next() < 0.5 ? 'end' : 'reset');
+      return toProxy;
+    }
     network.delivery.connected(this.#address, called, endpoint.address);
     const ends = { from: this.#address, to: endpoint.address };
-    const near = new SimConnection({ ...route, ...ends }, this.#process);
+    const near = new SimConnection({ ...route, ...ends }, this.#process, refused);
     const back = { from: ends.to, to: ends.from };
     const far = new SimConnection({ ...route, ...back }, endpoint.process);
     near.join(far);

@@ -22,6 +22,7 @@ import {
 import { type AppendPipeline, RPC } from '../../../raft/ports/transport.ts';
 import { NetworkTransport } from '../../../transport/network/network-transport.ts';
 import type { NetworkTransportConfig } from '../../../transport/network/network-transport-config.ts';
+import { probeRequest } from '../../../transport/network/probe.ts';
 import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { drawTransportLimits } from '../world/small-limits.ts';
@@ -248,6 +249,11 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     const state = this.#tear(target, data);
     const sent = this.#sent(target, request);
     return this.#answer(target, request, super.installSnapshot(id, target, sent, state));
+  }
+
+  override isRefused(id: ServerID, target: ServerAddress): Promise<boolean> {
+    this.#network.delivery.requestSent(this.address, target, probeRequest());
+    return super.isRefused(id, target);
   }
 
   override close(): Promise<void> {
