@@ -4,6 +4,7 @@ import { devNull } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { platform } from 'node:process';
 import { promisify } from 'node:util';
+import { onDisk } from '../thread-pool.ts';
 import type {
   EditableFile,
   EditableFileSystem,
@@ -12,10 +13,15 @@ import type {
 } from './file-system.ts';
 import { syncDirectory as syncNames } from './sync-directory.ts';
 
-const open = promisify(fs.open);
-const close = promisify(fs.close);
-const sync = promisify(fs.fsync);
-const syncData = promisify(fs.fdatasync);
+/** A function that calls `operation` through {@link onDisk}. */
+function limited<A extends unknown[], T>(operation: (...args: A) => Promise<T>) {
+  return (...args: A): Promise<T> => onDisk(() => operation(...args));
+}
+
+const open = limited(promisify(fs.open));
+const close = limited(promisify(fs.close));
+const sync = limited(promisify(fs.fsync));
+const syncData = limited(promisify(fs.fdatasync));
 const statFile = promisify(fs.fstat);
 const readFile = promisify(fs.read);
 const writeFile = promisify(fs.write);
@@ -76,7 +82,7 @@ function writableFile(fd: number): WritableFile {
   return {
     async write(bytes) {
       for (let written = 0; written < bytes.length; ) {
-        const { bytesWritten } = await writeFile(fd, bytes, written);
+        const { bytesWritten } = await onDisk(() => writeFile(fd, bytes, written));
         written += bytesWritten;
       }
     },
@@ -87,10 +93,10 @@ function writableFile(fd: number): WritableFile {
 
 function readableFile(fd: number): ReadableFile {
   return {
-    size: async () => (await statFile(fd)).size,
+    size: async () => (await onDisk(() => statFile(fd))).size,
     async read(into, position) {
       const length = Math.min(into.length, MAX_BYTES);
-      return (await readFile(fd, into, 0, length, position)).bytesRead;
+      return (await onDisk(() => readFile(fd, into, 0, length, position))).bytesRead;
     },
     close: closeOnce(fd),
   };
@@ -104,7 +110,8 @@ async function editableFile(path: string): Promise<EditableFile> {
     async write(bytes, position) {
       for (let done = 0; done < bytes.length; ) {
         const length = Math.min(bytes.length - done, MAX_BYTES);
-        done += (await writeFile(fd, bytes, done, length, position + done)).bytesWritten;
+        const write = () => writeFile(fd, bytes, done, length, position + done);
+        done += (await onDisk(write)).bytesWritten;
       }
       if (!WRITES_THROUGH) await syncData(fd);
     },
@@ -119,7 +126,7 @@ function syncDirectory(path: string): Promise<void> {
 }
 
 async function makeDirectory(path: string): Promise<void> {
-  const topmostMade = await mkdir(path, { recursive: true, mode: 0o755 });
+  const topmostMade = await onDisk(() => mkdir(path, { recursive: true, mode: 0o755 }));
   // A process that was killed may have made it without this sync (rule 5).
   const last = dirname(resolve(topmostMade ?? path));
   for (let parent = dirname(resolve(path)); ; parent = dirname(parent)) {
@@ -133,13 +140,13 @@ export const nodeFileSystem: EditableFileSystem = Object.freeze({
   join,
   makeDirectory,
   list: async (path: string) => {
-    const entries = await readdir(path, { withFileTypes: true });
+    const entries = await onDisk(() => readdir(path, { withFileTypes: true }));
     return entries.map((entry) => ({ name: entry.name, isDirectory: entry.isDirectory() }));
   },
   create: async (path: string) => writableFile(await openFile(path, 'w', 0o666)),
   open: async (path: string) => readableFile(await openFile(path, 'r')),
   edit: editableFile,
-  rename,
-  remove: (path: string) => rm(path, { recursive: true, force: true }),
+  rename: limited(rename),
+  remove: (path: string) => onDisk(() => rm(path, { recursive: true, force: true })),
   syncDirectory,
 });

@@ -1,3 +1,4 @@
+import { poolThreads, probePool } from '../thread-pool.ts';
 import { Timestamp } from './timestamp.ts';
 
 /** A running timer. Cancelling it after it has fired does nothing. */
@@ -22,6 +23,11 @@ export interface Clock {
    * process was suspended must wait for messages that arrived meanwhile.
    */
   afterIO(resume: () => void): void;
+  /**
+   * Calls `resume` when a task that enters the thread pool now has got a thread. The time until
+   * then does not count against a disk. Default: nothing waits for a thread.
+   */
+  afterThreadPool?(resume: () => void): void;
 }
 
 /** setTimeout uses a signed 32-bit integer, and fires at once if that overflows. */
@@ -73,6 +79,16 @@ function monotonicMs(): number {
   return uptimeSeconds() * 1000 - aheadMs;
 }
 
+/**
+ * Does not wait under fake timers, whose time passes without the pool. Nor if the pool has one
+ * thread: a write to a disk that hangs would keep it, and look like a full pool.
+ */
+function afterThreadPool(resume: () => void): void {
+  const isRealTime = uptimeSeconds !== undefined && setTimeout === realSetTimeout;
+  if (isRealTime && poolThreads() > 1) probePool(resume);
+  else resume();
+}
+
 /** The clock of the machine. */
 export const systemClock: Clock = {
   monotonicMs,
@@ -86,6 +102,7 @@ export const systemClock: Clock = {
     return { cancel: () => clearTimeout(timer) };
   },
   afterIO: afterPollPhase,
+  afterThreadPool,
 };
 
 /**

@@ -128,6 +128,7 @@ export type MainInput =
   | { readonly kind: 'transferFailed'; readonly transfer: Transfer }
   | { readonly kind: 'commitAdvanced'; readonly leadership: Leadership }
   | { readonly kind: 'announceFormerMembers'; readonly leadership: Leadership }
+  | { readonly kind: 'resign'; readonly leadership: Leadership }
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }
   | { readonly kind: 'snapshotReceived'; readonly error: Error | null }
   | { readonly kind: 'restore'; readonly meta: RestoredMeta; readonly requestID: RequestID }
@@ -158,6 +159,8 @@ interface Replied<Reply> extends OfPeer {
 /** Inputs of a peer's lane: they change only progress, contact times and match indexes. */
 export type PeerInput =
   | { readonly kind: 'appended'; readonly leadership: Leadership; readonly index: number }
+  /** A call of a store has waited for the thread pool for as long as a disk may take. */
+  | { readonly kind: 'storesBlocked'; readonly leadership: Leadership }
   | ({ readonly kind: 'appendSent'; readonly epoch: number; readonly count: number } & OfPeer)
   | ({ readonly kind: 'senderReady'; readonly epoch: number } & OfPeer)
   | ({ readonly kind: 'entriesUnavailable'; readonly epoch: number } & OfPeer)

@@ -22,6 +22,7 @@ import {
 import { onLeaseTimeout } from './election/lease.ts';
 import { onRequestPreVote } from './election/pre-vote.ts';
 import { onRequestVote } from './election/request-vote.ts';
+import { onResign, onStoresBlocked } from './election/resign.ts';
 import { onTimeoutNow } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
@@ -107,6 +108,7 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
   commitAdvanced: onCommitAdvanced,
   announceFormerMembers,
   newerTerm: onNewerTerm,
+  resign: onResign,
   snapshotReceived: onSnapshotReceived,
   restore: onRestore,
   restoreWritten: onRestoreWritten,
@@ -225,7 +227,7 @@ function rejectAfterShutdown(input: MainInput, out: Effects): void {
 export function stepPeer(node: NodeState, input: PeerInput, out: Effects): void {
   const { leadership } = 'peer' in input ? input.peer : input;
   if (node.leadership !== leadership) return; // Fault: a reply to an earlier leadership
-  if ('peer' in input && input.peer.hasEnded) return;
+  if (leadership.isResigning || ('peer' in input && input.peer.hasEnded)) return;
   if (leadership.catchUps.size === 0 || !('outcome' in input)) {
     followPeerRule(input.kind, node, input, out);
     return;
@@ -242,6 +244,7 @@ const peerRules: { readonly [K in PeerInput['kind']]: PeerRule<K> } = {
     if (!leadership.commitment.match(node.self.id, index)) return;
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   },
+  storesBlocked: onStoresBlocked,
   appendSent: onAppendSent,
   senderReady: onSenderReady,
   entriesUnavailable: onEntriesUnavailable,

@@ -15,7 +15,7 @@ it.each([10, 60, 300])(
     const all = replicas.replicas;
     const leader = all.find(({ node }) => node?.raft?.state() === RaftState.Leader);
     const follower = all.find((one) => one !== leader);
- if (!leader || !follower) throw new Error('expected a leader and a follower');
+    if (!leader || !follower) throw new Error('expected a leader and a follower');
     const { network } = replicas;
     // The connections end while the commands are under way.
     network.scheduler.schedule(1, () => {
@@ -24,8 +24,8 @@ it.each([10, 60, 300])(
       network.scheduler.schedule(ms, () => network.heal());
     });
     await replicas.call(follower, (node) =>
-    Promise.all(COMMANDS.map((command) => node.apply('', command, 10_000))),
-  );
+      Promise.all(COMMANDS.map((command) => node.apply('', command, 10_000))),
+    );
     await replicas.run(1000);
     for (const { machine } of all) expect(machine?.commands).toEqual(COMMANDS);
   },

@@ -4,6 +4,7 @@ import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { onDisk } from '../../internal/thread-pool.ts';
 import { throwInvalid } from '../arguments.ts';
 import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
@@ -171,7 +172,7 @@ export class LMDBEnvironment implements KeyDatabase {
   async commit(queue: () => void, records: readonly Pair[]): Promise<void> {
     this.checkOwner();
     try {
-      await this.#values.batch(queue);
+      await onDisk(() => this.#values.batch(queue));
     } catch (thrown) {
       const sizeBytes = records.reduce((sum, { record }) => sum + record.length, 0);
       throw await this.writeError(thrown, sizeBytes);

@@ -1,5 +1,5 @@
 import { promises as dns, type LookupAddress } from 'node:dns';
-import { readFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { hasCode } from '../../raft/errors.ts';
 
@@ -8,10 +8,19 @@ const QUERY_OPTIONS = { timeout: 1000, tries: 2 };
 /** A name with this many dots is first looked up unchanged; the system's default. */
 const DEFAULT_DOTS = 1;
 
-/** The words in each line of a system file, without comments; empty if it cannot be read. */
-async function linesOf(file: string): Promise<string[][]> {
-  const text = await readFile(file, 'utf8').catch(() => '');
-  return text.split('\n').map((line) =>
+/** Empty if the file cannot be read. Synchronous, because the thread pool may be full. */
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, 'utf8');
+  } catch {
+    return '';
+  }
+}
+
+/** The words in each line of a system file, without comments. */
+function linesOf(file: string): string[][] {
+  const lines = textOf(file).split('\n');
+  return lines.map((line) =>
     line
       .replace(/[#;].*/, '')
       .split(/\s+/)
@@ -53,13 +62,13 @@ export function fullNames(resolvConf: readonly string[][], name: string): string
  * server answers.
  */
 export async function askNameServers(name: string, signal: AbortSignal): Promise<LookupAddress[]> {
-  const own = addressesIn(await linesOf('/etc/hosts'), name);
+  const own = addressesIn(linesOf('/etc/hosts'), name);
   if (own.length > 0) return own;
   const resolver = new dns.Resolver(QUERY_OPTIONS);
   const cancel = (): void => resolver.cancel();
   signal.addEventListener('abort', cancel, { once: true });
   try {
-    for (const fullName of fullNames(await linesOf('/etc/resolv.conf'), name)) {
+    for (const fullName of fullNames(linesOf('/etc/resolv.conf'), name)) {
       signal.throwIfAborted();
       const answers = await Promise.allSettled([
         resolver.resolve4(fullName),

@@ -9,6 +9,7 @@ import { asError, ErrRaftShutdown } from '../../errors.ts';
 import type { MaybePromise } from '../../ports/log.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
+import { Watchdog } from '../log/watchdog.ts';
 import { silenceLimitMs } from '../time-limits.ts';
 
 const SENDER = 'the sender of a snapshot';
@@ -108,12 +109,12 @@ export class ChunkPump {
   within<T>(work: Promise<T>, who: string): Promise<T> {
     const limitMs = this.#silenceLimitMs;
     return new Promise((resolve, reject) => {
-      const limit = new DeadlineTimer(this.#clock, () => {
+      const limit = new Watchdog(this.#clock, limitMs, () => {
         end(() => reject(stalled(who, limitMs)));
       });
-      limit.set(limitMs);
+      limit.begin(who);
       const end = (settle: () => void): void => {
-        limit.cancel();
+        limit.close();
         this.#abort = null;
         settle();
       };

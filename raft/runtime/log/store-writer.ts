@@ -21,6 +21,7 @@ import {
 import type { NodeContext } from '../context.ts';
 import { diskLimitMs } from '../time-limits.ts';
 import { sizeOf } from './entries.ts';
+import { reportFullPool } from './full-pool.ts';
 import { timedOut, Watchdog, type Watched } from './watchdog.ts';
 
 /** A write in the queue. */
@@ -59,9 +60,14 @@ export class StoreWriter {
   constructor(context: NodeContext) {
     const { node, parts, clock } = context;
     this.#context = context;
-    this.watchdog = new Watchdog(clock, diskLimitMs(parts.config), (watched, ageMs) => {
-      this.#fail(timedOut(watched.what, ageMs), this.#watched === watched ? this.#active : null);
-    });
+    this.watchdog = new Watchdog(
+      clock,
+      diskLimitMs(parts.config),
+      (watched, ageMs) => {
+        this.#fail(timedOut(watched.what, ageMs), this.#watched === watched ? this.#active : null);
+      },
+      ({ what }, waitedMs) => reportFullPool(context, what, waitedMs),
+    );
     this.#durableIndex = node.terms.lastIndex;
     this.#durableTerm = node.currentTerm;
     this.#neededSnapshot = { index: node.snapshotIndex, term: node.snapshotTerm };

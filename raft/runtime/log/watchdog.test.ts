@@ -3,6 +3,7 @@ import { led } from '../../../dev/fixtures/behaviour.ts';
 import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { Gate, ListFSM, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 import { RaftState } from '../../state.ts';
 import { Watchdog } from './watchdog.ts';
 
@@ -103,6 +104,75 @@ describe('a watched operation', () => {
     const { eventsRun } = time.scheduler;
     await time.pass(10 * LIMIT_MS);
     expect([expired, time.scheduler.eventsRun]).toEqual([[], eventsRun]);
+  });
+});
+
+/** Gives a clock a thread pool. The function that is returned waits for a thread. */
+function withPool(clock: Clock, waitMs: () => number): () => Promise<void> {
+  const afterThreadPool = (resume: () => void) => void clock.setTimer(waitMs(), resume);
+  Object.assign(clock, { afterThreadPool });
+  return () => new Promise(afterThreadPool);
+}
+
+describe('a full thread pool', () => {
+  const FULL_MS = 10 * LIMIT_MS;
+
+  it('does not count against a disk, which still gets no more than its limit', async () => {
+    const { time, dog, expired } = setUp();
+    const freeMs = time.scheduler.nowMs + FULL_MS;
+    withPool(time.clock, () => Math.max(freeMs - time.scheduler.nowMs, 1));
+    dog.begin('write');
+    await time.pass(FULL_MS + 0.8 * LIMIT_MS);
+    expect(expired).toEqual([]);
+    await time.pass(0.3 * LIMIT_MS);
+    expect(expired).toHaveLength(1);
+  });
+
+  it('may delay each of the many steps of one write', async () => {
+    const { time, dog, expired } = setUp();
+    withPool(time.clock, () => 110);
+    dog.begin('write');
+    await time.pass(100 * 110);
+    expect(expired).toEqual([]);
+  });
+
+  async function ledWithFullPool(count: number) {
+    const config = { diskTimeout: LIMIT_MS };
+    const cluster = await led(count, () => ({ store: new HookedStore(), config }));
+    const { store, clock } = cluster.leader;
+    if (!(store instanceof HookedStore)) throw new Error('expected a store that can wait');
+    const { scheduler } = cluster.time;
+    const freeMs = scheduler.nowMs + FULL_MS;
+    store.onWrite = withPool(clock, () => Math.max(freeMs - scheduler.nowMs, 1));
+    return cluster;
+  }
+
+  it('is named in the log, and the only voter goes on leading', async () => {
+    const { nodes, time, leader, raft } = await ledWithFullPool(1);
+    expect(await time.error(raft.apply(utf8('x')))).toBeNull();
+    expect(leader.lines.join()).toMatch(/thread pool .* UV_THREADPOOL_SIZE/);
+    await nodes.close();
+  });
+
+  it('makes a leader step down, which follows the next one', async () => {
+    const { nodes, time, leader, raft, others } = await ledWithFullPool(3);
+    raft.apply(utf8('x'));
+    await time.until(() => !leader.isLeader, 'it steps down', 1.5 * LIMIT_MS);
+    expect(leader.lines.join()).toMatch('stores wait for the thread pool, stepping down');
+    await time.result((await nodes.leader(others)).raft.apply(utf8('y')));
+    await time.until(() => leader.applied.includes('y'), 'it catches up');
+    expect(raft.fatal).toBeNull();
+    await nodes.close();
+  });
+
+  it('silences a leader whose main lane waits for it, so that another is elected', async () => {
+    const { nodes, time, raft, others } = await ledWithFullPool(5);
+    // When this is committed, the leader writes down its former member.
+    raft.removeServer(others[0]?.id ?? '');
+    await time.until(() => others.some(({ isLeader }) => isLeader), 'another leads', FULL_MS / 2);
+    await time.pass(FULL_MS);
+    expect(raft.fatal).toBeNull();
+    await nodes.close();
   });
 });
 

@@ -16,25 +16,34 @@ export interface Watched {
   readonly what: string;
   readonly limitMs: number;
   sinceMs: number;
+  /** How long it has waited for a thread of the pool since that was last reported. */
+  queuedMs: number;
 }
+
+type Report = (watched: Watched, ms: number) => void;
 
 /**
  * Detects operations that exceed their time limit. All share one timer, so watching costs almost
  * nothing. Time in which the process was suspended does not count (rule 13): no result could arrive
- * then.
+ * then. Neither does time in which the thread pool was full: the operation could not reach the disk.
  */
 export class Watchdog {
   readonly #clock: Clock;
   readonly #limitMs: number;
-  readonly #onExpired: (watched: Watched, ageMs: number) => void;
+  readonly #onExpired: Report;
+  readonly #onPoolFull: Report;
   readonly #pending = new Set<Watched>();
   readonly #timer: DeadlineTimer;
+  /** While a probe waits for a thread: up to when its wait is counted. */
+  #countedMs: number | null = null;
   #closed = false;
 
-  constructor(clock: Clock, limitMs: number, onExpired: (watched: Watched, ageMs: number) => void) {
+  /** @param onPoolFull called each time an operation has waited for the pool as long as its limit */
+  constructor(clock: Clock, limitMs: number, onExpired: Report, onPoolFull: Report = () => {}) {
     this.#clock = clock;
     this.#limitMs = limitMs;
     this.#onExpired = onExpired;
+    this.#onPoolFull = onPoolFull;
     this.#timer = new DeadlineTimer(clock, (lateMs) => {
       if (lateMs >= STALL_MS) this.#extendLimits(lateMs);
       else this.#look();
@@ -42,7 +51,7 @@ export class Watchdog {
   }
 
   begin(what: string, limitMs = this.#limitMs): Watched {
-    const watched = { what, limitMs, sinceMs: this.#clock.monotonicMs() };
+    const watched = { what, limitMs, sinceMs: this.#clock.monotonicMs(), queuedMs: 0 };
     this.#pending.add(watched);
     // With others pending, the timer is set already, and must not be postponed.
     if (this.#pending.size === 1 && !this.#closed) this.#arm(limitMs);
@@ -52,6 +61,7 @@ export class Watchdog {
   /** Part of the operation is done: the limit starts again. */
   progress(watched: Watched): void {
     watched.sinceMs = this.#clock.monotonicMs();
+    watched.queuedMs = 0;
   }
 
   end(watched: Watched): void {
@@ -88,7 +98,38 @@ export class Watchdog {
     this.#arm(this.#limitMs);
   }
 
+  /** Measures how long a task waits for a thread; without a pause while the pool stays full. */
+  #probePool(): void {
+    if (this.#countedMs !== null || this.#pending.size === 0) return;
+    if (this.#clock.afterThreadPool === undefined) return;
+    const startMs = this.#clock.monotonicMs();
+    this.#countedMs = startMs;
+    this.#clock.afterThreadPool(() => {
+      this.#countPoolWait();
+      this.#countedMs = null;
+      if (this.#clock.monotonicMs() - startMs >= STALL_MS) this.#probePool();
+    });
+  }
+
+  /** Moves the time that the probe has waited from the account of the disk to that of the pool. */
+  #countPoolWait(): void {
+    if (this.#countedMs === null) return;
+    const nowMs = this.#clock.monotonicMs();
+    // This runs at every tick, so more time means that the process was suspended.
+    const waitedMs = Math.min(nowMs - this.#countedMs, this.#limitMs / TICKS + STALL_MS);
+    this.#countedMs = nowMs;
+    for (const watched of this.#pending) {
+      const ms = Math.min(waitedMs, nowMs - watched.sinceMs);
+      watched.sinceMs += ms;
+      watched.queuedMs += ms;
+      if (watched.queuedMs < watched.limitMs) continue;
+      this.#onPoolFull(watched, watched.queuedMs);
+      watched.queuedMs = 0;
+    }
+  }
+
   #look(): void {
+    this.#countPoolWait();
     const nowMs = this.#clock.monotonicMs();
     let nextMs = Number.POSITIVE_INFINITY;
     for (const watched of this.#pending) {
@@ -96,7 +137,10 @@ export class Watchdog {
       if (ageMs >= watched.limitMs) return this.#onExpired(watched, ageMs);
       nextMs = Math.min(nextMs, watched.limitMs - ageMs);
     }
-    if (this.#pending.size > 0) this.#arm(nextMs);
+    if (this.#pending.size === 0) return;
+    // Not in the last tick: each probe takes a moment, and would postpone the end again and again.
+    if (nextMs > this.#limitMs / TICKS) this.#probePool();
+    this.#arm(nextMs);
   }
 }
 

@@ -1,0 +1,58 @@
+import { execFileSync } from 'node:child_process';
+import { closeSync, constants, mkdtempSync, open, openSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { expect, it, onTestFinished } from 'vitest';
+import { nodeFileSystem } from './files/node-file-system.ts';
+import { onDisk, poolThreads } from './thread-pool.ts';
+import { systemClock } from './time/clock.ts';
+
+const probe = () => new Promise<void>((resolve) => systemClock.afterThreadPool?.(resolve));
+
+/** A file whose opening keeps a thread until `release` is called, or until the test ends. */
+function hangingFile() {
+  const directory = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
+  const path = join(directory, 'pipe');
+  execFileSync('mkfifo', [path]);
+  let writer: number | undefined;
+  const release = (): number => {
+    writer ??= openSync(path, constants.O_RDWR);
+    return writer;
+  };
+  onTestFinished(() => {
+    closeSync(release());
+    rmSync(directory, { recursive: true });
+  });
+  return { path, release };
+}
+
+it('our own calls to a disk that hangs leave a thread for the probe', async () => {
+  const { path, release } = hangingFile();
+  const opening = Array.from({ length: 2 * poolThreads() }, () => nodeFileSystem.open(path));
+  await expect(probe()).resolves.toBeUndefined();
+  release();
+  for (const file of await Promise.all(opening)) await file.close();
+});
+
+it('the probe waits while other code has all threads', async () => {
+  const { path, release } = hangingFile();
+  const opening = Array.from({ length: poolThreads() }, () => promisify(open)(path, 'r'));
+  const probed = probe();
+  expect(await Promise.race([probed, sleep(50, 'waits')])).toBe('waits');
+  release();
+  await probed;
+  for (const fd of await Promise.all(opening)) closeSync(fd);
+});
+
+it('operations start in the order of the calls, also after others have failed', async () => {
+  const started: number[] = [];
+  const numbers = Array.from({ length: 3 * poolThreads() }, (_, number) => number);
+  const fail = (number: number): never => {
+    started.push(number);
+    throw new Error('broken');
+  };
+  await Promise.allSettled(numbers.map((number) => onDisk(async () => fail(number))));
+  expect(started).toEqual(numbers);
+});
