@@ -29,6 +29,7 @@
 import { newLineLogger } from './internal/log/line-logger.ts';
 import { named } from './internal/log/logger.ts';
 import { supportsLogger } from './internal/log/part-logger.ts';
+import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, validateConfig } from './raft/config.ts';
@@ -235,7 +236,7 @@ export async function newRaft(
   if (supportsLogger(trans)) trans.useLogger(named(logger, 'raft-net'));
   if (supportsLogger(snaps)) snaps.useLogger(named(logger, 'snapshot'));
   const meter = conf.meter ?? openTelemetryMeter();
-  return startRaft({ ...conf, logger, meter }, fsm, logs, stable, snaps, trans);
+  return startRaft({ ...conf, logger, meter }, fsm, logs, stable, snaps, trans, newMeterSink);
 }
 
 /**

@@ -1,5 +1,6 @@
 import { createNoopMeter, type MeterProvider, metrics } from '@opentelemetry/api';
-import { type LateMeter, type Meter, silentMeter } from '../raft/ports/metrics.ts';
+import { type Meter, silentMeter } from '../raft/ports/metrics.ts';
+import type { LateMeter } from './late-meter.ts';
 
 /** The instrumentation scope. */
 const SCOPE = 'quorate';
@@ -7,10 +8,20 @@ const SCOPE = 'quorate';
 /** What OpenTelemetry's API returns without an SDK. */
 const NO_SDK = createNoopMeter();
 
+/** The meter of a provider. Silent if the provider throws: metrics must not stop the node. */
+function meterOf(provider: MeterProvider): Meter {
+  try {
+    const meter = provider.getMeter(SCOPE);
+    return meter === NO_SDK ? silentMeter : meter;
+  } catch {
+    return silentMeter;
+  }
+}
+
 /**
  * The meter of the OpenTelemetry SDK that the application has installed; without one, it does
- * nothing. A node uses this meter unless its config has another, and looks for an SDK that is
- * installed later about once a second. Beyond Go, which writes to the global sink of go-metrics.
+ * nothing. A node uses this meter unless its config has another, and also finds an SDK that is
+ * installed later. Beyond Go, which writes to the global sink of go-metrics.
  */
 export function openTelemetryMeter(): Meter {
   let provider: MeterProvider | null = null;
@@ -18,9 +29,8 @@ export function openTelemetryMeter(): Meter {
   const installed = (): Meter => {
     const found = metrics.getMeterProvider();
     if (found === provider) return current;
-    const meter = found.getMeter(SCOPE);
     provider = found;
-    current = meter === NO_SDK ? silentMeter : meter;
+    current = meterOf(found);
     return current;
   };
   const late: LateMeter = {

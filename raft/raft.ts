@@ -290,6 +290,7 @@ export class Raft implements RaftNode {
  * @param stable the store for term and vote; may be the same object as `logs`
  * @param snaps the store for snapshots
  * @param trans the transport to the other nodes
+ * @param newMetricSink connects the node to `conf.meter`
  * @returns the node; rejects with a `RaftError` that says what is wrong with config or stores
  */
 export async function newRaft(
@@ -299,8 +300,10 @@ export async function newRaft(
   stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
+  newMetricSink?: Parts['newMetricSink'],
 ): Promise<Raft> {
   validateConfig(conf);
   guardTimers(conf);
-  return Raft.start({ config: { ...conf }, fsm, logs, stable, snaps, trans, limits: NODE_LIMITS });
+  const parts = { config: { ...conf }, fsm, logs, stable, snaps, trans, newMetricSink };
+  return Raft.start({ ...parts, limits: NODE_LIMITS });
 }

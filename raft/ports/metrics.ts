@@ -61,17 +61,6 @@ export function supportsMeter(part: unknown): part is WithMeter {
   return hasMethod(part, 'useMeter');
 }
 
-/** Optional ability: a meter whose SDK may be installed or replaced while the node runs. */
-export interface LateMeter extends Meter {
-  /** The meter of the present SDK; {@link silentMeter} if there is none. */
-  installed(): Meter;
-}
-
-/** True for a meter that has to be asked again from time to time. */
-export function isLateMeter(meter: Meter): meter is LateMeter {
-  return hasMethod(meter, 'installed');
-}
-
 const nowhere = Object.freeze({ add() {}, record() {} });
 
 /** A meter that records nothing. */
@@ -220,12 +209,8 @@ function boundariesOf({ unit }: MetricSpec): number[] {
   return unit === '1' ? SHARE_BOUNDARIES : COUNT_BOUNDARIES;
 }
 
-/** Replaces characters that OpenTelemetry rejects in a name: a peer's id may contain any. */
-function safeName(name: string): string {
-  return name.replace(/[^A-Za-z0-9_.\-/]/g, '_').slice(0, 255);
-}
-
-function make(meter: Meter, name: string, spec: MetricSpec): Counter | Recorder {
+/** Creates the instrument that `spec` describes. */
+export function newInstrument(meter: Meter, name: string, spec: MetricSpec): Counter | Recorder {
   const { kind, unit, description } = spec;
   if (kind === 'counter') return meter.createCounter(name, { unit, description });
   if (kind === 'gauge') return meter.createGauge(name, { unit, description });
@@ -238,16 +223,23 @@ export function instrumentsOf<Name extends MetricName>(
   meter: Meter,
   names: readonly Name[],
 ): Instruments<Name> {
-  const made = names.map((name) => [name, make(meter, name, METRICS[name])]);
+  const made = names.map((name) => [name, newInstrument(meter, name, METRICS[name])]);
   return Object.fromEntries(made) as Instruments<Name>;
 }
 
-/** Creates the instrument of a legacy name, which contains a peer's id: `raft.x.y.PEER`. */
-export function legacyInstrument<Name extends MetricName>(
-  meter: Meter,
-  name: Name,
-  peer: string,
-): Instruments<Name>[Name] {
-  const { [name]: spec } = METRICS;
-  return make(meter, safeName(`${name}.${peer}`), spec) as Instruments<Name>[Name];
+/** Receives the values of a node. `observer/` has the one that writes them to a meter. */
+export interface MetricSink {
+  /** False while values are dropped, so that the node need not measure them. May change. */
+  readonly isRecording: boolean;
+  /** Records one value; `peer` is the id of the server that it is about. Never throws. */
+  record(name: MetricName, value: number, peer?: string): void;
+}
+
+/** What a node says when it asks for its {@link MetricSink}. */
+export interface MetricSinkOptions {
+  readonly meter: Meter | undefined;
+  /** True to omit the metric names that contain a peer's id. */
+  readonly noLegacyTelemetry: boolean;
+  /** The stores and the transport, which may record metrics of their own. */
+  readonly parts: readonly unknown[];
 }

@@ -4,6 +4,7 @@ import type { Config } from '../config.ts';
 import type { CoreConfig, Self } from '../core/node-state.ts';
 import type { FSM } from '../ports/fsm.ts';
 import type { LogStore } from '../ports/log.ts';
+import type { MetricSink, MetricSinkOptions } from '../ports/metrics.ts';
 import type { SnapshotStore } from '../ports/snapshot.ts';
 import type { StableStore } from '../ports/stable.ts';
 import type { Transport } from '../ports/transport.ts';
@@ -18,6 +19,8 @@ export interface Parts {
   readonly snaps: SnapshotStore;
   readonly trans: Transport;
   readonly limits: NodeLimits;
+  /** Without it, the node records no metrics. */
+  readonly newMetricSink?: ((options: MetricSinkOptions) => MetricSink) | undefined;
 }
 
 /** The identity of a node, from its config and its transport. */

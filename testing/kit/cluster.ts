@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin, sleep } from '../../internal/time/wait.ts';
+import { newMeterSink } from '../../observer/meter-sink.ts';
 import { type Config, clockOf } from '../../raft/config.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { FilterFn, ObservationSink } from '../../raft/observation.ts';
@@ -347,7 +348,7 @@ export class Cluster {
 
   async #start(parts: ClusterParts): Promise<ClusterNode> {
     const { conf, fsm, logs, store, snap, trans } = parts;
-    const raft = await newRaft(conf, fsm, logs, store, snap, trans);
+    const raft = await newRaft(conf, fsm, logs, store, snap, trans, newMeterSink);
     raft.registerObserver(this.observer);
     return { ...parts, raft };
   }

@@ -284,7 +284,7 @@ export class FsmLoop {
     const startMs = this.#telemetry.nowMs();
     const finish = (results: readonly unknown[]): undefined => {
       this.#telemetry.took('raft.fsm.applyBatch', startMs);
-      this.#telemetry.instruments['raft.fsm.applyBatchNum'].record(logs.length);
+      this.#telemetry.record('raft.fsm.applyBatchNum', logs.length);
       return this.#finishBatch(logs, wanted, results);
     };
     const failed = (thrown: unknown): never => {
@@ -347,10 +347,9 @@ export class FsmLoop {
   }
 
   #measure(log: Log, durationMs: number): void {
-    const { instruments } = this.#telemetry;
-    if (log.type === LogCommand) instruments['raft.fsm.apply'].record(durationMs);
+    if (log.type === LogCommand) this.#telemetry.record('raft.fsm.apply', durationMs);
     else if (log.type === LogConfiguration && this.#seesConfigurations) {
-      instruments['raft.fsm.store_config'].record(durationMs);
+      this.#telemetry.record('raft.fsm.store_config', durationMs);
     }
   }
 

@@ -125,8 +125,8 @@ export async function restoreFsm(
   const startMs = telemetry.nowMs();
   await readWith((reader) => fsm.restore(reader), opened, log, clock);
   const durationMs = telemetry.nowMs() - startMs;
-  telemetry.instruments['raft.fsm.restore'].record(durationMs);
-  telemetry.instruments['raft.fsm.lastRestoreDuration'].record(durationMs);
+  telemetry.record('raft.fsm.restore', durationMs);
+  telemetry.record('raft.fsm.lastRestoreDuration', durationMs);
 }
 
 /**

@@ -90,7 +90,7 @@ export class EffectRunner {
 
   /** Performs a list of the main lane; returns a promise if it has to wait. */
   perform(out: Effects): Promise<void> | undefined {
-    for (const note of out.notes) this.#context.telemetry.note(note);
+    for (const { metric, value } of out.notes) this.#context.telemetry.record(metric, value);
     for (const request of out.timers) this.#performers.timers.request(request);
     let settled = out.list.length;
     while (settled > 0 && !isUnsettledBy(out.list[settled - 1])) settled -= 1;
@@ -100,7 +100,7 @@ export class EffectRunner {
 
   /** Performs a list at once. It must not have durable effects: only the main lane waits. */
   performNow(out: Effects): void {
-    for (const note of out.notes) this.#context.telemetry.note(note);
+    for (const { metric, value } of out.notes) this.#context.telemetry.record(metric, value);
     for (const request of out.timers) this.#performers.timers.request(request);
     for (const effect of out.list) {
       if (isDurable(effect)) throw new AssertionError(`${effect.kind} needs the main lane`);

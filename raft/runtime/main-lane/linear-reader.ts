@@ -32,7 +32,7 @@ export class LinearReader {
 
   /** Confirms with a quorum that this node still leads. */
   verifyLeader(): Future<void> {
-    this.#context.telemetry.instruments['raft.verify_leader'].add(1);
+    this.#context.telemetry.record('raft.verify_leader', 1);
     const future = new SettableFuture<void>();
     this.#verifications.ask(future);
     return future;

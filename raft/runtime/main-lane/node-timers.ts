@@ -65,8 +65,6 @@ export class NodeTimers {
       this.#context.stepPeer({ kind: 'peerTimer', peer, timer });
     } else {
       const { timer } = request;
-      // One of these fires about once a second: soon enough for an SDK that was installed late.
-      this.#context.telemetry.findMeter();
       this.#fired.add(timer);
       this.#context.post({ kind: 'timer', timer, lateMs });
     }

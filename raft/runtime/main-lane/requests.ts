@@ -55,8 +55,7 @@ export class Requests {
 
   /** Proposes a log entry. Copies the bytes, so the caller may reuse its buffers. */
   propose<Response>({ type, data, extensions }: Proposal, timeout: Timeout): EntryFuture<Response> {
-    const { instruments } = this.#context.telemetry;
-    instruments[type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply'].add(1);
+    this.#context.telemetry.record(type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const future = new EntryFuture<Response>();
     const { fsm, config } = this.#context.parts;
@@ -203,7 +202,7 @@ export class Requests {
 
   /** Requests a user restore; `meta` was validated before. */
   restore(meta: RestoredMeta, reader: AsyncIterable<Uint8Array>, timeout: Timeout): Future<void> {
-    this.#context.telemetry.instruments['raft.restore'].add(1);
+    this.#context.telemetry.record('raft.restore', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const { pendingReplies, post } = this.#context;
     const future = new EntryFuture<void>();

@@ -4,6 +4,7 @@ import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { RecordingMeter } from '../../../dev/fixtures/observer/metrics.ts';
 import { logOf, VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { ZERO_TIME } from '../../../internal/time/timestamp.ts';
+import { newMeterSink } from '../../../observer/meter-sink.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
 import { ErrLogNotFound } from '../../errors.ts';
 import { emitLogStoreMetrics, oldestLog } from './log-store-metrics.ts';
@@ -44,7 +45,8 @@ async function agesOf(
   ms: number,
 ): Promise<readonly number[]> {
   const meter = new RecordingMeter();
-  const telemetry = new Telemetry({ meter, noLegacy: true, nowMs: () => 0 });
+  const sink = newMeterSink({ meter, noLegacyTelemetry: true, parts: [] });
+  const telemetry = new Telemetry(sink, () => 0);
   const metrics = emitLogStoreMetrics(newContext({ store, clock: time.clock, telemetry }));
   await time.pass(ms);
   metrics.cancel();

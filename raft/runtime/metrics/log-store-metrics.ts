@@ -46,7 +46,7 @@ export function emitLogStoreMetrics({ parts, clock, telemetry }: NodeContext): T
     timer = clock.setTimer(INTERVAL_MS, () => {
       void oldestLogAgeMs(parts.logs, clock).then((ageMs) => {
         if (isOver) return;
-        telemetry.instruments['raft.leader.oldestLogAge'].record(ageMs);
+        telemetry.record('raft.leader.oldestLogAge', ageMs);
         arm();
       });
     });

@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
 import { RecordingMeter } from '../../../dev/fixtures/observer/metrics.ts';
-import type { Meter } from '../../ports/metrics.ts';
+import { newMeterSink } from '../../../observer/meter-sink.ts';
 import { Telemetry } from './telemetry.ts';
 
 it('measures the commit of what a leader has dispatched, and forgets what it lost', () => {
   const meter = new RecordingMeter();
   let nowMs = 0;
-  const telemetry = new Telemetry({ meter, noLegacy: false, nowMs: () => nowMs });
+  const sink = newMeterSink({ meter, noLegacyTelemetry: false, parts: [] });
+  const telemetry = new Telemetry(sink, () => nowMs);
   const commit = (upTo: number): number[] => {
     const before = meter.values('raft.commitTime').length;
     telemetry.committed(upTo, nowMs);
@@ -22,16 +23,4 @@ it('measures the commit of what a leader has dispatched, and forgets what it los
   telemetry.dispatched(8, 9, 30);
   telemetry.forgetDispatched(7);
   expect(commit(9)).toEqual([]);
-});
-
-it('passes its meter to the other parts when one of them throws', () => {
-  const meters: Meter[] = [];
-  const broken = {
-    useMeter: () => {
-      throw new Error('cannot measure');
-    },
-  };
-  const parts = [broken, { useMeter: (meter: Meter) => void meters.push(meter) }];
-  void new Telemetry({ meter: new RecordingMeter(), parts, noLegacy: true, nowMs: () => 0 });
-  expect(meters).toHaveLength(1);
 });

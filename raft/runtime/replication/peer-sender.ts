@@ -54,7 +54,7 @@ export class PeerSenders {
     void outcomeOf(() => this.#context.parts.trans.appendEntries(id, address, request)).then(
       (outcome) => {
         if (outcome.reply !== undefined) {
-          this.#context.telemetry.peer(id)?.heartbeat(this.#context.clock.monotonicMs() - sentAtMs);
+          this.#context.telemetry.took('raft.replication.heartbeat', sentAtMs, id);
         }
         this.#context.stepPeer({ kind: 'heartbeatReply', peer, round, sentAtMs, outcome });
       },
@@ -247,7 +247,8 @@ export class PeerSenders {
     this.#context.stepPeer({ kind: 'appendSent', peer, epoch, count });
     return (outcome) => {
       if (outcome.reply !== undefined) {
-        telemetry.peer(peer.server.id)?.appended(clock.monotonicMs() - sentAtMs, count);
+        telemetry.took('raft.replication.appendEntries.rpc', sentAtMs, peer.server.id);
+        telemetry.record('raft.replication.appendEntries.logs', count, peer.server.id);
       }
       this.#context.stepPeer({
         kind: 'appendReply',

@@ -112,7 +112,7 @@ export class SnapshotSender {
     const startMs = clock.monotonicMs();
     try {
       const reply = await parts.trans.installSnapshot(peer, address, request, reader);
-      telemetry.peer(peer)?.snapshotInstalled(clock.monotonicMs() - startMs);
+      telemetry.took('raft.replication.installSnapshot', startMs, peer);
       if (!reply.success && reply.term <= request.term) {
         node.log.warn({ peer, id }, 'installSnapshot rejected to');
       }

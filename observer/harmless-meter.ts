@@ -1,4 +1,4 @@
-import { type Counter, type Meter, type Recorder, silentMeter } from '../../ports/metrics.ts';
+import { type Counter, type Meter, type Recorder, silentMeter } from '../raft/ports/metrics.ts';
 
 type Instrument = Partial<Counter & Recorder>;
 
