@@ -143,7 +143,7 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
     expect(await made.ask('n1', 'fsm')).toMatchObject({ size: 201 });
   });
 
-  it('a user restores a snapshot into a running mixed cluster', async () => {
+  it('a user restores a snapshot into a mixed cluster, under a leader of each kind', async () => {
     const { made: source, snapshot, state } = await oneWithSnapshot(from);
     const kept = path.join(source.directory, 'kept', 'snapshots', path.basename(snapshot));
     await cp(snapshot, kept, { recursive: true });
@@ -153,12 +153,14 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
       { id: 'b', kind: from },
       { id: 'c', kind: to },
     ]);
-    await made.makeLead('a');
-    await fill(made, 'a', 10);
-    await made.ask('a', 'restore', { path: kept });
-    expect(await made.agreement()).toMatchObject(state);
-    await made.ask('a', 'apply', { cmd: { op: 'set', key: 'alive', value: '1' } });
-    expect(await made.agreement()).toMatchObject({ size: 201 });
+    for (const leader of ['a', 'b']) {
+      await made.makeLead(leader);
+      await fill(made, leader, 10);
+      await made.ask(leader, 'restore', { path: kept });
+      expect(await made.agreement()).toMatchObject(state);
+      await made.ask(leader, 'apply', { cmd: { op: 'set', key: 'alive', value: '1' } });
+      expect(await made.agreement()).toMatchObject({ size: 201 });
+    }
   });
 
   it.each(DAMAGES)('a %s one is refused', async (damage) => {
