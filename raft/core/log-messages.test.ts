@@ -21,6 +21,7 @@ import {
 } from '../../dev/fixtures/core.ts';
 import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from '../configuration.ts';
 import { LogType } from '../ports/log.ts';
 import { RequestPreVoteRequest } from '../ports/messages.ts';
@@ -189,7 +190,7 @@ describe('a candidate logs', () => {
   it('that another server does not support pre-votes', () => {
     const lines = written({}, (node) => {
       campaign(node);
-      const outcome = { error: new Error('unexpected command') };
+      const outcome = { error: new RaftError('ERR_PRE_VOTE_UNKNOWN', 'an old server') };
       step(node, { kind: 'preVoteReply', candidacy: candidacyOf(node), from: 'b', outcome });
     });
     expect(lines).toMatchObject({

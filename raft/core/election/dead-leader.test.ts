@@ -15,6 +15,7 @@ import {
   voteBy,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
@@ -185,7 +186,7 @@ describe('a follower that has forgotten a dead leader', () => {
     asked(node);
     const candidacy = node.deadLeader?.candidacy;
     if (!candidacy) throw new Error('expected a candidacy');
-    const outcome = { error: new Error('unexpected command') };
+    const outcome = { error: new RaftError('ERR_PRE_VOTE_UNKNOWN', 'an old server') };
     step(node, { kind: 'preVoteReply', candidacy, from: 'c', outcome }, 1052);
     expect(node.role).toBe(RaftState.Follower);
   });

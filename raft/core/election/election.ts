@@ -115,12 +115,6 @@ export function asksForPreVotes(node: NodeState, attempt: Candidacy): boolean {
   return dead?.candidacy === attempt && dead.term === currentTerm && !dead.isAlive;
 }
 
-/** True for the error of an old server that does not know pre-votes: it counts as granted. */
-function doesNotKnowPreVote(error: Error): boolean {
-  const isUnknown = hasCode(error, 'ERR_PRE_VOTE_UNKNOWN');
-  return isUnknown || error.message.includes('unexpected command');
-}
-
 /** The answer to a candidate, after its sender was checked. */
 export function answerOfVoter<Reply extends WithRPCHeader>(
   node: NodeState,
@@ -141,7 +135,7 @@ export const onPreVoteReply: Rule<'preVoteReply'> = (node, answer, now, out) => 
   const term = node.currentTerm + 1;
   if (reply === undefined) {
     // Fault: a pre-vote request fails
-    const old = doesNotKnowPreVote(error);
+    const old = hasCode(error, 'ERR_PRE_VOTE_UNKNOWN');
     const message = old
       ? 'target does not support pre-vote RPC, treating as granted'
       : 'failed to make requestVote RPC';

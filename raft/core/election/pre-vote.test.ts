@@ -17,6 +17,7 @@ import {
   voteFor,
   voters,
 } from '../../../dev/fixtures/core.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RequestPreVoteRequest, RequestPreVoteResponse } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
@@ -108,13 +109,13 @@ describe('a candidate that asks for pre-votes', () => {
     const node = newNode({ servers: voters('a', 'b', 'c', 'd', 'e'), logger: log });
     campaign(node);
     const candidacy = candidacyOf(node);
-    const fail = (from: string, text: string) => {
-      const outcome = { error: new Error(text) };
+    const fail = (from: string, error: Error) => {
+      const outcome = { error };
       step(node, { kind: 'preVoteReply', candidacy, from, outcome });
     };
-    fail('b', 'connection refused');
+    fail('b', new Error('connection refused'));
     expect(candidacy.tally).toMatchObject({ granted: 1, refused: 1 });
-    fail('c', 'rpc error: unexpected command');
+    fail('c', new RaftError('ERR_PRE_VOTE_UNKNOWN', 'an old server'));
     expect(candidacy.tally).toMatchObject({ granted: 2, refused: 1 });
     expect(lines.filter((line) => line.startsWith('error'))).toEqual([
       'error: failed to make requestVote RPC',

@@ -28,3 +28,16 @@ describe('a pre-vote whose connection was closed', () => {
     expect(await countPreVotes(() => false)).toBe(1);
   });
 });
+
+it('takes "unexpected command" for the answer of a server without pre-votes (S36)', async () => {
+  const [, trans] = newInmemTransport('a:1');
+  vi.spyOn(trans, 'requestPreVote').mockRejectedValue(new Error('rpc error: unexpected command'));
+  const node = newNode();
+  const [effect = expect.fail('no pre-vote')] = only(campaign(node), 'sendPreVote');
+  const context = newContext({ node, trans });
+  const post = vi.spyOn(context, 'post');
+  await new Outbound(context).requestPreVote(effect, () => true);
+  expect(post.mock.calls).toMatchObject([
+    [{ outcome: { error: { code: 'ERR_PRE_VOTE_UNKNOWN' } } }],
+  ]);
+});

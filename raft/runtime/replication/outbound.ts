@@ -21,7 +21,7 @@ import { outcomeOf } from './outcome.ts';
 /** The reply of a server that does not support pre-votes. */
 const NO_PRE_VOTES = new RaftError(
   'ERR_PRE_VOTE_UNKNOWN',
-  'closes the connection on a pre-vote and answers votes: older than raft 1.7.0',
+  'does not know pre-votes: older than raft 1.7.0',
 );
 
 /** True when the connection was closed instead of a reply. */
@@ -61,6 +61,8 @@ export class Outbound {
       outcome = await this.#preVote(to, request);
       if (isHungUp(outcome)) outcome = { error: NO_PRE_VOTES };
     }
+    // Only the text of a remote error arrives; Go looks for these words, too.
+    if (outcome.error?.message.includes('unexpected command')) outcome = { error: NO_PRE_VOTES };
     this.#context.telemetry.took('raft.candidate.preElectSelf', startMs);
     this.#context.post({ kind: 'preVoteReply', candidacy, from: to.id, outcome });
   }
