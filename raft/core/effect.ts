@@ -144,9 +144,10 @@ export type StartedEffect =
   /** Allows the store to delete the log up to `upTo`. */
   | { readonly kind: 'compactLog'; readonly upTo: number }
   /**
-   * Copies a user's snapshot into the store, without finishing it; the result is `restoreWritten`.
+   * Copies a user's snapshot into the store, without finishing it, and verifies the leadership; the
+   * result is `restoreWritten`.
    */
-  | ({ readonly kind: 'writeRestore'; readonly leadership: Leadership } & NewSnapshot)
+  | ({ readonly kind: 'writeRestore' } & NewSnapshot)
   /** Stops the copy, or deletes it. */
   | { readonly kind: 'dropRestore'; readonly requestID: RequestID }
   | { readonly kind: 'post'; readonly input: MainInput }

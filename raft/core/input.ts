@@ -132,13 +132,7 @@ export type MainInput =
   | { readonly kind: 'newerTerm'; readonly leadership: Leadership; readonly term: number }
   | { readonly kind: 'snapshotReceived'; readonly error: Error | null }
   | { readonly kind: 'restore'; readonly meta: RestoredMeta; readonly requestID: RequestID }
-  | {
-      readonly kind: 'restoreWritten';
-      readonly leadership: Leadership;
-      readonly requestID: RequestID;
-      readonly error: Error | null;
-    }
-  | { readonly kind: 'restoreVerified'; readonly leadership: Leadership }
+  | { readonly kind: 'restoreWritten'; readonly requestID: RequestID; readonly error: Error | null }
   | { readonly kind: 'restoreStored'; readonly error: Error | null }
   | ({ readonly kind: 'snapshotTaken' } & TakenSnapshot)
   | { readonly kind: 'snapshotConfiguration'; readonly requestID: RequestID }

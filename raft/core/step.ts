@@ -62,12 +62,7 @@ import { becomeFollower, becomeShutdown, enterFollower } from './role.ts';
 import type { InputOf, PeerRule, Rule } from './rule.ts';
 import { onSnapshotConfiguration, onSnapshotTaken } from './snapshot/compaction.ts';
 import { onInstallSnapshot, onSnapshotReceived } from './snapshot/install-snapshot.ts';
-import {
-  onRestore,
-  onRestoreStored,
-  onRestoreVerified,
-  onRestoreWritten,
-} from './snapshot/restore.ts';
+import { onRestore, onRestoreStored, onRestoreWritten } from './snapshot/restore.ts';
 import { followNewerTerm } from './term.ts';
 
 /** The rule for each input of the main lane. */
@@ -112,7 +107,6 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
   snapshotReceived: onSnapshotReceived,
   restore: onRestore,
   restoreWritten: onRestoreWritten,
-  restoreVerified: onRestoreVerified,
   restoreStored: onRestoreStored,
   snapshotTaken: onSnapshotTaken,
   snapshotConfiguration: onSnapshotConfiguration,

@@ -14,11 +14,11 @@ export const snapshotBugs: readonly PlantedBug[] = [
   {
     name: 'restore-without-quorum',
     title: 'a leader restores a backup without asking a majority first (rule 10)',
-    file: 'raft/core/snapshot/restore.ts',
-    find: 'askQuorum(node, leadership, { requestID, readIndex: undefined, restores: true }, out)',
-    replace: "out.push({ kind: 'post', input: { kind: 'restoreVerified', leadership } })",
+    file: 'raft/runtime/fsm/user-restore.ts',
+    find: 'await this.#verifyLeader();',
+    replace: '',
     search: 'raft',
-    test: 'raft/core/snapshot/restore.test.ts',
+    test: 'raft/behaviour/snapshot/user-restore.test.ts',
   },
   {
     name: 'compaction-beyond-snapshot',

@@ -6,8 +6,6 @@ export interface PendingRead {
   readonly round: number;
   /** The index to read at; undefined for `verifyLeader`. */
   readonly readIndex: number | undefined;
-  /** Set for a user restore, which continues after the confirmation. */
-  readonly restores?: true;
 }
 
 /** Requests that wait for a quorum, in order of arrival. */
@@ -52,7 +50,6 @@ export class PendingReads {
 
   /** Removes and returns all requests, at the end of the leadership. */
   abandon(): RequestID[] {
-    const asked = this.#reads.splice(0).filter(({ restores }) => restores !== true);
-    return [...asked.map(({ requestID }) => requestID), ...this.release()];
+    return [...this.#reads.splice(0).map(({ requestID }) => requestID), ...this.release()];
   }
 }

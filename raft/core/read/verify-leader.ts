@@ -43,11 +43,8 @@ export function askHeldReads(node: NodeState, leadership: Leadership, out: Effec
   }
 }
 
-/**
- * Asks all voters, and answers when a quorum has confirmed the leadership. For a user restore that
- * is the input `restoreVerified`.
- */
-export function askQuorum(
+/** Asks all voters, and answers when a quorum has confirmed the leadership. */
+function askQuorum(
   node: NodeState,
   leadership: Leadership,
   read: Omit<PendingRead, 'round'>,
@@ -75,9 +72,8 @@ export function confirmRound(node: NodeState, peer: Progress, round: number, out
 export function answerConfirmed(node: NodeState, leadership: Leadership, out: Effects): void {
   if (leadership.reads.isEmpty) return;
   const confirmed = confirmedByQuorum(node, leadership);
-  for (const { requestID, readIndex, restores } of leadership.reads.answered(confirmed)) {
-    if (restores) out.push({ kind: 'post', input: { kind: 'restoreVerified', leadership } });
-    else out.push({ kind: 'settle', requestID, value: readIndex });
+  for (const { requestID, readIndex } of leadership.reads.answered(confirmed)) {
+    out.push({ kind: 'settle', requestID, value: readIndex });
   }
 }
 

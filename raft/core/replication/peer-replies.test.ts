@@ -11,7 +11,7 @@ import {
   step,
   stepOfPeer,
 } from '../../../dev/fixtures/core.ts';
-import { AppendEntriesResponse } from '../../ports/messages.ts';
+import { AppendEntriesResponse, InstallSnapshotResponse } from '../../ports/messages.ts';
 
 it('a reply acknowledges the entries of its request, not all that are in flight', () => {
   const node = newNode();
@@ -28,6 +28,19 @@ it('a reply acknowledges the entries of its request, not all that are in flight'
   const [one, two] = [send(propose()), send(propose())];
   appendReplied(node, one, {});
   expect([peer.matchIndex, two.last]).toEqual([3, 4]);
+});
+
+it('pauses after a snapshot that the follower had already', () => {
+  const { node } = newLeader({ log: [1, 1], first: 6, snapshot: { index: 5, term: 1 } });
+  const peer = peerOf(node, 'c');
+  const pausesAfterSnapshot = (): boolean => {
+    Object.assign(peer, { state: 'snapshot', snapshotIndex: 5, nextIndex: 1, sending: false });
+    const outcome = { reply: new InstallSnapshotResponse({ term: 2, success: true }) };
+    const sent = { peer, epoch: peer.epoch, round: 1, index: 5, sentAtMs: 0 };
+    stepOfPeer(node, { kind: 'snapshotReply', ...sent, outcome });
+    return peer.backingOff;
+  };
+  expect([pausesAfterSnapshot(), pausesAfterSnapshot()]).toEqual([false, true]);
 });
 
 describe('the pause after a snapshot request that timed out', () => {

@@ -46,16 +46,9 @@ function restore(node: NodeState, meta = META, requestID = REQUEST_ID): Effects 
   return step(node, { kind: 'restore', meta, requestID });
 }
 
+/** The bytes are copied, and a quorum follows the leader; or not. */
 function written(node: NodeState, error: Error | null = null, requestID = REQUEST_ID): Effects {
-  const leadership = leadershipOf(node);
-  return step(node, { kind: 'restoreWritten', leadership, requestID, error });
-}
-
-/** The bytes are copied, and a quorum follows the leader. */
-function verified(node: NodeState): Effects {
-  const [sendHeartbeat] = only(written(node), 'sendHeartbeat');
-  if (sendHeartbeat === undefined) throw new Error('expected a question to the quorum');
-  return posted(node, heartbeatReplied(node, sendHeartbeat));
+  return step(node, { kind: 'restoreWritten', requestID, error });
 }
 
 function stored(node: NodeState): Effects {
@@ -65,7 +58,7 @@ function stored(node: NodeState): Effects {
 /** The whole way to the end. */
 function complete(node: NodeState): Effects {
   restore(node);
-  verified(node);
+  written(node);
   return stored(node);
 }
 
@@ -86,12 +79,12 @@ function answered(node: NodeState, out: Effects): unknown[] {
 }
 
 describe('a user restore', () => {
-  it('copies, verifies, stores, restores, and writes a no-op behind the hole (S153)', () => {
+  it('copies, stores, restores, and writes a no-op behind the hole (S153)', () => {
     const node = leader();
     const copy = theOnly(restore(node), 'writeRestore');
     expect(copy).toMatchObject({ index: 51, term: 2, version: 1, size: 100 });
     expect(copy).toMatchObject({ configuration: voters('a', 'b', 'c'), configurationIndex: 1 });
-    expect(kindsOf(verified(node))).toEqual(['storeRestore']);
+    expect(kindsOf(written(node))).toEqual(['storeRestore']);
     const out = stored(node);
     expect(kindsOf(out).slice(0, 3)).toEqual(['failInFlight', 'dropLog', 'startAppend']);
     expect(out.list[0]).toEqual({ kind: 'failInFlight', after: 2, error: ErrAbortedByRestore });
@@ -131,7 +124,7 @@ describe('a user restore', () => {
     const node = leader();
     const asked = step(node, { kind: 'readIndex', requestID: 1 });
     restore(node);
-    step(node, { kind: 'restoreVerified', leadership: leadershipOf(node) });
+    written(node);
     stored(node);
     expect(answered(node, asked)).toEqual([]);
     expect(answered(node, step(node, { kind: 'readIndex', requestID: 2 }))).toEqual([]);
@@ -150,7 +143,7 @@ describe('while the bytes come', () => {
     expect(node.terms.lastIndex).toBe(3);
     const out = commitWith(node, 'b', 3);
     expect(theOnly(out, 'apply').upTo).toBe(3);
-    expect(kindsOf(verified(node))).toEqual(['storeRestore']);
+    expect(kindsOf(written(node))).toEqual(['storeRestore']);
   });
 
   it('a second restore is refused (S153)', () => {
@@ -174,7 +167,10 @@ describe('while the bytes come', () => {
     const node = leader();
     restore(node);
     const error = new Error('failed to write snapshot: bad');
-    expect(written(node, error).list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
+    expect(written(node, error).list).toEqual([
+      { kind: 'dropRestore', requestID: REQUEST_ID },
+      { kind: 'fail', requestID: REQUEST_ID, error },
+    ]);
     expect(node).toMatchObject({ snapshotIndex: 0, lastApplied: 2 });
     expect(theOnly(propose(node), 'startAppend').entries).toMatchObject([{ index: 3 }]);
   });
@@ -189,49 +185,17 @@ describe('while the bytes come', () => {
       requestID: REQUEST_ID,
       error: ErrLeadershipLost,
     });
-    const late = {
-      kind: 'restoreWritten',
-      leadership,
-      requestID: REQUEST_ID,
-      error: null,
-    } as const;
-    expect(step(node, late).list).toEqual([]);
+    expect(written(node).list).toEqual([]);
   });
 });
 
 describe('a leader that was deposed while it copied', () => {
-  it('stores nothing: no quorum follows it any more (rule 10)', () => {
-    const node = leader();
-    const leadership = leadershipOf(node);
-    restore(node);
-    const beats = only(written(node), 'sendHeartbeat');
-    expect(beats).toHaveLength(2);
-    const [sendHeartbeat] = beats;
-    if (sendHeartbeat === undefined) throw new Error('expected a question');
-    const out = posted(node, heartbeatReplied(node, sendHeartbeat, { term: 3, success: false }));
-    expect(theOnly(out, 'dropRestore').requestID).toBe(REQUEST_ID);
-    expect(only(out, 'fail')).toEqual([
-      { kind: 'fail', requestID: REQUEST_ID, error: ErrLeadershipLost },
-    ]);
-    expect(step(node, { kind: 'restoreVerified', leadership }).list).toEqual([]);
-    expect(node).toMatchObject({ snapshotIndex: 0, lastApplied: 2 });
-  });
-
-  it('asks a quorum after the copy: an answer from before counts for nothing (rule 10)', () => {
-    const node = leader();
-    const before = only(step(node, { kind: 'verify', requestID: 1 }), 'sendHeartbeat');
-    restore(node);
-    written(node);
-    for (const sendHeartbeat of before)
-      expect(only(heartbeatReplied(node, sendHeartbeat), 'post')).toEqual([]);
-  });
-
   it('skips no index if the leadership is not the one of the request (rule 10)', () => {
     const node = leader();
     const leadership = leadershipOf(node);
     restore(node);
     step(node, { kind: 'newerTerm', leadership, term: 3 });
-    expect(step(node, { kind: 'restoreVerified', leadership }).list).toEqual([]);
+    expect(written(node).list).toEqual([]);
   });
 
   it('refuses a leader that lacks a restore of its own, which never reached a quorum', () => {
@@ -288,7 +252,7 @@ describe('a restore is refused', () => {
     const node = leader();
     restore(node);
     step(node, { kind: 'transfer', target: null, requestID: 1 });
-    const out = verified(node);
+    const out = written(node);
     expect(kindsOf(out)).toEqual(['dropRestore', 'fail']);
     expect(theOnly(out, 'fail').error).toBe(ErrLeadershipTransferInProgress);
     expect(leadershipOf(node).restore).toBeNull();
@@ -314,7 +278,7 @@ describe('a restore is refused', () => {
   it('when the store cannot keep it; nothing was aborted for it (S153)', () => {
     const node = leader();
     restore(node);
-    verified(node);
+    written(node);
     const error = new Error('failed to close snapshot: bad');
     const out = step(node, { kind: 'restoreStored', error });
     expect(out.list).toEqual([{ kind: 'fail', requestID: REQUEST_ID, error }]);
@@ -328,7 +292,7 @@ it('a leader alone is its own quorum', () => {
   step(node, { kind: 'timer', timer: 'heartbeat' });
   posted(node, appended(node, 2));
   restore(node);
-  expect(kindsOf(posted(node, written(node)))).toEqual(['storeRestore']);
+  expect(kindsOf(written(node))).toEqual(['storeRestore']);
   stored(node);
   expect(lines.join('\n')).toContain('restored user snapshot');
   const leadership = leadershipOf(node);

@@ -11,7 +11,6 @@ import type { Effects } from '../effect.ts';
 import type { RestoredMeta } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
-import { askQuorum } from '../read/verify-leader.ts';
 import { dispatch } from '../replication/proposal.ts';
 import type { Rule } from '../rule.ts';
 import type { Leadership } from '../state-parts.ts';
@@ -37,10 +36,9 @@ function validateRestore(node: NodeState, { version }: RestoredMeta): Error | nu
 }
 
 /**
- * Replaces the state of the cluster by a user's snapshot, in four steps: copy it into the store,
- * verify the leadership, skip an index, append a no-op. This is the first. During the copy the node
- * still votes, commits and steps down, but appends nothing: the snapshot must get the next index.
- * Go: `restoreUserSnapshot`.
+ * Replaces the state of the cluster by a user's snapshot, which skips an index. First the runtime
+ * copies it. Meanwhile the node still votes, commits and steps down, but appends nothing: the
+ * snapshot must get the next index. Go: `restoreUserSnapshot`.
  */
 export const onRestore: Rule<'restore'> = (node, { meta, requestID }, _now, out) => {
   const error = validateRestore(node, meta);
@@ -50,7 +48,6 @@ export const onRestore: Rule<'restore'> = (node, { meta, requestID }, _now, out)
   leadership.restore = { requestID, index };
   out.push({
     kind: 'writeRestore',
-    leadership,
     requestID,
     version: meta.version,
     index,
@@ -76,30 +73,18 @@ export function abandonRestore(leadership: Leadership, error: Error, out: Effect
   out.fail(restore.requestID, error);
 }
 
-/** The copy is complete, but not a snapshot yet; or it failed. */
-export const onRestoreWritten: Rule<'restoreWritten'> = (node, input, _now, out) => {
-  const { leadership, requestID, error } = input;
-  const { restore } = leadership;
-  if (node.leadership !== leadership || restore?.requestID !== requestID) return;
-  if (error === null) {
-    return askQuorum(node, leadership, { requestID, readIndex: undefined, restores: true }, out);
-  }
-  leadership.restore = null;
-  out.fail(requestID, error);
-};
-
 /**
- * A quorum has confirmed the leadership after the copy was complete. Without this check a deposed
- * leader would skip an index that another leader fills (upstream does). From here until the no-op
- * the main lane handles nothing else.
+ * The copy is complete, and a quorum has confirmed the leadership after it; or one of them failed.
+ * From here until the no-op the main lane handles nothing else.
  */
-export const onRestoreVerified: Rule<'restoreVerified'> = (node, { leadership }, _now, out) => {
-  const { restore } = leadership;
-  if (node.leadership !== leadership || restore === null) return;
+export const onRestoreWritten: Rule<'restoreWritten'> = (node, { requestID, error }, _now, out) => {
+  const { leadership } = node;
+  if (leadership?.restore?.requestID !== requestID) return;
+  if (error !== null) return abandonRestore(leadership, error, out);
   if (leadership.transfer !== null) {
     return abandonRestore(leadership, ErrLeadershipTransferInProgress, out);
   }
-  const { requestID, index } = restore;
+  const { index } = leadership.restore;
   assert(
     index > lastIndexOf(node),
     `a restore burns an index behind the log: ${index} is not behind ${lastIndexOf(node)}`,

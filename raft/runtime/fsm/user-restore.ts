@@ -2,7 +2,14 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
-import { asError, ErrEnqueueTimeout, ErrLeadershipLost, hasCode, wrapError } from '../../errors.ts';
+import {
+  asError,
+  ErrEnqueueTimeout,
+  ErrLeadershipLost,
+  ErrRaftShutdown,
+  hasCode,
+  wrapError,
+} from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
@@ -23,7 +30,7 @@ interface RestoreRequest {
   sink: SnapshotSink | null;
 }
 
-/** Copies the snapshots that users restore. `core/restore.ts` decides when. */
+/** Copies the snapshots that users restore. `core/snapshot/restore.ts` decides when. */
 export class UserRestores {
   readonly #context: NodeContext;
   readonly #receiver: Pick<SnapshotReceiver, 'restore'>;
@@ -52,24 +59,20 @@ export class UserRestores {
     return requestID;
   }
 
-  /** Starts the copy; the core gets the result. */
+  /**
+   * Copies the snapshot, and then verifies the leadership: a leader that was deposed during the
+   * copy would skip an index that another leader fills (upstream does). The core gets the result.
+   */
   async write(effect: EffectOf<'writeRestore'>): Promise<void> {
-    const { leadership, requestID } = effect;
-    const requested = this.#requested.get(requestID);
+    const { requestID } = effect;
     let error: Error | null = null;
-    if (requested === undefined) error = ErrLeadershipLost;
-    else {
-      requested.limit?.cancel();
-      requested.startMs = this.#context.telemetry.nowMs();
-      requested.reader = new HeldReader(requested.source);
-      try {
-        await this.#copy(effect, requested.reader, requested);
-      } catch (thrown) {
-        error = asError(thrown);
-      }
-      void requested.reader.release();
+    try {
+      await this.#copy(effect);
+      await this.#verifyLeader();
+    } catch (thrown) {
+      error = asError(thrown);
     }
-    this.#context.post({ kind: 'restoreWritten', leadership, requestID, error });
+    this.#context.post({ kind: 'restoreWritten', requestID, error });
   }
 
   /** Restores the FSM from the copy, and makes it the newest snapshot. */
@@ -105,22 +108,32 @@ export class UserRestores {
     }
   }
 
-  async #copy(
-    effect: EffectOf<'writeRestore'>,
-    reader: HeldReader,
-    requested: RestoreRequest,
-  ): Promise<void> {
-    const { pump } = requested;
-    const sink = await this.#create(effect, pump);
+  async #copy(effect: EffectOf<'writeRestore'>): Promise<void> {
+    const requested = this.#requested.get(effect.requestID);
+    if (requested === undefined) throw ErrLeadershipLost;
+    requested.limit?.cancel();
+    requested.startMs = this.#context.telemetry.nowMs();
+    const reader = new HeldReader(requested.source);
+    requested.reader = reader;
+    const sink = await this.#create(effect, requested.pump);
     requested.sink = sink;
     try {
-      await pump.copy(reader, sink, effect.size);
+      await requested.pump.copy(reader, sink, effect.size);
       this.#context.node.log.info({ bytes: effect.size }, 'copied to local snapshot');
     } catch (error) {
       this.#discard(requested);
       if (hasCode(error, 'ERR_SNAPSHOT_SIZE')) throw error;
       throw wrapError('ERR_SNAPSHOT', 'failed to write snapshot', error);
     }
+  }
+
+  /** Resolves when a quorum has answered requests that are sent from now on. */
+  #verifyLeader(): Promise<unknown> {
+    const { isStopped, pendingReplies, post } = this.#context;
+    if (isStopped) return Promise.reject(ErrRaftShutdown);
+    return new Promise((settle, fail) => {
+      post({ kind: 'verify', requestID: pendingReplies.open({ settle, fail }) });
+    });
   }
 
   async #create(effect: EffectOf<'writeRestore'>, pump: ChunkPump): Promise<SnapshotSink> {
