@@ -245,8 +245,10 @@ describe('the snapshot of a typed state machine', () => {
     };
     const { fsm, state } = keyValues({ parseItem });
     state.set('a', 1);
-    const restored = fsm.restore(inPieces(await snapshotOf(fsm), 10));
-    await expect(restored).rejects.toThrow('no item of mine');
+    const bytes = await snapshotOf(fsm);
+    await expect(fsm.checkRestore(inPieces(bytes, 10))).rejects.toThrow('no item of mine');
+    expect(state.size).toBe(1);
+    await expect(fsm.restore(inPieces(bytes, 10))).rejects.toThrow('no item of mine');
   });
 
   it('lets go of its reader when the state machine leaves it', async () => {

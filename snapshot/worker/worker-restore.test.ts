@@ -253,6 +253,7 @@ it('writes and reads the snapshots of a typedFSM, with the same bytes', async ()
     bytes.push(concatBytes(chunks));
     const target = machine();
     const other = typedFSM(target, undefined, workerFormat({ workers }));
+    await other.checkRestore((await store.open(sink.id())).reader);
     await restoreFsm({ fsm: other, log: silentLogger }, await store.open(sink.id()));
     expect(target.seen).toEqual(machine().snapshot());
   }

@@ -164,6 +164,18 @@ describe('FakeRaft', () => {
     expect(raft.reloadableConfig().trailingLogs).toBe(7);
   });
 
+  it('restores nothing that checkRestore refuses', async () => {
+    const checkRestore = () => Promise.reject(new Error('not mine'));
+    const fsm = Object.assign(new MockFSM(), { checkRestore });
+    const raft = new FakeRaft(fsm);
+    const taken = raft.snapshot();
+    await taken;
+    await raft.apply(utf8('later'));
+    const { meta, reader } = await taken.open();
+    await expect(raft.restore(meta, reader)).rejects.toThrow('not mine');
+    expect(fsm.logs()).toHaveLength(1);
+  });
+
   it('uses what a state machine is able to, and passes on how it fails', async () => {
     const configurations: number[] = [];
     const error = new Error('no');

@@ -6,7 +6,6 @@ import type { FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { OpenSnapshot, SnapshotMeta, SnapshotSink } from '../../raft/ports/snapshot.ts';
 import { persistInto } from '../../raft/runtime/fsm/persist.ts';
 import { checkRestore, restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
-import { allBytes } from '../kit/all-bytes.ts';
 
 /** The bytes that a snapshot writes. */
 export async function persisted(snapshot: FSMSnapshot): Promise<Uint8Array> {
@@ -56,9 +55,10 @@ export class FakeSnapshot extends SettableFuture<void> implements SnapshotFuture
 
 /** Restores a state machine, as a node does: only if its `checkRestore` accepts the snapshot. */
 export async function restoreChecked(fsm: FSM, { meta, reader }: OpenSnapshot): Promise<void> {
-  const bytes = await allBytes(reader);
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of reader) chunks.push(copyBytes(chunk));
   async function* read(): AsyncGenerator<Uint8Array> {
-    yield bytes.slice();
+    for (const chunk of chunks) yield copyBytes(chunk);
   }
   await checkRestore(fsm, { meta, reader: read() }, systemClock);
   await restoreFsm({ fsm, log: silentLogger }, { meta, reader: read() });

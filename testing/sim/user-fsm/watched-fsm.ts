@@ -171,7 +171,7 @@ export class WatchedFSM implements FSM {
     if (this.#fsm.checkRestore === undefined) return;
     const stream = inChunks(await allBytes(reader), this.#platform.random);
     enterPlatform(this.#platform);
-    await this.#fsm.checkRestore(stream);
+    return this.#fsm.checkRestore(stream);
   }
 
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {

@@ -60,9 +60,12 @@ export function forgetAnAcknowledgement(cluster: SupervisedCluster, random: Rand
       // With a third disk that has one of them, a reply that is on its way would commit it.
       if ([third, ...slow].some(({ disk }) => disk.durable.lastIndex > image.lastIndex)) return;
       putBack(cluster, forgetful, image);
-      scheduler.schedule(15, () => {
-        forgetful.disk.speed = { minSyncMs: 1200, maxSyncMs: 1200 };
-      });
+      // Only after its start, which writes: the leader must hear from it what it has lost.
+      const slowDown = (): void => {
+        if (forgetful.raft !== null) forgetful.disk.speed = { minSyncMs: 1200, maxSyncMs: 1200 };
+        else if (scheduler.nowMs < 1000) scheduler.schedule(1, slowDown);
+      };
+      scheduler.schedule(15, slowDown);
     });
   });
 }
