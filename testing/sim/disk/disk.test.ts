@@ -293,17 +293,17 @@ describe('snapshots on a simulated disk', () => {
     }
   });
 
-  it('are gone again when the last sync of their closing fails', async () => {
+  it('are visible but not durable when the last sync of their closing fails', async () => {
     const { disk, until, writeAlmost } = await open();
     const closed = await writeAlmost();
     disk.fileFaults.plan('sync-fails');
     await until(() => closed.now !== 'pending');
     expect(closed.now).toContain('EIO');
     const { issued, visible, durable } = disk;
-    expect([issued, visible, durable].map(({ snapshotIndex }) => snapshotIndex)).toEqual([0, 0, 0]);
+    expect([issued, visible, durable].map(({ snapshotIndex }) => snapshotIndex)).toEqual([7, 7, 0]);
   });
 
-  it('are whole or gone when the power fails while a failed one is removed', async () => {
+  it('are whole or gone when the power fails after that sync has failed', async () => {
     const left = new Set<number>();
     for (let seed = 1; seed <= 40; seed += 1) {
       const { scheduler, disk, process, run, end, openStore, writeAlmost } = await open(seed);

@@ -231,9 +231,7 @@ export class SimDisk {
   /** A path was removed: the snapshot that it belonged to no longer exists. */
   removed(path: string): void {
     const name = snapshotNameOf(path);
-    // The newest one is removed only if its sync has failed; another sync may have included it.
-    const isNewest = this.#issued.snapshots[0]?.meta.id === name;
-    if (name === null || !(this.#fresh.delete(name) || isNewest)) return;
+    if (name === null || !this.#fresh.delete(name)) return;
     this.#issued.withdraw(name);
     this.#visible.withdraw(name);
   }
