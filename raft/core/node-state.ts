@@ -1,5 +1,6 @@
 import { AssertionError } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Random } from '../../internal/random.ts';
 import { Configuration, type ServerAddress, type ServerID } from '../configuration.ts';
@@ -7,7 +8,6 @@ import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import type { FormerMembers } from './admit/former-members.ts';
 import type { Candidacy } from './election/candidacy.ts';
-import { LimitedLogger } from './limited-logger.ts';
 import { Addresses } from './replication/peer-addresses.ts';
 import type {
   ClusterID,

@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   addressOf,
   appendBy,
@@ -17,7 +17,6 @@ import {
   voteBy,
 } from '../../../dev/fixtures/core.ts';
 import { utf8 } from '../../../internal/bytes.ts';
-import { silentLogger } from '../../../internal/log/logger.ts';
 import {
   AppendEntriesResponse,
   InstallSnapshotRequest,
@@ -31,7 +30,6 @@ import {
 } from '../../ports/messages.ts';
 import { RaftState } from '../../state.ts';
 import type { MainInput } from '../input.ts';
-import { LimitedLogger } from '../limited-logger.ts';
 import { isSameServer } from './sender-identity.ts';
 
 /** What an old Go server says of itself. */
@@ -200,15 +198,4 @@ describe('two names mean one server', () => {
     expect(isSameServer(b, { id: '', address: 'elsewhere:1' })).toBe(false);
     expect(isSameServer({ id: '', address: '' }, { id: '', address: '' })).toBe(false);
   });
-});
-
-it('logs one error about a subject, and remembers a bounded number of them', () => {
-  const error = vi.fn();
-  const log = new LimitedLogger({ ...silentLogger, error });
-  for (let i = 0; i < 101; i += 1) log.error(`s${i}`, 0, {}, 'text');
-  expect(error).toHaveBeenCalledTimes(101);
-  log.error('s100', 0, {}, 'text');
-  expect(error).toHaveBeenCalledTimes(101);
-  log.error('s0', 0, {}, 'text');
-  expect(error).toHaveBeenCalledTimes(102);
 });

@@ -1,4 +1,4 @@
-import type { LogFields, Logger } from '../../internal/log/logger.ts';
+import type { LogFields, Logger } from './logger.ts';
 
 /** Minimum time between two errors about the same subject. */
 const INTERVAL_MS = 60_000;
