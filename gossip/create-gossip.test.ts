@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { needs } from '../dev/fixtures/needs.ts';
 import { GENEROUS_MS } from '../dev/fixtures/real-world.ts';
 import { silentLogger } from '../internal/log/logger.ts';
@@ -139,6 +139,19 @@ describe('createGossip', () => {
     );
     const [self] = answer.kind === 'pushPull' ? answer.nodes : [];
     expect(self?.incarnation).toBeGreaterThanOrEqual(startedS);
+  });
+
+  it('limits the warnings that a stranger causes', async () => {
+    const warn = vi.fn();
+    const { address } = await start({ name: 'a', logger: { ...silentLogger, warn } });
+    const { host, port } = splitAddress(address);
+    const wire = { keyring: null, label: '', compress: false, checksum: false, maxPacketBytes: 0 };
+    const source = { sourceAddr: null, sourcePort: 0, sourceNode: '' };
+    const ping = { kind: 'ping', seqNo: 1, node: 'other', ...source } as const;
+    const to = { addr: parseAddress(host), port };
+    const send = () => new StreamClient(wire).request(to, ping, GENEROUS_MS);
+    await Promise.allSettled([send(), send(), send()]);
+    expect(warn.mock.calls.map(([, message]) => message)).toEqual(['Got ping for unexpected node']);
   });
 
   it('rejects intervals of 0, in which no time would pass', () => {

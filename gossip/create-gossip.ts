@@ -6,6 +6,7 @@ import { newGossipNode } from './core/node.ts';
 import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from './core/versions.ts';
 import { Gossip } from './gossip.ts';
 import { GossipKeys } from './gossip-keys.ts';
+import { limitLines } from './log.ts';
 import type { WireOptions } from './messages.ts';
 import { GossipNetwork } from './network.ts';
 import {
@@ -65,7 +66,7 @@ export async function createGossip(options: GossipOptions): Promise<Gossip> {
     options.advertise === undefined ? null : splitIPAddress('advertise', options.advertise);
   const host = advertise?.host ?? reachableHost(bind.host);
   seeds.forEach(splitAddress);
-  const logger = new PartLogger('memberlist', options.logger);
+  const logger = limitLines(new PartLogger('memberlist', options.logger), systemClock);
   const speaksSerf = options.protocol !== 'memberlist';
   let gossip: Gossip | null = null;
   const network = await GossipNetwork.open({

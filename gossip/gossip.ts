@@ -1,5 +1,5 @@
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
-import type { PartLogger } from '../internal/log/part-logger.ts';
+import type { Logger } from '../internal/log/logger.ts';
 import type { Clock } from '../internal/time/clock.ts';
 import { type Endpoint, isSameEndpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
@@ -33,7 +33,7 @@ export interface GossipParts {
   readonly clock: Clock;
   readonly lookup: FindAddresses;
   readonly keys: GossipKeys | null;
-  readonly logger: PartLogger;
+  readonly logger: Logger;
   readonly seeds: readonly string[];
 }
 
@@ -48,7 +48,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   readonly #network: GossipParts['network'];
   readonly #clock: Clock;
   readonly #lookup: FindAddresses;
-  readonly #logger: PartLogger;
+  readonly #logger: Logger;
   readonly #events: GossipEventHub;
   readonly #state: StateAccess;
   readonly #closing = new AbortController();
@@ -75,7 +75,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
       lookup,
       isKnown: (endpoint) => this.#isKnown(endpoint),
       hasPeers: () =>
-        this.members().some(({ name, status }) => name !== this.name && status === 'alive'),
+        [...node.members].some((member) => member !== node.self && member.status === 'alive'),
       join: async (endpoint) => void (await this.#joinOne(endpoint)),
     });
   }
@@ -87,7 +87,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
 
   /** The address that others reach this node at. */
   get address(): string {
-    return this.#peer(this.name)?.address ?? '';
+    return this.peer(this.name)?.address ?? '';
   }
 
   /**
@@ -245,6 +245,13 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     return reader;
   }
 
+  /** One of {@link Gossip.members}. @internal */
+  peer(name: string): Peer | undefined {
+    const { members, former } = this.#runner.node;
+    const member = members.get(name) ?? former.get(name);
+    return member && peerOf(member, this.#runner.wallOffsetMs);
+  }
+
   /** What the network brings. @internal */
   input(input: GossipInput): void {
     this.#runner.input(input);
@@ -293,14 +300,8 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   }
 
   #tell({ change, name, keys }: Extract<GossipEffect, { readonly kind: 'member' }>): void {
-    const peer = this.#peer(name);
+    const peer = this.peer(name);
     if (peer !== undefined) this.#events.emit({ type: change, peer, keys });
-  }
-
-  #peer(name: string): Peer | undefined {
-    const { members, former } = this.#runner.node;
-    const member = members.get(name) ?? former.get(name);
-    return member && peerOf(member, this.#runner.wallOffsetMs);
   }
 
   async #joinOne(to: Endpoint): Promise<string | null> {

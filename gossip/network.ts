@@ -1,4 +1,5 @@
-import type { PartLogger } from '../internal/log/part-logger.ts';
+import type { Logger } from '../internal/log/logger.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import type { HostPort } from '../transport/stream/socket-address.ts';
 import type { Endpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
@@ -6,23 +7,23 @@ import type { WireOptions } from './messages.ts';
 import { PacketSocket } from './packet-socket.ts';
 import { StreamClient } from './stream-client.ts';
 import { StreamServer } from './stream-server.ts';
+import { Allowance } from './wire/allowance.ts';
 import { GossipError } from './wire/errors.ts';
 import { decodePacket, encodePacket, type PacketMessage } from './wire/packet.ts';
 import type { StreamMessage } from './wire/stream-body.ts';
+import { ANSWER_ALLOWANCE_BYTES, UNPACKING_ALLOWANCE_BYTES } from './wire/wire-limits.ts';
 
 type EffectOf<K extends GossipEffect['kind']> = Extract<GossipEffect, { readonly kind: K }>;
 
 /** How often a free port for TCP is tried with UDP, too. */
 const MAX_PORT_TRIES = 10;
-/** One line a minute tells of packets that cannot be read: there may be thousands. */
-const WARNING_INTERVAL_MS = 60_000;
 
 /** What a {@link GossipNetwork} needs of its node. */
 export interface NetworkOptions {
   readonly bind: HostPort;
   readonly wire: WireOptions;
   readonly timeoutMs: number;
-  readonly logger: PartLogger;
+  readonly logger: Logger;
   onPacket(messages: readonly PacketMessage[], from: Endpoint): void;
   onRequest(requestID: number, message: StreamMessage): void;
 }
@@ -33,28 +34,28 @@ export class GossipNetwork {
   readonly #packets: PacketSocket;
   readonly #server: StreamServer;
   readonly #client: StreamClient;
-  readonly #warnedMs: Map<string, number>;
 
   private constructor(
     options: NetworkOptions,
     packets: PacketSocket,
     server: StreamServer,
-    warnedMs: Map<string, number>,
+    client: StreamClient,
   ) {
     this.#options = options;
     this.#packets = packets;
     this.#server = server;
-    this.#client = new StreamClient(options.wire);
-    this.#warnedMs = warnedMs;
+    this.#client = client;
   }
 
   /** Resolves when both sockets are bound. If one fails, rejects with its error and closes both. */
   static async open(options: NetworkOptions): Promise<GossipNetwork> {
     const { bind, wire, logger, onPacket, onRequest, timeoutMs } = options;
-    const warnedMs = new Map<string, number>();
-    const onError = (error: unknown): void => warn(error, logger, warnedMs);
+    const unpacking = new Allowance(UNPACKING_ALLOWANCE_BYTES, systemClock);
+    const answering = new Allowance(ANSWER_ALLOWANCE_BYTES, systemClock);
+    const onError = (error: unknown): void => warn(error, logger);
+    const serverOptions = { wire, timeoutMs, unpacking, answering, onRequest, onError };
     for (let tries = 1; ; tries += 1) {
-      const server = await StreamServer.listen(bind, { wire, timeoutMs, onRequest, onError });
+      const server = await StreamServer.listen(bind, serverOptions);
       try {
         const packets = await PacketSocket.bind(
           { host: bind.host, port: server.port },
@@ -70,7 +71,7 @@ export class GossipNetwork {
             onError,
           },
         );
-        return new GossipNetwork(options, packets, server, warnedMs);
+        return new GossipNetwork(options, packets, server, new StreamClient(wire, unpacking));
       } catch (error) {
         await server.close();
         // Another process has the UDP port of the same number.
@@ -113,15 +114,11 @@ export class GossipNetwork {
   }
 
   #warn(error: unknown): void {
-    warn(error, this.#options.logger, this.#warnedMs);
+    warn(error, this.#options.logger);
   }
 }
 
-/** Logs an error of the network, one of each kind a minute. */
-function warn(error: unknown, logger: PartLogger, warnedMs: Map<string, number>): void {
+function warn(error: unknown, logger: Logger): void {
   const code = error instanceof Error && 'code' in error ? String(error.code) : 'other';
-  const nowMs = performance.now();
-  if (nowMs - (warnedMs.get(code) ?? Number.NEGATIVE_INFINITY) < WARNING_INTERVAL_MS) return;
-  warnedMs.set(code, nowMs);
   logger.warn({ error, code }, 'packet or stream failed');
 }

@@ -2,7 +2,9 @@ import type { Decoder } from '../internal/msgpack/decode.ts';
 import { Decoder as MsgpackDecoder } from '../internal/msgpack/decode.ts';
 import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
+import { Scanner } from '../internal/msgpack/scan.ts';
 import { bool, bytes, type Field, name, Struct, uint } from '../internal/msgpack/struct.ts';
+import { MAX_NAME_BYTES, MAX_VALUES } from './wire/wire-limits.ts';
 
 /** A member announces that it leaves; without it, serf would take its end for a failure. */
 export interface LeaveIntent {
@@ -112,6 +114,15 @@ function readList<T>(from: Decoder, read: () => T): T[] {
   return items;
 }
 
+/**
+ * The name of a member; empty if it is too long for one. V8 hashes very long strings by their
+ * length alone, so a `Map` would compare each with all the others.
+ */
+function readMember(from: Decoder): string {
+  const member = from.name();
+  return member.length > MAX_NAME_BYTES ? '' : member;
+}
+
 function writeTimes(to: Encoder, times: ReadonlyMap<string, number>): void {
   to.mapHeader(times.size);
   for (const [member, time] of times) {
@@ -124,7 +135,7 @@ function readTimes(from: Decoder): Map<string, number> {
   const times = new Map<string, number>();
   if (from.takeNil()) return times;
   const count = checkCount(from.mapHeader());
-  for (let i = 0; i < count; i += 1) times.set(from.name(), from.uint());
+  for (let i = 0; i < count; i += 1) times.set(readMember(from), from.uint());
   return times;
 }
 
@@ -203,7 +214,7 @@ interface StateOnWire {
 }
 
 const stateStruct = new Struct<StateOnWire>([
-  name('Owner', 'owner'),
+  custom('Owner', 'owner', (to, owner) => to.string(owner), readMember),
   uint('Version', 'version'),
   bytes('Body', 'body'),
 ]);
@@ -220,7 +231,7 @@ const exchangeStruct = new Struct<Mutable<SerfExchange>>([
     'LeftMembers',
     'left',
     (to, left) => writeList(to, left, (member) => to.string(member)),
-    (from) => readList(from, () => from.name()),
+    (from) => readList(from, () => readMember(from)),
   ),
   uint('EventLTime', 'eventTime'),
   custom(
@@ -260,7 +271,7 @@ export function encodeSerf(message: SerfMessage): Uint8Array {
 export function decodeSerf(payload: Uint8Array): ReceivedSerfMessage | null {
   const type = payload[0];
   if (!Object.values<number | undefined>(TYPES).includes(type)) return null;
-  const from = MsgpackDecoder.ofWhole(payload.subarray(1));
+  const from = MsgpackDecoder.ofWhole(payload.subarray(1), 1, new Scanner(MAX_VALUES));
   if (type === TYPES.leave) {
     return leaveStruct.read(from, { kind: 'leave', time: 0, node: '', prune: false });
   }

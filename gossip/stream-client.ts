@@ -2,15 +2,18 @@ import net from 'node:net';
 import type { Endpoint } from './core/address.ts';
 import type { WireOptions } from './messages.ts';
 import { splitEndpoint } from './packet-socket.ts';
+import type { Allowance } from './wire/allowance.ts';
 import { encodeStream, StreamReader } from './wire/stream.ts';
 import type { StreamMessage } from './wire/stream-body.ts';
 
 /** Sends requests over TCP, each in a stream of its own. */
 export class StreamClient {
   readonly #wire: WireOptions;
+  readonly #unpacking: Allowance | undefined;
   readonly #sockets = new Set<net.Socket>();
 
-  constructor(wire: WireOptions) {
+  constructor(wire: WireOptions, unpacking?: Allowance) {
+    this.#unpacking = unpacking;
     this.#wire = wire;
   }
 
@@ -18,7 +21,7 @@ export class StreamClient {
   request(to: Endpoint, message: StreamMessage, timeoutMs: number): Promise<StreamMessage> {
     return new Promise((resolve, reject) => {
       const bytes = encodeStream(message, this.#wire, 'request');
-      const reader = new StreamReader(this.#wire, 'answer');
+      const reader = new StreamReader(this.#wire, 'answer', this.#unpacking);
       const socket = net.connect(splitEndpoint(to));
       this.#sockets.add(socket);
       const timer = setTimeout(() => {

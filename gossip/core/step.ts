@@ -30,15 +30,7 @@ type Rule<K extends GossipInput['kind']> = (
 const rules: { readonly [K in GossipInput['kind']]: Rule<K> } = {
   start: onStart,
   timer: onTimer,
-  packet: (node, { from, messages }, now, out) => {
-    let isProbed = false;
-    for (const message of messages) {
-      const isProbe = message.kind === 'ping' || message.kind === 'indirectPing';
-      // Each makes this node send a packet, and members send one at a time.
-      if (!isProbe || !isProbed) onMessage(node, message, from, now, out);
-      isProbed ||= isProbe;
-    }
-  },
+  packet: onPacket,
   request: onRequest,
   response: (node, { requestID, message, error }, now, out) => {
     const onReply = node.requests.get(requestID);
@@ -101,9 +93,26 @@ function onTimer(node: GossipNode, _: InputOf<'timer'>, now: Now, out: Effects):
   }
 }
 
+/** Answers one probe of a packet, and reads its user messages until one is unreadable. */
+function onPacket(node: GossipNode, input: InputOf<'packet'>, now: Now, out: Effects): void {
+  let isProbed = false;
+  let isReadable = true;
+  for (const message of input.messages) {
+    if (message.kind === 'user') {
+      // Each that cannot be read costs an error.
+      if (isReadable) isReadable = onUserMessage(node, message.payload, now, out);
+      continue;
+    }
+    const isProbe = message.kind === 'ping' || message.kind === 'indirectPing';
+    // Each makes this node send a packet.
+    if (!isProbe || !isProbed) onMessage(node, message, input.from, now, out);
+    isProbed ||= isProbe;
+  }
+}
+
 function onMessage(
   node: GossipNode,
-  message: PacketMessage,
+  message: Exclude<PacketMessage, { kind: 'user' }>,
   from: Endpoint,
   now: Now,
   out: Effects,
@@ -123,8 +132,6 @@ function onMessage(
       return onSuspect(node, message, now, out);
     case 'dead':
       return onDead(node, message, now, out);
-    case 'user':
-      return onUserMessage(node, message.payload, now, out);
   }
 }
 

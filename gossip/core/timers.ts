@@ -1,3 +1,5 @@
+import { insertSorted } from './insert-sorted.ts';
+
 /** A running timer of the rules. */
 export interface Timer<Rule> {
   atMs: number;
@@ -8,36 +10,29 @@ export interface Timer<Rule> {
 
 /** The timers of one node. They only hold times: the runtime, which has a clock, asks for them. */
 export class Timers<Rule> {
-  readonly #timers = new Set<Timer<Rule>>();
-  /** The earliest timer; `undefined` when it must be searched for. */
-  #first: Timer<Rule> | null | undefined = null;
+  /** Earliest first: a stranger can start one for each of thousands of forged members. */
+  readonly #timers: Timer<Rule>[] = [];
 
   /** When the earliest timer is due; `Infinity` for none. */
   get nextMs(): number {
-    return this.#findFirst()?.atMs ?? Number.POSITIVE_INFINITY;
+    return this.#timers[0]?.atMs ?? Number.POSITIVE_INFINITY;
   }
 
   start(atMs: number, rule: Rule, isTimeout = false): Timer<Rule> {
-    const first = this.#findFirst();
     const timer = { atMs, rule, isTimeout };
-    this.#timers.add(timer);
-    if (first === null || atMs < first.atMs) this.#first = timer;
+    insertSorted(this.#timers, timer, (each) => each.atMs);
     return timer;
   }
 
   /** Stops a timer; does nothing if it has fired. */
   stop(timer: Timer<Rule> | null): void {
-    if (timer === null) return;
-    this.#timers.delete(timer);
-    if (timer === this.#first) this.#first = undefined;
+    const at = timer === null ? -1 : this.#timers.indexOf(timer);
+    if (at >= 0) this.#timers.splice(at, 1);
   }
 
   /** Removes and returns the earliest timer that is due. */
   takeDue(nowMs: number): Timer<Rule> | null {
-    const first = this.#findFirst();
-    if (first === null || first.atMs > nowMs) return null;
-    this.stop(first);
-    return first;
+    return this.nextMs > nowMs ? null : (this.#timers.shift() ?? null);
   }
 
   /**
@@ -48,14 +43,6 @@ export class Timers<Rule> {
     for (const timer of this.#timers) {
       if (timer.isTimeout && timer.atMs < untilMs) timer.atMs = untilMs;
     }
-    this.#first = undefined;
-  }
-
-  #findFirst(): Timer<Rule> | null {
-    if (this.#first !== undefined) return this.#first;
-    let first: Timer<Rule> | null = null;
-    for (const timer of this.#timers) if (first === null || timer.atMs < first.atMs) first = timer;
-    this.#first = first;
-    return first;
+    this.#timers.sort((a, b) => a.atMs - b.atMs);
   }
 }

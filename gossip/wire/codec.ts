@@ -31,6 +31,9 @@ export const MessageType = {
 /** Messages that are one msgpack map. */
 export type MapMessage = Exclude<GossipMessage, { kind: 'user' | 'pushPull' }>;
 
+/** The text of an error is cut there, because it is logged. */
+const MAX_ERROR_CHARACTERS = 1000;
+
 const nothing = new Uint8Array(0);
 const noSource = { sourceAddr: null, sourcePort: 0, sourceNode: '' };
 
@@ -91,10 +94,15 @@ export function decodeMapMessage(type: number, from: Decoder): MapMessage {
     case MessageType.Dead:
       return { kind: 'dead', ...readAccusation(from) };
     case MessageType.Error:
-      return structs.error.read(from, { kind: 'error', error: '' });
+      return readError(from);
     default:
       throw malformed(`expected a known type of message, got ${type}`);
   }
+}
+
+function readError(from: Decoder): MapMessage {
+  const { error } = structs.error.read(from, { kind: 'error', error: '' });
+  return { kind: 'error', error: error.slice(0, MAX_ERROR_CHARACTERS) };
 }
 
 function isAddress({ length }: Uint8Array): boolean {

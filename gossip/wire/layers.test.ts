@@ -2,7 +2,6 @@ import { describe, expect, it } from 'vitest';
 import { bytesEqual, concatBytes, utf8 } from '../../internal/bytes.ts';
 import { seededRandom } from '../../internal/random.ts';
 import type { Keyring, PushPullMessage, WireOptions } from '../messages.ts';
-import { encodeCompressed } from './compression.ts';
 import { GossipError, type GossipErrorCode } from './errors.ts';
 import { compress, decompress } from './lzw.ts';
 import { nodeCipher } from './node-cipher.ts';
@@ -120,15 +119,6 @@ describe('packets', () => {
   it('are read with each key of the ring', () => {
     const bytes = packet(user('hello'), { keyring: ring(1) });
     expect(decodePacket(bytes, { ...plain, keyring: ring(3, 2, 1) })).toEqual([user('hello')]);
-  });
-
-  it('are unpacked once, to 64 KiB at most', () => {
-    const text = concatBytes([Uint8Array.of(8), new Uint8Array(65_535)]);
-    expect(decodePacket(encodeCompressed(text), plain)).toHaveLength(1);
-    const larger = encodeCompressed(concatBytes([text, text]));
-    expect(codeOf(() => decodePacket(larger, plain))).toBe('ERR_GOSSIP_TOO_LARGE');
-    const twice = encodeCompressed(encodeCompressed(text));
-    expect(codeOf(() => decodePacket(twice, plain))).toBe('ERR_GOSSIP_MALFORMED');
   });
 
   it('lose the parts that cannot be used, and keep the others', () => {

@@ -10,22 +10,33 @@ const MIN_WIDTH = 9;
 const MAX_WIDTH = 12;
 const MAX_CODES = 1 << MAX_WIDTH;
 
-/** Writes codes and keeps the table of the compressor: which one stands for a code and a byte. */
+/**
+ * The table of the compressor: the code for each pair of a code and a byte, and the pair of each
+ * code. Shared by all calls and never cleared: an entry counts only if both lists agree.
+ */
+const codes = new Uint16Array(MAX_CODES << 8);
+const pairs = new Uint32Array(MAX_CODES);
+
+/** Writes codes and keeps the table of the compressor. */
 class CodeWriter {
-  readonly #table = new Map<number, number>();
-  readonly #bytes: number[] = [];
+  readonly #bytes: Uint8Array;
+  #length = 0;
   #newest = END;
   #width = MIN_WIDTH;
   #bits = 0;
   #count = 0;
 
-  constructor() {
+  constructor(inputBytes: number) {
+    // A byte needs 12 bits at most, which leaves room for the codes that clear and end.
+    this.#bytes = new Uint8Array(2 * inputBytes + 4);
     this.#put(CLEAR);
   }
 
   /** The code for what `code` stands for and one more byte. */
   find(code: number, byte: number): number | undefined {
-    return this.#table.get((code << 8) | byte);
+    const pair = (code << 8) | byte;
+    const found = codes[pair] ?? 0;
+    return found > END && found <= this.#newest && pairs[found] === pair ? found : undefined;
   }
 
   /** Writes a code. Together with the byte behind it, it becomes an entry of the table. */
@@ -34,32 +45,35 @@ class CodeWriter {
     this.#newest += 1;
     if (this.#newest === 1 << this.#width) this.#width += 1;
     if (this.#newest < MAX_CODES - 1) {
-      this.#table.set((code << 8) | next, this.#newest);
+      const pair = (code << 8) | next;
+      codes[pair] = this.#newest;
+      pairs[this.#newest] = pair;
       return;
     }
     this.#put(CLEAR);
-    this.#table.clear();
     this.#newest = END;
     this.#width = MIN_WIDTH;
   }
 
   finish(): Uint8Array {
     this.#put(END);
-    if (this.#count > 0) this.#bytes.push(this.#bits);
-    return Uint8Array.from(this.#bytes);
+    this.#bytes[this.#length] = this.#bits;
+    return this.#bytes.subarray(0, this.#length + Math.sign(this.#count));
   }
 
   #put(code: number): void {
     this.#bits |= code << this.#count;
     this.#count += this.#width;
-    for (; this.#count >= 8; this.#count -= 8, this.#bits >>>= 8)
-      this.#bytes.push(this.#bits & 255);
+    for (; this.#count >= 8; this.#count -= 8, this.#bits >>>= 8) {
+      this.#bytes[this.#length] = this.#bits;
+      this.#length += 1;
+    }
   }
 }
 
 /** Compresses `input` to the same bytes as Go. */
 export function compress(input: Uint8Array): Uint8Array {
-  const output = new CodeWriter();
+  const output = new CodeWriter(input.length);
   let code: number | undefined;
   for (const byte of input) {
     const longer: number | undefined = code === undefined ? byte : output.find(code, byte);

@@ -18,6 +18,8 @@ const MAX_PARTS = 255;
 const COMPOUND_BYTES = 2;
 const LENGTH_BYTES = 2;
 const CHECKSUM_BYTES = 5;
+/** Decoding ends after so many unusable parts: each takes two bytes to send, and costs an error. */
+const MAX_BAD_PARTS = 4;
 
 function encodeMessage(message: PacketMessage): Uint8Array {
   if (message.kind !== 'user') return encodeMapMessage(message);
@@ -76,7 +78,7 @@ function wrap(parts: readonly Uint8Array[], options: WireOptions): Uint8Array {
   let bytes = only !== undefined && parts.length === 1 ? only : compound(parts);
   if (options.compress) {
     const compressed = encodeCompressed(bytes);
-    if (compressed.length < bytes.length) bytes = compressed;
+    if (compressed !== null && compressed.length < bytes.length) bytes = compressed;
   }
   if (options.checksum) bytes = withChecksum(bytes);
   if (options.keyring !== null) bytes = encrypt(options.keyring, bytes, utf8(options.label));
@@ -136,9 +138,9 @@ function uncompressed(bytes: Uint8Array): Uint8Array {
 function decodeParts(bytes: Uint8Array): PacketMessage[] {
   const messages: PacketMessage[] = [];
   const count = bytes[1] ?? 0;
-  let failure = malformed('expected a compound message with a whole part');
+  const failures: GossipError[] = [];
   let start = COMPOUND_BYTES + LENGTH_BYTES * count;
-  for (let i = 0; i < count; i += 1) {
+  for (let i = 0; i < count && failures.length < MAX_BAD_PARTS; i += 1) {
     const at = COMPOUND_BYTES + LENGTH_BYTES * i;
     const end = start + (bytes[at] ?? 0) * 256 + (bytes[at + 1] ?? 0);
     if (end > bytes.length) break;
@@ -146,12 +148,12 @@ function decodeParts(bytes: Uint8Array): PacketMessage[] {
       messages.push(decodeMessage(bytes.subarray(start, end)));
     } catch (error) {
       if (!(error instanceof GossipError)) throw error;
-      failure = error;
+      failures.push(error);
     }
     start = end;
   }
-  if (messages.length === 0) throw failure;
-  return messages;
+  if (messages.length > 0) return messages;
+  throw failures.at(-1) ?? malformed('expected a compound message with a whole part');
 }
 
 function decodeMessage(bytes: Uint8Array): PacketMessage {

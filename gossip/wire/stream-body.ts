@@ -9,11 +9,17 @@ import {
   type PushPullMessage,
   type PushPullNode,
 } from '../messages.ts';
+import type { Allowance } from './allowance.ts';
 import { decodeMapMessage, encodeMap, encodeMapMessage, isMember, MessageType } from './codec.ts';
 import { decodeCompressed } from './compression.ts';
 import { malformed } from './errors.ts';
 import * as structs from './structs.ts';
-import { MAX_PUSH_PULL_NODES, MAX_STATE_BYTES, MAX_STREAM_BYTES } from './wire-limits.ts';
+import {
+  MAX_PUSH_PULL_NODES,
+  MAX_STATE_BYTES,
+  MAX_STREAM_BYTES,
+  MAX_VALUES,
+} from './wire-limits.ts';
 
 /** Messages that travel in streams; the others need a packet. */
 export type StreamMessage = Extract<
@@ -114,12 +120,14 @@ const TYPES: ReadonlySet<number> = new Set([
 
 /** Reads one message whose bytes arrive in any number of pieces. */
 export class BodyReader {
-  readonly #scanner = new Scanner();
+  readonly #scanner = new Scanner(MAX_VALUES);
+  readonly #allowance: Allowance | undefined;
   readonly #mayBeCompressed: boolean;
   #rest: Rest | null = null;
   #restStart = 0;
 
-  constructor(mayBeCompressed: boolean) {
+  constructor(mayBeCompressed: boolean, allowance?: Allowance) {
+    this.#allowance = allowance;
     this.#mayBeCompressed = mayBeCompressed;
     this.#scanner.expect(1);
   }
@@ -146,12 +154,20 @@ export class BodyReader {
     return this.#rest.finish(new Decoder(bytes, this.#restStart, rawStart), raw);
   }
 
+  /** The message in `bytes`, which no more will follow. */
+  readWhole(bytes: Uint8Array): StreamMessage {
+    const message = this.read(bytes);
+    if (message !== null) return message;
+    throw malformed(`expected a whole message, got its first ${bytes.length} bytes`);
+  }
+
   #readHead(type: number, from: Decoder): Rest {
     if (type === MessageType.PushPull) return readPushPullHeader(from);
     if (type === MessageType.User) return readUserHeader(from);
     if (type === MessageType.Compressed) {
       if (!this.#mayBeCompressed) throw malformed('expected a message compressed once');
-      return complete(decodeBody(decodeCompressed(from, MAX_STREAM_BYTES), false));
+      const unpacked = decodeCompressed(from, MAX_STREAM_BYTES, this.#allowance);
+      return complete(new BodyReader(false).readWhole(unpacked));
     }
     const message = decodeMapMessage(type, from);
     if (message.kind === 'ping' || message.kind === 'ack' || message.kind === 'error') {
@@ -159,11 +175,4 @@ export class BodyReader {
     }
     throw malformed(`expected a message of streams, got one of type ${type}`);
   }
-}
-
-/** Decodes a message that is complete. */
-export function decodeBody(bytes: Uint8Array, mayBeCompressed = true): StreamMessage {
-  const message = new BodyReader(mayBeCompressed).read(bytes);
-  if (message !== null) return message;
-  throw malformed(`expected a whole message, got its first ${bytes.length} bytes`);
 }

@@ -1,12 +1,13 @@
 /** TCP streams, of one message in each direction. Layers: label, encryption, compression. */
 import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import type { WireOptions } from '../messages.ts';
+import type { Allowance } from './allowance.ts';
 import { decoding, MessageType } from './codec.ts';
 import { encodeCompressed } from './compression.ts';
 import { decrypt, ENCRYPTION_BYTES, encrypt } from './encryption.ts';
 import { GossipError } from './errors.ts';
 import { labelHeader, skipLabel } from './label.ts';
-import { BodyReader, decodeBody, encodeBody, type StreamMessage } from './stream-body.ts';
+import { BodyReader, encodeBody, type StreamMessage } from './stream-body.ts';
 import { MAX_STATE_BYTES, MAX_STREAM_BYTES } from './wire-limits.ts';
 
 /**
@@ -24,8 +25,12 @@ export function encodeStream(
   options: WireOptions,
   role: StreamRole,
 ): Uint8Array {
-  const plain = encodeBody(message);
-  const body = options.compress ? encodeCompressed(plain) : plain;
+  return wrapBody(encodeBody(message), options, role);
+}
+
+/** Puts the layers around the bytes of a message. */
+export function wrapBody(plain: Uint8Array, options: WireOptions, role: StreamRole): Uint8Array {
+  const body = (options.compress ? encodeCompressed(plain) : null) ?? plain;
   const parts = role === 'request' ? [labelHeader(options.label)] : [];
   if (options.keyring === null) parts.push(body);
   else {
@@ -79,12 +84,14 @@ class ReceivedBytes {
 export class StreamReader {
   readonly #options: WireOptions;
   readonly #received = new ReceivedBytes();
-  readonly #body = new BodyReader(true);
+  readonly #body: BodyReader;
   #isDone = false;
   /** Where the message starts; `null` until the label has arrived. */
   #start: number | null;
 
-  constructor(options: WireOptions, role: StreamRole) {
+  /** @param allowance for a message that is unusually well compressed; default: it is refused */
+  constructor(options: WireOptions, role: StreamRole, allowance?: Allowance) {
+    this.#body = new BodyReader(true, allowance);
     this.#options = options;
     this.#start = role === 'answer' ? 0 : null;
   }
@@ -121,6 +128,6 @@ export class StreamReader {
     const end = HEADER_BYTES + length;
     if (bytes.length < end) return null;
     const associated = concatBytes([bytes.subarray(0, HEADER_BYTES), utf8(label)]);
-    return decodeBody(decrypt(keyring, bytes.subarray(HEADER_BYTES, end), associated));
+    return this.#body.readWhole(decrypt(keyring, bytes.subarray(HEADER_BYTES, end), associated));
   }
 }

@@ -27,8 +27,7 @@ export class Decoder {
   }
 
   /** A decoder of `values` values at the start of `bytes`; throws when they are not complete. */
-  static ofWhole(bytes: Uint8Array, values = 1): Decoder {
-    const scanner = new Scanner();
+  static ofWhole(bytes: Uint8Array, values = 1, scanner = new Scanner()): Decoder {
     scanner.expect(values);
     if (!scanner.scan(bytes, 0, bytes.length)) {
       throw new MsgpackError(`expected a whole value, got its first ${bytes.length} bytes`);

@@ -33,13 +33,21 @@ function lengthAt(bytes: Uint8Array, at: number, width: number): number {
  * recursive.
  */
 export class Scanner {
+  readonly #maxValues: number;
   #position = 0;
   #missing = 0;
+  #seen = 0;
+
+  /** @param maxValues most values of a message, with those in its arrays and maps */
+  constructor(maxValues = MAX_MESSAGE_BYTES) {
+    this.#maxValues = maxValues;
+  }
 
   /** Prepares for `values` values, one behind the other. */
   expect(values: number): void {
     this.#position = 0;
     this.#missing = values;
+    this.#seen = 0;
   }
 
   /** How far the scan came, from the start of the first value; their length once all are there. */
@@ -55,7 +63,9 @@ export class Scanner {
   scan(bytes: Uint8Array, start: number, end: number): boolean {
     let at = start + this.#position;
     let missing = this.#missing;
-    while (missing > 0 && at < end) {
+    let seen = this.#seen;
+    const maxValues = this.#maxValues;
+    for (; missing > 0 && at < end && seen < maxValues; seen += 1) {
       const head = bytes[at] ?? 0;
       if (head < 0x80 || head >= 0xe0) {
         at += 1;
@@ -78,12 +88,16 @@ export class Scanner {
     }
     this.#position = at - start;
     this.#missing = missing;
+    this.#seen = seen;
     // A value takes a byte at least, so a false count is refused as soon as it arrives.
     if (this.#position + missing > MAX_MESSAGE_BYTES) {
       throw new MsgpackError(
         `expected a message of at most ${MAX_MESSAGE_BYTES} bytes, ` +
           `got one of at least ${this.#position + missing}`,
       );
+    }
+    if (seen + missing > maxValues) {
+      throw new MsgpackError(`expected at most ${maxValues} values, got ${seen + missing} or more`);
     }
     return missing === 0 && at <= end;
   }

@@ -1,4 +1,4 @@
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { createGossip } from '../../gossip/index.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
@@ -24,4 +24,13 @@ it('lets a member speak for no replica but itself', async () => {
   const discovery = await GossipDiscovery.open('a', 'a:1', { ...options, seeds });
   onTestFinished(() => discovery.close());
   await expect.poll(() => [...discovery.others()]).toEqual([['x', 'stranger:1']]);
+});
+
+it('tells whether a member is alive without listing all, of which there may be thousands', async () => {
+  const gossip = await createGossip({ name: 'a', bind: '127.0.0.1:0', logger: silentLogger });
+  onTestFinished(() => gossip.close());
+  const members = vi.spyOn(gossip, 'members');
+  const discovery = new GossipDiscovery(gossip, {}, 0);
+  expect(['a', 'b'].map((id) => discovery.isAlive(id))).toEqual([true, false]);
+  expect(members).not.toHaveBeenCalled();
 });

@@ -80,9 +80,8 @@ export class GossipDiscovery implements Discovery {
   }
 
   isAlive(id: ServerID): boolean {
-    return this.#gossip
-      .members()
-      .some(({ name, status }) => name === id && /alive|suspect/.test(status));
+    const status = this.#gossip.peer(id)?.status;
+    return status === 'alive' || status === 'suspect';
   }
 
   hasCluster(): boolean {

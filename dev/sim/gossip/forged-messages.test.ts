@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import type { PingMessage, PushPullNode } from '../../../gossip/messages.ts';
 import { decodeSerf, encodeSerf, type SerfExchange } from '../../../gossip/serf-messages.ts';
 import type { PacketMessage } from '../../../gossip/wire/packet.ts';
@@ -110,6 +110,42 @@ describe('a forged message fills no memory:', () => {
     const lines = trace.count;
     sendStream(pushPull(nodes));
     expect(trace.count - lines).toBeLessThanOrEqual(2);
+  });
+});
+
+describe('a forged message repeats no costly work:', () => {
+  const state = (owner: string, json: string, version = 1) => ({
+    owner,
+    version,
+    body: utf8(json),
+  });
+
+  it.each([
+    ['message of serf', Uint8Array.of(0)],
+    ['state', encodeSerf({ kind: 'state', ...state('x', '?') })],
+  ])('a packet is read up to the first unreadable %s', async (_name, payload) => {
+    const { sim, first } = await cluster();
+    sim.forge(first, event(1), { kind: 'user', payload }, event(2));
+    expect(first.node.events.size).toBe(1);
+  });
+
+  it('a push/pull is read up to the first unreadable state', async () => {
+    const { first, sendStream } = await cluster();
+    sendStream(pushPull([], { states: [state('x', '[]'), state('y', '?'), state('z', '[]')] }));
+    expect([...first.node.states.keys()]).toEqual(['x']);
+  });
+
+  it('a member overrules its forged state once, and does not encode its own again', async () => {
+    const { first, sendStream } = await cluster();
+    first.gossip.setLocalState('key', 1);
+    const own = () => first.node.states.get(first.name) ?? expect.fail('there is no state');
+    const { version, body } = own();
+    const add = vi.spyOn(first.node.stateNews, 'add');
+    const states = [10, 20, 30].map((step) => state(first.name, '[]', version + step));
+    sendStream(pushPull([], { states }));
+    expect(add).toHaveBeenCalledOnce();
+    expect(own().version).toBe(version + 31);
+    expect(own().body).toBe(body);
   });
 });
 

@@ -17,23 +17,11 @@ const MAX_TOTAL_BYTES = 8 * 1024 * 1024;
 const ENTRY_BYTES = 512;
 /** Versions follow the clock. One that is further ahead is forged, and could not be surpassed. */
 const MAX_AHEAD_MS = 365 * 24 * 3600 * 1000;
-const EMPTY: OwnedState = { version: 0, body: new Uint8Array(0), entries: new Map() };
+const EMPTY: OwnedState = { version: 0, body: encodeState(new Map()), entries: new Map() };
 
-/**
- * Replaces the state of this member, and sends it to those that keep it.
- *
- * @param knownVersion what others have, if that is newer
- */
-export function publishState(
-  node: GossipNode,
-  entries: StateEntries,
-  now: Now,
-  knownVersion = 0,
-): void {
-  const before = node.states.get(node.self.name) ?? EMPTY;
-  // The time of day is above each version of an earlier process under this name.
-  const version = Math.max(before.version + 1, knownVersion + 1, Math.floor(now.wallMs));
-  keep(node, node.self.name, { version, body: encodeState(entries), entries });
+/** Replaces the state of this member, and sends it to those that keep it. */
+export function publishState(node: GossipNode, entries: StateEntries, now: Now): void {
+  keepOwn(node, { body: encodeState(entries), entries }, 0, now);
   const ends = Array.from(entries.values(), ({ expiresAtMs }) => expiresAtMs ?? Infinity);
   const nextEndMs = Math.min(...ends);
   node.timers.stop(node.stateTimer);
@@ -41,6 +29,19 @@ export function publishState(
   if (nextEndMs === Infinity) return;
   const inMs = Math.max(0, nextEndMs - now.wallMs) + 1;
   node.stateTimer = node.timers.start(now.ms + inMs, (_, later) => dropExpired(node, later));
+}
+
+/** Gives the state of this member a version above its last one, and above `knownVersion`. */
+function keepOwn(
+  node: GossipNode,
+  { body, entries }: Omit<OwnedState, 'version'>,
+  knownVersion: number,
+  now: Now,
+): void {
+  const before = node.states.get(node.self.name) ?? EMPTY;
+  // The time of day is above each version of an earlier process under this name.
+  const version = Math.max(before.version + 1, knownVersion + 1, Math.floor(now.wallMs));
+  keep(node, node.self.name, { version, body, entries });
 }
 
 /** Other members drop expired values by themselves; this tells their applications, too. */
@@ -71,25 +72,28 @@ function bytesWith({ states, stateBytes }: GossipNode, owner: string, body: Uint
   return stateBytes - freedBytes + countBytes(owner, body);
 }
 
-/** The state of a member as another one knows it. The newest version wins. */
-export function onState(node: GossipNode, record: StateRecord, now: Now, out: Effects): void {
+/**
+ * The state of a member as another one knows it. The newest version wins. False if it cannot be
+ * read.
+ */
+export function onState(node: GossipNode, record: StateRecord, now: Now, out: Effects): boolean {
   const { owner, version, body } = record;
   const before = node.states.get(owner) ?? EMPTY;
-  if (version > now.wallMs + MAX_AHEAD_MS || version < before.version) return;
+  if (version > now.wallMs + MAX_AHEAD_MS || version < before.version) return true;
   if (owner === node.self.name) {
     // An earlier process under this name wrote it. Only the owner decides, so it overrules it.
-    if (bytesEqual(body, before.body)) return;
-    publishState(node, before.entries, now, version);
-    return;
+    if (!bytesEqual(body, before.body)) keepOwn(node, before, version, now);
+    return true;
   }
-  if (version === before.version || bytesWith(node, owner, body) > MAX_TOTAL_BYTES) return;
+  if (version === before.version || bytesWith(node, owner, body) > MAX_TOTAL_BYTES) return true;
   const entries = decodeState(body);
-  if (entries === null) return;
+  if (entries === null) return false;
   keep(node, owner, { version, body, entries });
   const keys = changedKeys(before.entries, entries);
   if (keys.length > 0 && node.members.get(owner) !== undefined) {
     out.push({ kind: 'member', change: 'update', name: owner, keys });
   }
+  return true;
 }
 
 /** Forgets the states of members that are forgotten. */

@@ -1,4 +1,5 @@
 import type { PushPullMessage } from '../../messages.ts';
+import type { SerfExchange } from '../../serf-messages.ts';
 import type { StreamMessage } from '../../wire/stream-body.ts';
 import { type Endpoint, formatEndpoint, isSameEndpoint } from '../address.ts';
 import type { Effects } from '../effect.ts';
@@ -87,7 +88,7 @@ function adopt(
   if (answer.kind !== 'pushPull') return `expected a push/pull, got ${answer.kind}`;
   const problem = findVersionMismatch(node, answer);
   if (problem !== null) return problem;
-  merge(node, answer, isFirst, now, out);
+  merge(node, answer, readExchange(answer.userState, out), isFirst, now, out);
   return null;
 }
 
@@ -107,13 +108,13 @@ function findVersionMismatch({ self }: GossipNode, { nodes }: PushPullMessage): 
 
 function merge(
   node: GossipNode,
-  { nodes, userState }: PushPullMessage,
+  { nodes }: PushPullMessage,
+  theirs: SerfExchange | null,
   isFirst: boolean,
   now: Now,
   out: Effects,
 ): void {
   mergeMembers(node, nodes, now, out);
-  const theirs = readExchange(userState, out);
   if (theirs !== null) onExchange(node, theirs, isFirst, now, out);
 }
 
@@ -134,7 +135,7 @@ export function onPushPull(
   const userState =
     theirs === null ? new Uint8Array(0) : exchangeBytes(node, theirs.states !== null);
   out.push({ kind: 'respond', requestID, message: exchangeMessage(node, false, userState) });
-  if (node.leaving === 'no') merge(node, message, false, now, out);
+  if (node.leaving === 'no') merge(node, message, theirs, false, now, out);
 }
 
 /** Joins the cluster of the node at an address. */

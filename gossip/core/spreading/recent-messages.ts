@@ -1,3 +1,5 @@
+import { insertSorted } from '../insert-sorted.ts';
+
 /** How many messages of a kind are remembered; serf's number. */
 const MAX_REMEMBERED = 512;
 /** Lamport times above this are forged: each message raises them by one. */
@@ -16,6 +18,8 @@ export function latestTime(clock: number): number {
  */
 export class RecentMessages<T extends { readonly time: number }> {
   readonly #messages = new Map<string, T>();
+  /** Their keys, oldest first. */
+  readonly #byTime: { readonly key: string; readonly time: number }[] = [];
   /** Messages before this time count no more. */
   #firstTime = 0;
   #nextTime = 1;
@@ -47,6 +51,7 @@ export class RecentMessages<T extends { readonly time: number }> {
     const isOld = time < this.#firstTime || time + MAX_REMEMBERED < this.#nextTime;
     if (isOld || this.#messages.has(key)) return false;
     this.#messages.set(key, message);
+    insertSorted(this.#byTime, { key, time }, (each) => each.time);
     this.#forgetOld();
     return true;
   }
@@ -63,14 +68,16 @@ export class RecentMessages<T extends { readonly time: number }> {
 
   /** One that is forgotten is too old to count, so it does not count again. */
   #forgetOld(): void {
-    for (const [key, { time }] of this.#messages) {
-      if (time + MAX_REMEMBERED < this.#nextTime) this.#messages.delete(key);
-    }
-    if (this.#messages.size <= MAX_REMEMBERED) return;
-    const times = Array.from(this.#messages.values(), ({ time }) => time);
-    this.#firstTime = Math.max(this.#firstTime, Math.min(...times) + 1);
-    for (const [key, { time }] of this.#messages) {
-      if (time < this.#firstTime) this.#messages.delete(key);
-    }
+    this.#forgetBefore(this.#nextTime - MAX_REMEMBERED);
+    const [oldest] = this.#byTime;
+    if (oldest === undefined || this.#messages.size <= MAX_REMEMBERED) return;
+    this.#firstTime = Math.max(this.#firstTime, oldest.time + 1);
+    this.#forgetBefore(this.#firstTime);
+  }
+
+  #forgetBefore(firstTime: number): void {
+    const kept = this.#byTime.findIndex(({ time }) => time >= firstTime);
+    const old = this.#byTime.splice(0, kept < 0 ? this.#byTime.length : kept);
+    for (const { key } of old) this.#messages.delete(key);
   }
 }

@@ -107,26 +107,36 @@ function onQuery(node: GossipNode, query: Query, payload: Uint8Array): void {
   if (isNew && (query.flags & NO_BROADCAST) === 0) node.news.add(key, { kind: 'user', payload });
 }
 
-/** A message of the application in a packet: serf's, or the state of a member. */
-export function onUserMessage(node: GossipNode, payload: Uint8Array, now: Now, out: Effects): void {
+/**
+ * A message of the application in a packet: serf's, or the state of a member. False if it cannot
+ * be read.
+ */
+export function onUserMessage(
+  node: GossipNode,
+  payload: Uint8Array,
+  now: Now,
+  out: Effects,
+): boolean {
   const message = read(payload, out);
-  if (message === null) return;
-  if (message.kind === 'state') onState(node, message, now, out);
-  else if (message.kind === 'query') onQuery(node, message, payload);
+  if (message === 'unreadable') return false;
+  if (message === null) return true;
+  if (message.kind === 'state') return onState(node, message, now, out);
+  if (message.kind === 'query') onQuery(node, message, payload);
   else if (message.kind === 'userEvent') {
     if (onUserEvent(node, message, out)) passOnEvent(node, message);
   } else if (message.kind !== 'exchange') {
     if (onIntent(node, message, out)) sendIntent(node, message);
   }
+  return true;
 }
 
-function read(payload: Uint8Array, out: Effects): ReturnType<typeof decodeSerf> {
+function read(payload: Uint8Array, out: Effects): ReturnType<typeof decodeSerf> | 'unreadable' {
   try {
     return decodeSerf(payload);
   } catch (error) {
     const message = 'ignoring a user message that cannot be read';
     out.push({ kind: 'log', level: 'warn', fields: { error }, message });
-    return null;
+    return 'unreadable';
   }
 }
 
@@ -148,7 +158,7 @@ export function exchangeBytes(node: GossipNode, withStates: boolean): Uint8Array
 /** Reads the user state of a push/pull; `null` for none or that of another program. */
 export function readExchange(userState: Uint8Array, out: Effects): SerfExchange | null {
   const message = userState.length === 0 ? null : read(userState, out);
-  return message?.kind === 'exchange' ? message : null;
+  return message !== 'unreadable' && message?.kind === 'exchange' ? message : null;
 }
 
 /** Adopts the user state of a push/pull. @param isFirst whether this node knew no member before */
@@ -171,5 +181,8 @@ export function onExchange(
     onIntent(node, { kind, time: intentTime, node: name }, out);
   }
   for (const event of events) onUserEvent(node, event, out);
-  for (const state of states ?? []) onState(node, state, now, out);
+  // No member names an owner twice, or sends a state that cannot be read.
+  for (const state of new Map(states?.map((each) => [each.owner, each])).values()) {
+    if (!onState(node, state, now, out)) return;
+  }
 }

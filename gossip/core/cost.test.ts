@@ -1,0 +1,37 @@
+/** A forged message can fill these lists. Each test counts how often their items are looked at. */
+import { expect, it } from 'vitest';
+import { RecentMessages } from './spreading/recent-messages.ts';
+import { Timers } from './timers.ts';
+
+const COUNT = 2000;
+
+it('a timer that fires is not compared with all others', () => {
+  const timers = new Timers<number>();
+  let reads = 0;
+  for (let i = 0; i < COUNT; i += 1) {
+    const atMs = i % 2;
+    const get = (): number => {
+      reads += 1;
+      return atMs;
+    };
+    Object.defineProperty(timers.start(atMs, i), 'atMs', { get });
+  }
+  const fired = Array.from({ length: COUNT }, () => timers.takeDue(1)?.rule);
+  expect(fired.slice(COUNT / 2 - 2, COUNT / 2 + 2)).toEqual([COUNT - 4, COUNT - 2, 1, 3]);
+  expect(reads).toBeLessThan(20 * COUNT);
+});
+
+it('a new event is not compared with all that are remembered', () => {
+  const events = new RecentMessages();
+  let reads = 0;
+  for (let i = 1; i <= COUNT; i += 1) {
+    events.add(`${i}`, {
+      get time() {
+        reads += 1;
+        return i;
+      },
+    });
+  }
+  expect(reads).toBeLessThan(20 * COUNT);
+  expect(events.all[0]?.time).toBe(COUNT - 511);
+});
