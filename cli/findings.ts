@@ -4,7 +4,7 @@ import { codeOf, hasCode } from '../raft/errors.ts';
 const DAMAGE_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
 
 /** What an operator must do about damage. */
-export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release';
+export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
 
 /** A problem in a data directory. */
 export interface Finding {
@@ -13,6 +13,8 @@ export interface Finding {
   /** What is wrong there. */
   readonly what: string;
   readonly remedy: Remedy;
+  /** The last entry that it concerns, if it concerns only entries. */
+  readonly index?: number | undefined;
 }
 
 const REPLACE =
@@ -26,6 +28,9 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     'Without a quorum of healthy nodes: restore a backup, or see recoverCluster.',
   'drop-snapshot':
     'Move the directory of that snapshot away: the node starts from the other one and its log.',
+  none:
+    'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
+    'place. Check the disk.',
   'newer-release':
     'Use the release that wrote it, or another that knows the version named above. ' +
     `Otherwise ${REPLACE}.`,

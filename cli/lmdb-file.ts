@@ -53,6 +53,11 @@ export class LMDBFile {
     await this.#file.close();
   }
 
+  /** The number of its last transaction. */
+  get transaction(): number {
+    return this.#meta.transaction;
+  }
+
   /** True when the file was changed since it was opened. */
   async hasChanged(): Promise<boolean> {
     return (await readMeta(this.#file)).transaction !== this.#meta.transaction;

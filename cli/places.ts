@@ -2,7 +2,8 @@ import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { codeOf } from '../raft/errors.ts';
 import { DATA_FILE, hasSegments } from '../store/data-files.ts';
-import { LOG_DIRECTORY } from '../store/wal/segment-log.ts';
+import { LOG_DIRECTORY } from '../store/wal/segment-list.ts';
+import { WATERMARK_FILE } from '../store/watermark.ts';
 
 const SNAPSHOTS = 'snapshots';
 /** At the top of a mounted disk; only root may read it. */
@@ -67,7 +68,7 @@ export function findSnapshots(directory: string, unreadable: unknown[]): Promise
   return find(directory, SNAPSHOTS, 'directory', unreadable);
 }
 
-/** The data files in a directory or below it; also missing ones beside the files of a log. */
+/** The data files in a directory or below it; also missing ones beside other files of a store. */
 export async function findStores(directory: string, unreadable: unknown[]): Promise<string[]> {
   if (!(await isThere(directory, 'directory'))) return [];
   const stores = await find(directory, DATA_FILE, 'file', unreadable);
@@ -75,7 +76,9 @@ export async function findStores(directory: string, unreadable: unknown[]): Prom
   for (const log of await find(directory, LOG_DIRECTORY, 'directory', unreadable)) {
     if (await hasSegments(dirname(log))) stores.push(join(dirname(log), DATA_FILE));
   }
-  return stores;
+  if (stores.length > 0) return stores;
+  const marks = await find(directory, WATERMARK_FILE, 'file', unreadable);
+  return marks.map((mark) => join(dirname(mark), DATA_FILE));
 }
 
 /**

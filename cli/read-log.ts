@@ -1,11 +1,17 @@
-import { readFile, stat } from 'node:fs/promises';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
+import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { decodeConfiguration } from '../raft/configuration-codec.ts';
 import { asError } from '../raft/errors.ts';
 import { LogType } from '../raft/ports/log.ts';
-import { checkNothingLost, STORE_FORMATS } from '../store/data-files.ts';
+import {
+  decodeNeededSnapshot,
+  KEY_NEEDED_SNAPSHOT,
+  type SnapshotEnd,
+} from '../raft/ports/stable.ts';
+import { checkNothingLost, nullIfMissing, STORE_FORMATS } from '../store/data-files.ts';
 import {
   corrupt,
   decodeRecord,
@@ -14,13 +20,17 @@ import {
   encodeUint64,
 } from '../store/entry-codec.ts';
 import { checkPages } from '../store/lmdb/lmdb-check.ts';
+import type { SegmentEnd } from '../store/stable-keys.ts';
 import { frameAt, nextSector, readSegment, seedOf } from '../store/wal/segment-frame.ts';
 import {
+  checkEnd,
+  checkListIsNewest,
   decodeSegmentList,
   KEY_SEGMENTS,
   type ListedSegment,
   LOG_DIRECTORY,
-} from '../store/wal/segment-log.ts';
+} from '../store/wal/segment-list.ts';
+import { checkTransaction, readWatermark, type Watermark } from '../store/watermark.ts';
 import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
 import { LMDBFile } from './lmdb-file.ts';
 import { NotADataDirectory } from './places.ts';
@@ -42,11 +52,14 @@ export interface StoredLog {
   /** `null` when it cannot be read. */
   readonly currentTerm: number | null;
   readonly voteTerm: number;
+  /** The snapshot for which entries were last deleted. */
+  readonly neededSnapshot: SnapshotEnd;
   /** True when the file changed while it was read. */
   readonly isInUse: boolean;
 }
 
-type Report = (where: string, error: unknown) => void;
+/** @param index the damage ends at this entry, and the store opens in spite of it */
+type Report = (where: string, error: unknown, index?: number) => void;
 
 /**
  * @param path of the file when its pages fit together, else `null`
@@ -98,7 +111,7 @@ class EntriesRead {
       if (type === LogType.LogConfiguration) decodeConfiguration(data ?? new Uint8Array());
     } catch (error) {
       this.unreadable.add(index);
-      this.#report(index === 0 ? '' : `index ${index}`, error);
+      this.#report(index === 0 ? '' : `index ${index}`, error, index || undefined);
     }
   }
 }
@@ -117,6 +130,7 @@ export async function* entriesOnDisk(
   file: LMDBFile,
   path: string,
   report: Report,
+  acknowledged: SegmentEnd = { segment: '', last: 0 },
 ): AsyncGenerator<EntryOnDisk, void> {
   for await (const { key, value } of file.database('logs', (text) => report('', text))) {
     yield { file: path, key, record: value, seed: 0 };
@@ -126,7 +140,7 @@ export async function* entriesOnDisk(
     try {
       const list = decodeSegmentList(decodeValue(key, value, 'the list of segments'));
       for (const segment of list)
-        yield* entriesOf(join(dirname(path), LOG_DIRECTORY), segment, report);
+        yield* entriesOf(join(dirname(path), LOG_DIRECTORY), segment, acknowledged, report);
     } catch (error) {
       report('', error);
     }
@@ -137,6 +151,7 @@ export async function* entriesOnDisk(
 async function* entriesOf(
   directory: string,
   [name, first, last]: ListedSegment,
+  acknowledged: SegmentEnd,
   report: Report,
 ): AsyncGenerator<EntryOnDisk, void> {
   const file = join(directory, name);
@@ -165,22 +180,30 @@ async function* entriesOf(
     }
     start = frame?.end ?? nextSector(start);
   }
+  if (last === 0) checkEnd(file, { segment: name, last: end }, acknowledged);
   const expected = Math.max(first, end) - first + 1;
   if (found === expected || !Number.isFinite(end)) return;
-  report('', corrupt(file, `expected ${expected} entries from ${first} on, found ${found}`));
+  report(
+    '',
+    corrupt(file, `expected ${expected} entries from ${first} on, found ${found}`),
+    last || undefined,
+  );
 }
 
-async function readTerms(file: LMDBFile, report: Report) {
-  const numbers: { CurrentTerm: number | null; LastVoteTerm: number } = {
+async function readNumbers(file: LMDBFile, report: Report) {
+  const numbers: { CurrentTerm: number | null; LastVoteTerm: number; LogSegmentCount: number } = {
     CurrentTerm: 0,
     LastVoteTerm: 0,
+    LogSegmentCount: 0,
   };
+  let neededSnapshot = decodeNeededSnapshot(null);
   for await (const { key, value } of file.database('stable', (text) => report('', text))) {
     const name = utf8ToString(key);
     const what = `stable key ${JSON.stringify(name)}`;
     try {
       const bytes = decodeValue(key, value, what);
-      if (name === 'CurrentTerm' || name === 'LastVoteTerm') {
+      if (bytesEqual(key, KEY_NEEDED_SNAPSHOT)) neededSnapshot = decodeNeededSnapshot(bytes);
+      if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
         numbers[name] = decodeUint64(bytes, what);
       }
     } catch (error) {
@@ -188,7 +211,16 @@ async function readTerms(file: LMDBFile, report: Report) {
       if (name === 'CurrentTerm') numbers.CurrentTerm = null;
     }
   }
-  return { currentTerm: numbers.CurrentTerm, voteTerm: numbers.LastVoteTerm };
+  const { CurrentTerm: currentTerm, LastVoteTerm: voteTerm, LogSegmentCount: segments } = numbers;
+  return { currentTerm, voteTerm, neededSnapshot, segments };
+}
+
+/** Throws if the watermark or the files of the log are newer than the data file at `path`. */
+async function checkIsNewest(path: string, file: LMDBFile, mark: Watermark, segments: number) {
+  checkTransaction(path, file.transaction, mark.transaction);
+  const directory = join(dirname(path), LOG_DIRECTORY);
+  const names = await readdir(directory).catch(() => []);
+  await checkListIsNewest(nodeFileSystem, directory, names, segments);
 }
 
 /**
@@ -202,20 +234,18 @@ export async function readLog(
   found: (finding: Finding) => void,
 ): Promise<StoredLog | null> {
   let isWhole = true;
-  const report: Report = (where, thrown) => {
+  const report: Report = (where, thrown, index) => {
     throwUnlessDamage(thrown);
     isWhole = false;
     const error = asError(thrown);
     const remedy = remedyFor(error);
-    found({ where: where === '' ? path : `${path}, ${where}`, what: error.message, remedy });
+    found({ where: where === '' ? path : `${path}, ${where}`, what: error.message, remedy, index });
   };
+  const watermark = await readWatermark(dirname(path));
   let file: LMDBFile;
   try {
-    const sizeBytes = await stat(path).then(
-      ({ size }) => size,
-      () => 0,
-    );
-    if (sizeBytes === 0) await checkNothingLost(dirname(path));
+    const sizeBytes = (await stat(path).catch(nullIfMissing))?.size ?? 0;
+    if (sizeBytes === 0) await checkNothingLost(dirname(path), watermark);
     // A node that was killed when it began to make its store has left an empty file.
     if ((await stat(path)).size === 0) return null;
     file = await LMDBFile.open(path);
@@ -230,9 +260,10 @@ export async function readLog(
     );
     await checkFormat(file, damage === null ? path : null, report);
     const found = new EntriesRead(report);
-    for await (const entry of entriesOnDisk(file, path, report)) found.add(entry);
+    for await (const entry of entriesOnDisk(file, path, report, watermark)) found.add(entry);
     const { entries, runs, unreadable } = found;
-    const terms = await readTerms(file, report);
+    const { segments, ...terms } = await readNumbers(file, report);
+    await checkIsNewest(path, file, watermark, segments).catch((error) => report('', error));
     // What a store refuses to open must not be called good here.
     if (isWhole && damage !== null) report('', damage);
     const isInUse = await file.hasChanged();

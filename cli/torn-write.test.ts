@@ -21,7 +21,8 @@ it('reads no entries from a torn write, before and after the next start', async 
   await store.storeLogs(torn);
   await cp(running, crashed, { recursive: true });
   await store.close();
-  await rm(join(crashed, 'lock.mdb'));
+  // A crash that tears a write comes before the watermark has it.
+  for (const file of ['lock.mdb', 'watermark']) await rm(join(crashed, file));
   const [name = ''] = await readdir(join(crashed, 'log'));
   const file = join(crashed, 'log', name);
   await writeFile(file, (await readFile(file)).fill(0, 2 * SECTOR_BYTES, 3 * SECTOR_BYTES));

@@ -59,6 +59,14 @@ function checkFit(path: string, log: StoredLog, snapshots: StoredSnapshots): Fin
       newest === undefined ? 'there is no whole snapshot' : `snapshots end at ${covered}`;
     add(`index ${covered + 1}`, `missing: the log starts at ${first}, and ${until}`);
   }
+  const { index: needed, term } = log.neededSnapshot;
+  const isGone = ((newest?.term ?? 0) - term || covered - needed) < 0;
+  const hasEntry = log.runs.some(
+    (run) => run.term === term && run.first <= needed && needed <= run.last,
+  );
+  if (found.length === 0 && isGone && !hasEntry) {
+    add('NeededSnapshot', `expected a snapshot up to entry ${needed} of term ${term}, found none`);
+  }
   if (newest === undefined) return found;
   if (log.currentTerm !== null && log.currentTerm < newest.term) {
     const what = `term ${log.currentTerm} is below ${newest.term}, the term of ${newest.id}`;
@@ -82,8 +90,17 @@ function remedyOfSnapshot(error: Error, log: StoredLog | null, { good }: StoredS
   return first <= covered + 1 ? ('drop-snapshot' as const) : ('replace-node' as const);
 }
 
+/** A node needs no entry before the end of its snapshot, and that one only if others follow. */
+function unlessCovered(finding: Finding, log: StoredLog | null, covered: number): Finding {
+  const { index = Number.POSITIVE_INFINITY, remedy } = finding;
+  const isFollowed = (log?.runs.at(-1)?.last ?? 0) > covered;
+  const isCovered = index < covered || (index === covered && !isFollowed);
+  return isCovered && remedy === 'replace-node' ? { ...finding, remedy: 'none' } : finding;
+}
+
 function linesOf(findings: readonly Finding[]): string[] {
   const remedies = new Set(findings.map(({ remedy }) => remedy));
+  if (remedies.has('replace-node')) remedies.delete('none');
   return [
     ...findings.map(({ where, what }) => `bad: ${where}: ${what}`),
     ...[...remedies].map((remedy) => `do: ${REMEDIES[remedy]}`),
@@ -122,8 +139,9 @@ async function readStores(
   if (stable.entries > 0 || (logs.currentTerm ?? 0) > 0) {
     throw severalNodes(directory, [store, secondStore]);
   }
-  const { currentTerm, voteTerm } = stable;
-  const log = { ...logs, currentTerm, voteTerm, isInUse: logs.isInUse || stable.isInUse };
+  const { currentTerm, voteTerm, neededSnapshot } = stable;
+  const isInUse = logs.isInUse || stable.isInUse;
+  const log = { ...logs, currentTerm, voteTerm, neededSnapshot, isInUse };
   return { path: isFirstTheLog ? store : secondStore, log };
 }
 
@@ -162,11 +180,13 @@ export async function verify(directory: string): Promise<Verdict> {
     const remedy = remedyOfSnapshot(error, log, snapshots);
     findings.push({ where, what: error.message, remedy });
   }
+  const covered = snapshots.good[0]?.index ?? 0;
   if (path !== null && log !== null) {
-    findings.push(...checkOrder(path, log, snapshots.good[0]?.index ?? 0));
+    findings.push(...checkOrder(path, log, covered));
     findings.push(...checkFit(path, log, snapshots));
   }
   const isGood = findings.length === 0;
-  const lines = [...describe(log, snapshots), ...linesOf(findings), ...(isGood ? ['ok'] : [])];
+  const judged = findings.map((finding) => unlessCovered(finding, log, covered));
+  const lines = [...describe(log, snapshots), ...linesOf(judged), ...(isGood ? ['ok'] : [])];
   return { isGood, lines };
 }

@@ -30,7 +30,9 @@ const intact = fs.readFileSync(path + '/data.mdb');
 for (const bit of bits) {
   const bytes = Buffer.from(intact);
   bytes[bit >> 3] ^= 1 << (bit & 7);
-  for (const file of ['/data.mdb', '/lock.mdb']) fs.rmSync(path + file, { force: true });
+  for (const file of ['data.mdb', 'lock.mdb', 'watermark']) {
+    fs.rmSync(path + '/' + file, { force: true });
+  }
   fs.writeFileSync(path + '/data.mdb', bytes);
   let store;
   try {

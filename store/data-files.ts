@@ -6,7 +6,8 @@ import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
 import { checkPages } from './lmdb/lmdb-check.ts';
 import { readMeta } from './lmdb/lmdb-pages.ts';
-import { isSegmentName, LOG_DIRECTORY } from './wal/segment-log.ts';
+import { isSegmentName, LOG_DIRECTORY } from './wal/segment-list.ts';
+import { checkTransaction, readWatermark, type Watermark } from './watermark.ts';
 
 /** The file in which LMDB keeps everything. */
 export const DATA_FILE = 'data.mdb';
@@ -24,7 +25,7 @@ function foreign(file: string, detail: string): RaftError {
 }
 
 /** Null for a file that does not exist. Any other error says nothing about what is there. */
-function nullIfMissing(error: unknown): null {
+export function nullIfMissing(error: unknown): null {
   if (hasCode(error, 'ENOENT')) return null;
   throw error;
 }
@@ -37,10 +38,10 @@ async function usableSize(path: string): Promise<number> {
   return found?.size ?? 0;
 }
 
-async function checkMetaPages(path: string): Promise<void> {
+async function lastTransaction(path: string): Promise<number> {
   const file = await open(path, 'r');
   try {
-    await readMeta(file);
+    return (await readMeta(file)).transaction;
   } catch (error) {
     throw error instanceof RaftError ? foreign(path, error.message) : error;
   } finally {
@@ -55,34 +56,40 @@ export async function hasSegments(path: string): Promise<boolean> {
 }
 
 /**
- * Throws if a directory without a data file, or with an empty one, has files of a log. With a new
- * data file, which lists none of them, they would be deleted.
+ * Throws if a directory without a data file, or with an empty one, has files of a log or a
+ * watermark: it has had a store.
  */
-export async function checkNothingLost(path: string): Promise<void> {
-  if (!(await hasSegments(path))) return;
+export async function checkNothingLost(path: string, { transaction }: Watermark): Promise<void> {
+  if (!(await hasSegments(path))) return checkTransaction(join(path, DATA_FILE), 0, transaction);
   const detail = `it is missing or empty, and it should list the files in ${LOG_DIRECTORY}`;
   throw corrupt(join(path, DATA_FILE), detail);
 }
 
 /**
  * Throws unless LMDB can open the directory or create a store there. If LMDB rejects a file,
- * lmdb-js crashes the process with a segmentation fault.
+ * lmdb-js crashes the process with a segmentation fault. Returns the watermark, which the data
+ * file has reached.
  */
-export async function checkDirectory(path: string): Promise<void> {
+export async function checkDirectory(path: string): Promise<Watermark> {
   await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
   await usableSize(join(path, LOCK_FILE));
+  // Read first: another process may still write, and raises it after the other files.
+  const watermark = await readWatermark(path);
   const file = join(path, DATA_FILE);
   const sizeBytes = await usableSize(file);
   if (sizeBytes > 0) {
-    await checkMetaPages(file);
-    return checkPages(file);
+    const transaction = await lastTransaction(file);
+    await checkPages(file);
+    checkTransaction(file, transaction, watermark.transaction);
+    return watermark;
   }
-  await checkNothingLost(path);
+  await checkNothingLost(path, watermark);
   const free = await freeBytes(path);
   if (free < MIN_FREE_BYTES) {
     const text = `a new store needs ${MIN_FREE_BYTES} bytes, the disk has ${free}`;
     throw new RaftError('ERR_STORE_FULL', text);
   }
+  return watermark;
 }
 
 /**

@@ -29,8 +29,20 @@ export interface KeyRecords {
   close(): Promise<void>;
 }
 
+/** The last entry of a file of the log. */
+export interface SegmentEnd {
+  /** The name of the file; empty for none. */
+  readonly segment: string;
+  /** The index of the entry. */
+  readonly last: number;
+}
+
 /** A database in a directory that also has other files: LMDB, or a simulated one. */
 export interface KeyDatabase extends KeyRecords {
+  /** An entry that was acknowledged: the last one that was noted, or an earlier one. */
+  readonly acknowledged: SegmentEnd;
+  /** Notes an entry that is durable and about to be acknowledged. Does not wait for the disk. */
+  noteAcknowledged(end: SegmentEnd): void;
   /** Throws when another process has opened the directory. */
   checkOwner(): void;
   /** The error for a write of `sizeBytes` to a file in the directory that failed. */
@@ -71,7 +83,8 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
 
   /** The bytes under `key`; throws `ErrKeyNotFound` when there are none. */
   get(key: Uint8Array): Uint8Array {
-    const value = this.#value(key);
+    this.assertOpen();
+    const value = readValue(this.#database, key);
     if (value === undefined) throw ErrKeyNotFound;
     return value;
   }
@@ -83,8 +96,8 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
 
   /** The number under `key`, 0 when there is none. */
   getUint64(key: Uint8Array): number {
-    const value = this.#value(key);
-    return value === undefined ? 0 : decodeUint64(value, nameOf(key));
+    this.assertOpen();
+    return readNumber(this.#database, key);
   }
 
   /** Keeps several values in one transaction: all of them or none. */
@@ -145,11 +158,6 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
     if (this.#closing === null) return;
     throw new RaftError('ERR_STORE_CLOSED', `the store at ${this.#database.path} is closed`);
   }
-
-  #value(key: Uint8Array): Uint8Array | undefined {
-    this.assertOpen();
-    return readValue(this.#database, key);
-  }
 }
 
 /** The bytes under a key, `undefined` when there are none. */
@@ -157,6 +165,12 @@ export function readValue(database: KeyRecords, key: Uint8Array): Uint8Array | u
   const what = nameOf(key);
   const record = database.getRecord(key, what);
   return record === undefined ? undefined : decodeValue(key, record, what);
+}
+
+/** The number under a key, 0 when there is none. */
+export function readNumber(database: KeyRecords, key: Uint8Array): number {
+  const value = readValue(database, key);
+  return value === undefined ? 0 : decodeUint64(value, nameOf(key));
 }
 
 /** Throws if a stored key is damaged: a lookup would report it as never set. */

@@ -132,8 +132,12 @@ export interface SnapshotEnd {
 
 /** Reads how far snapshot and log must reach together; index 0 if no entry was ever deleted. */
 export async function readNeededSnapshot(store: StableStore): Promise<SnapshotEnd> {
-  const text = utf8ToString(await readBytes(store, KEY_NEEDED_SNAPSHOT));
-  const [term = 0, index = 0] = text.split('-').map(Number);
+  return decodeNeededSnapshot(await readBytes(store, KEY_NEEDED_SNAPSHOT));
+}
+
+/** Reads the value of {@link KEY_NEEDED_SNAPSHOT}. */
+export function decodeNeededSnapshot(value: Uint8Array | null): SnapshotEnd {
+  const [term = 0, index = 0] = utf8ToString(value).split('-').map(Number);
   return { index, term };
 }
 

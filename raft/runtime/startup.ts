@@ -13,7 +13,13 @@ import {
 } from '../core/node-state.ts';
 import type { ClusterID, ProposedClusterID, Vote } from '../core/state-parts.ts';
 import { TermIndex } from '../core/term-index.ts';
-import { ErrIncompatibleLogStore, ErrLogNotFound, performStep, wrapError } from '../errors.ts';
+import {
+  ErrIncompatibleLogStore,
+  ErrLogNotFound,
+  hasCode,
+  performStep,
+  wrapError,
+} from '../errors.ts';
 import {
   type CommitTrackingLogStore,
   isCommitTracking,
@@ -43,7 +49,7 @@ import {
 } from '../ports/stable.ts';
 import type { ReadableSnapshots, RestoreSources } from './fsm/restore-fsm.ts';
 import { startFsm } from './fsm/start-fsm.ts';
-import { missing, readTermIndex } from './log/read-term-index.ts';
+import { missing, readTermsAtStart } from './log/read-term-index.ts';
 import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
 
 /** The stores and the FSM from which a node starts. */
@@ -79,7 +85,7 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const snapshot = snapshots[0] ?? null;
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
-  const stored = await step('failed to read log', () => readTermIndex(logs, snapshotIndex));
+  const stored = await step('failed to read log', () => readTermsAtStart(logs, snapshotIndex, log));
   const terms = await logAfter(snapshot, stored, sources.snaps);
   await renewNeededSnapshot(stable, { index: snapshotIndex, term: snapshotTerm }, terms);
   if (terms !== stored) await logs.deleteRange(stored.firstIndex, stored.lastIndex);
@@ -188,9 +194,17 @@ async function readHardState(
   return { currentTerm, vote };
 }
 
-function lastEntry(logs: LogStore, index: number): Promise<Log> {
+/** Null for a damaged entry: a snapshot may cover it, which {@link readTermsAtStart} decides. */
+function lastEntry(logs: LogStore, index: number): Promise<Log | null> {
   const failure = `failed to get last log at index ${index}`;
-  return performStep('ERR_STARTUP', failure, () => logs.getLog(index));
+  return performStep('ERR_STARTUP', failure, async () => {
+    try {
+      return await logs.getLog(index);
+    } catch (error) {
+      if (hasCode(error, 'ERR_STORE_CORRUPT')) return null;
+      throw error;
+    }
+  });
 }
 
 /**

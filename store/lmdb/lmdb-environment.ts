@@ -1,15 +1,16 @@
 import { mkdir, realpath } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
 import { throwInvalid } from '../arguments.ts';
-import { checkDirectory, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
+import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
 import type { Pair } from '../entry-codec.ts';
-import { checkKeys, type KeyDatabase } from '../stable-keys.ts';
+import { checkKeys, type KeyDatabase, type SegmentEnd } from '../stable-keys.ts';
+import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
 
 const FORMAT_KEY = utf8('format');
@@ -83,8 +84,10 @@ export class LMDBEnvironment implements KeyDatabase {
   readonly #values: Bytes;
   readonly #root: Root;
   readonly #lock: DirectoryLock;
+  readonly #watermark: WatermarkWriter;
 
-  private constructor(root: Root, lock: DirectoryLock) {
+  private constructor(root: Root, lock: DirectoryLock, watermark: WatermarkWriter) {
+    this.#watermark = watermark;
     this.path = lock.path;
     this.#lock = lock;
     this.#root = root;
@@ -102,15 +105,18 @@ export class LMDBEnvironment implements KeyDatabase {
       await refuseGoFiles(path, 1);
       await mkdir(path, { recursive: true });
       lock = await DirectoryLock.take(await realpath(path));
-      await checkDirectory(lock.path);
-      return await LMDBEnvironment.#open(lock, opener);
+      return await LMDBEnvironment.#open(lock, opener, await checkDirectory(lock.path));
     } catch (thrown) {
       await lock?.release();
       throw openError(thrown, path);
     }
   }
 
-  static async #open(lock: DirectoryLock, opener: Opener): Promise<LMDBEnvironment> {
+  static async #open(
+    lock: DirectoryLock,
+    opener: Opener,
+    found: Watermark,
+  ): Promise<LMDBEnvironment> {
     const { path } = lock;
     // With overlappingSync, the default elsewhere, a commit is visible before it is durable. With
     // eventTurnBatching, a failed commit also causes an unhandled rejection.
@@ -122,6 +128,7 @@ export class LMDBEnvironment implements KeyDatabase {
       mapSize: RESERVED_MAP_BYTES,
       ...BINARY,
     });
+    let watermark: WatermarkWriter | null = null;
     try {
       checkAlone(root);
       await lock.claim();
@@ -129,11 +136,13 @@ export class LMDBEnvironment implements KeyDatabase {
       const pages = statistic(stats, 'lastPageNumber') + 1;
       await growTo(path, pages * statistic(stats, 'pageSize'));
       await checkFormat(root, path, opener);
-      const environment = new LMDBEnvironment(root, lock);
+      watermark = await WatermarkWriter.open(path, found);
+      const environment = new LMDBEnvironment(root, lock, watermark);
       await syncDirectory(path);
       await syncDirectory(dirname(path));
       return environment;
     } catch (error) {
+      await watermark?.close();
       await root.close();
       throw error;
     }
@@ -149,12 +158,21 @@ export class LMDBEnvironment implements KeyDatabase {
     this.#lock.check();
   }
 
+  get acknowledged(): SegmentEnd {
+    return this.#watermark.mark;
+  }
+
+  noteAcknowledged(end: SegmentEnd): void {
+    this.#watermark.raise(end);
+  }
+
   getRecord(key: Uint8Array, what: string): Uint8Array | undefined {
     return readBinary(this.#values, key, what, this.path);
   }
 
-  putRecords(records: readonly Pair[]): Promise<void> {
-    return this.commit(() => {
+  async putRecords(records: readonly Pair[]): Promise<void> {
+    if (records.length === 0) return;
+    await this.commit(() => {
       for (const { key, record } of records) this.#values.put(key, record);
     }, records);
   }
@@ -166,24 +184,37 @@ export class LMDBEnvironment implements KeyDatabase {
   /**
    * Performs one transaction. Resolves when it is durable; rejects if none of it was written.
    *
-   * @param queue puts and removes; must not throw, or the calls before would be written
+   * @param queue puts and removes, one at least; must not throw, or those before would be written
    * @param records what it puts: the error names their size when the disk is full
    */
   async commit(queue: () => void, records: readonly Pair[]): Promise<void> {
     this.checkOwner();
+    // If an older copy was written over the open file, LMDB would give it the next number.
+    const [file, before] = [join(this.path, DATA_FILE), this.#lastTransaction()];
+    checkTransaction(file, before, this.#watermark.mark.transaction);
     try {
       await onDisk(() => this.#values.batch(queue));
     } catch (thrown) {
       const sizeBytes = records.reduce((sum, { record }) => sum + record.length, 0);
       throw await this.writeError(thrown, sizeBytes);
     }
+    // Read before the check: a transaction of the next owner may not be durable yet.
+    const transaction = this.#lastTransaction();
     this.checkOwner();
+    // LMDB takes the number from its lock file: after an older copy of that, it loses the write.
+    checkTransaction(file, transaction, before + 1);
+    this.#watermark.raise({ transaction });
   }
 
   /** Closes the files. No write may be in progress. */
   async close(): Promise<void> {
+    await this.#watermark.close();
     // Closing the environment of a new owner would also remove its entry in the table of readers.
     if (this.#lock.isOurs()) await this.#root.close();
     await this.#lock.release();
+  }
+
+  #lastTransaction(): number {
+    return statistic(this.#root.getStats(), 'lastTxnId');
   }
 }

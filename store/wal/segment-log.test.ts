@@ -22,6 +22,7 @@ class Disk implements EditableFileSystem {
   readonly #random: Random;
   readonly #files = new FileTree();
   #list: Uint8Array | null = null;
+  #count = 0;
   #callsLeft = 0;
   /** Files that nobody has closed. */
   openFiles = 0;
@@ -45,11 +46,12 @@ class Disk implements EditableFileSystem {
   /** The list of the log: a write of it counts whole or not at all. */
   readonly segments = {
     read: () => this.#list,
-    write: async (bytes: Uint8Array) => {
+    readCount: () => this.#count,
+    write: async (bytes: Uint8Array, count: number) => {
       this.#call(() => {
-        if (this.#random.next() < 0.5) this.#list = bytes;
+        if (this.#random.next() < 0.5) [this.#list, this.#count] = [bytes, count];
       });
-      this.#list = bytes;
+      [this.#list, this.#count] = [bytes, count];
     },
   };
 
@@ -157,8 +159,10 @@ function entries(random: Random, first: number, count: number, term: number): Lo
   }));
 }
 
-const open = (disk: Disk, owner: string, segmentBytes = 6000): Promise<SegmentLog> =>
-  SegmentLog.open({ files: disk, directory: DIRECTORY, list: disk.segments, segmentBytes, owner });
+function open(files: Disk, owner: string, segmentBytes = 6000): Promise<SegmentLog> {
+  const earlier = { list: files.segments, acknowledged: { segment: '', last: 0 } };
+  return SegmentLog.open({ files, directory: DIRECTORY, segmentBytes, owner, ...earlier });
+}
 
 async function contentsOf(log: SegmentLog): Promise<Log[]> {
   const found: Log[] = [];
@@ -335,20 +339,20 @@ describe('SegmentLog', () => {
     }
   });
 
-  it('writes zeros ahead only into a new file, and whole pages always', async () => {
+  it('doubles a file with zeros ahead, unless it is reused, and writes whole pages', async () => {
     const random = seededRandom(1);
     const disk = new Disk(random);
     disk.start(1000);
     const log = await open(disk, 'first', 1 << 20);
     const writes: number[] = [];
-    for (let index = 1; index <= 4; index += 1) {
+    for (let index = 1; index <= 18; index += 1) {
       await log.append(entries(random, index, 1, 1).map((one) => ({ ...one, data: null })));
-      writes.push(disk.lastWriteBytes);
-      if (index !== 2) continue;
-      await log.deleteRange(1, 2);
+      if (index % 9 < 2) writes.push(disk.lastWriteBytes);
+      if (index !== 9) continue;
+      await log.deleteRange(1, 9);
       await new Promise((resolve) => setImmediate(resolve)); // the file may be reused now
     }
-    expect(writes).toEqual([4096 + (1 << 17), 3584, 4096, 3584]);
+    expect(writes).toEqual([4096, 8192, 4096, 4096]);
   });
 
   it('writes its list and its last frame again, which a kill may leave unsynced', async () => {

@@ -1,24 +1,21 @@
 import { assert } from '../../internal/assert.ts';
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { utf8 } from '../../internal/bytes.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import { isTracked, type Log } from '../../raft/ports/log.ts';
 import { checkConsecutive, checkDeletion } from '../arguments.ts';
 import { corrupt } from '../entry-codec.ts';
+import type { SegmentEnd } from '../stable-keys.ts';
 import { Segment, type SegmentOptions } from './segment.ts';
 import { frameBytes } from './segment-frame.ts';
-
-/** The directory of the segments within that of the store. */
-export const LOG_DIRECTORY = 'log';
-/** The stable key of the list of segments. */
-export const KEY_SEGMENTS = utf8('LogSegments');
-
-/** Stores the list of segments, atomically. */
-export interface SegmentList {
-  /** The last list written; `null` if there is none. */
-  read(): Uint8Array | null;
-  /** Resolves when the list is durable. */
-  write(list: Uint8Array): Promise<void>;
-}
+import {
+  checkEnd,
+  checkListIsNewest,
+  decodeSegmentList,
+  isSegmentName,
+  type ListedSegment,
+  numberOf,
+  type SegmentList,
+} from './segment-list.ts';
 
 /** The valid entries of a segment, from `first` to `last`. */
 interface Range {
@@ -35,48 +32,13 @@ function trackedIn(logs: readonly Log[]): number[] {
   return logs.filter(({ type }) => isTracked(type)).map(({ index }) => index);
 }
 
-/** The number in the name of a file; 0 if it is not a segment. */
-function numberOf(name: string): number {
-  return Number(/^segment-(\d{1,15})-\w+$/.exec(name)?.[1] ?? 0);
-}
-
-/** True for the name of a file of the log. */
-export function isSegmentName(name: string): boolean {
-  return numberOf(name) > 0;
-}
-
 /** Options of {@link SegmentLog}. */
 export interface SegmentLogOptions extends SegmentOptions {
   readonly list: SegmentList;
   /** Letters and digits that no other process uses, so that file names are never reused. */
   readonly owner: string;
-}
-
-/**
- * A segment in the list: name of the file, first index, last index, commit index, and the indexes
- * that {@link isTracked} names. While entries are appended, the last index is 0, and the file has
- * newer values.
- */
-export type ListedSegment = readonly [
-  name: string,
-  first: number,
-  last: number,
-  commitIndex: number,
-  tracked: number[],
-];
-
-function isListed(value: unknown): value is ListedSegment {
-  if (!Array.isArray(value) || !Array.isArray(value[4])) return false;
-  const [name, ...indexes]: unknown[] = value.flat();
-  return typeof name === 'string' && isSegmentName(name) && indexes.every(Number.isSafeInteger);
-}
-
-/** Reads the list from the stable store. It is JSON, so that people can read it. */
-export function decodeSegmentList(bytes: Uint8Array | null): readonly ListedSegment[] {
-  if (bytes === null) return [];
-  const list: unknown = JSON.parse(utf8ToString(bytes));
-  if (Array.isArray(list) && list.every(isListed)) return list;
-  throw corrupt('the list of segments', `it says ${utf8ToString(bytes).slice(0, 100)}`);
+  /** An entry that an earlier process has acknowledged. */
+  readonly acknowledged: SegmentEnd;
 }
 
 /**
@@ -91,7 +53,8 @@ export class SegmentLog {
   #ranges: readonly Range[] = [];
   /** The last segment, to which entries are appended. */
   #open: Segment | null = null;
-  #nextNumber = 1;
+  /** The highest number that a segment has had. */
+  #count = 0;
   /** Deleted from the log; the next segment is written over its file. */
   #spare: Segment | null = null;
   #removal: Promise<void> = Promise.resolve();
@@ -115,6 +78,11 @@ export class SegmentLog {
   /** The last index, 0 for an empty log. */
   get lastIndex(): number {
     return this.#ranges.at(-1)?.last ?? 0;
+  }
+
+  /** The last entry and its file. */
+  get end(): SegmentEnd {
+    return { segment: this.#ranges.at(-1)?.segment.name ?? '', last: this.lastIndex };
   }
 
   /** The commit index that was written with the last entry, 0 for an empty log. */
@@ -196,7 +164,7 @@ export class SegmentLog {
   }
 
   async #start(): Promise<void> {
-    const { files, directory } = this.#options;
+    const { files, directory, acknowledged } = this.#options;
     const stored = this.#options.list.read();
     const list = decodeSegmentList(stored);
     await files.makeDirectory(directory);
@@ -206,15 +174,17 @@ export class SegmentLog {
       const segment = new Segment(this.#options, name);
       if (!present.delete(name)) throw corrupt(segment.path, 'the file is missing');
       const found = last === 0 ? await segment.recover() : { last, commitIndex, tracked };
+      if (last === 0) checkEnd(segment.path, { segment: name, last: found.last }, acknowledged);
       if (found.last < first) throw corrupt(segment.path, `it ends before entry ${first}`);
       ranges.push({ segment, first, ...found });
     }
+    this.#count = Math.max(this.#options.list.readCount(), ...list.map(([name]) => numberOf(name)));
+    await checkListIsNewest(files, directory, present, this.#count);
     // Another process may still write to the last file; those entries must not count: see
     // DirectoryLock. And a killed process may have left a list without its sync (rule 5): the files
     // that it does not name are deleted below.
     if (stored !== null) await this.#keep(ranges, null);
     this.#ranges = ranges;
-    this.#nextNumber = 1 + Math.max(0, ...list.map(([name]) => numberOf(name)));
     // Files that are not in the list were being created or deleted when the process ended.
     for (const name of present) {
       if (isSegmentName(name)) await files.remove(files.join(directory, name));
@@ -233,9 +203,8 @@ export class SegmentLog {
     const [first, last] = [logs[0]?.index, logs.at(-1)?.index];
     assert(first !== undefined && last !== undefined, 'a segment begins with entries');
     const { files, directory, owner } = this.#options;
-    const name = `segment-${this.#nextNumber}-${owner}`;
-    const segment = new Segment(this.#options, name);
-    this.#nextNumber += 1;
+    this.#count += 1;
+    const segment = new Segment(this.#options, `segment-${this.#count}-${owner}`);
     const spare = this.#spare;
     this.#spare = null;
     try {
@@ -256,7 +225,7 @@ export class SegmentLog {
     const list = ranges.map(({ segment, first, last, commitIndex, tracked }): ListedSegment => {
       return [segment.name, first, segment === open ? 0 : last, commitIndex, tracked];
     });
-    await this.#options.list.write(utf8(JSON.stringify(list)));
+    await this.#options.list.write(utf8(JSON.stringify(list)), this.#count);
     const kept = new Set(ranges.map(({ segment }) => segment));
     const dropped = this.#ranges.filter(({ segment }) => !kept.has(segment));
     const before = this.#open;

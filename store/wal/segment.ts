@@ -6,7 +6,7 @@ import type {
 } from '../../internal/files/file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { sliceOf } from '../../internal/slab.ts';
-import { wrapError } from '../../raft/errors.ts';
+import { hasCode, wrapError } from '../../raft/errors.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { corrupt, decodeRecord, KEY_BYTES, RECORD_HEAD_BYTES, TWO_TO_32 } from '../entry-codec.ts';
 import { FileWindow } from './file-window.ts';
@@ -21,7 +21,10 @@ import {
   writeFrame,
 } from './segment-frame.ts';
 
-/** Zeros written after a frame that makes the file longer, so that the next ones do not. */
+/**
+ * Zeros written after a frame that makes the file longer, so that the next ones do not. They at
+ * most double the file: each start begins a segment, and a crash loop must not fill the disk.
+ */
 const ZEROS_AHEAD_BYTES = 256 << 10;
 /** The page size of the operating system, which reads a page before it writes a part of it. */
 const PAGE_BYTES = 4096;
@@ -121,7 +124,8 @@ export class Segment {
     const end = this.#end + sizeBytes;
     let writtenTo = Math.ceil(end / PAGE_BYTES) * PAGE_BYTES;
     const addsZeros = writtenTo > this.#writtenBytes && sizeBytes < this.#aheadBytes;
-    if (addsZeros) writtenTo += this.#aheadBytes; // Limit: no zeros are left ahead
+    const zerosBytes = Math.min(this.#aheadBytes, this.#writtenBytes);
+    if (addsZeros) writtenTo += zerosBytes; // Limit: no zeros are left ahead
     const bytes = this.#takeBuffer(writtenTo - this.#end);
     writeFrame(logs, commitIndex, bytes, this.#end, this.#seed);
     await this.#file.write(bytes, this.#end);
@@ -170,6 +174,7 @@ export class Segment {
     try {
       return await read();
     } catch (thrown) {
+      if (hasCode(thrown, 'ENOENT')) throw corrupt(this.path, 'the file is missing');
       const code = thrown instanceof RaftError ? thrown.code : 'ERR_STORE_READ';
       throw wrapError(code, `cannot read ${this.path}`, thrown);
     }

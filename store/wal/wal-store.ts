@@ -9,10 +9,11 @@ import type {
   TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
 import { checkInteger, checkLogs, checkRange } from '../arguments.ts';
-import { type KeyDatabase, putValues, readValue, StableKeys } from '../stable-keys.ts';
+import { type KeyDatabase, putValues, readNumber, readValue, StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
 import { dataBytes } from '../store-telemetry.ts';
-import { KEY_SEGMENTS, LOG_DIRECTORY, SegmentLog } from './segment-log.ts';
+import { KEY_SEGMENT_COUNT, KEY_SEGMENTS, LOG_DIRECTORY } from './segment-list.ts';
+import { SegmentLog } from './segment-log.ts';
 
 /**
  * A log and stable store: each entry is written once, to the newest of a series of files, and is on
@@ -150,6 +151,7 @@ export class WALStore
       throw await this.#database.writeError(thrown, dataBytes(logs));
     }
     this.#database.checkOwner();
+    this.#database.noteAcknowledged(this.#log.end);
   }
 }
 
@@ -176,9 +178,15 @@ export function openSegments(options: SegmentsOptions): Promise<SegmentLog> {
     directory: files.join(database.path, LOG_DIRECTORY),
     segmentBytes,
     owner,
+    acknowledged: database.acknowledged,
     list: {
       read: () => readValue(database, KEY_SEGMENTS) ?? null,
-      write: (list) => putValues(database, [{ key: KEY_SEGMENTS, value: list }])(),
+      readCount: () => readNumber(database, KEY_SEGMENT_COUNT),
+      write: (list, count) =>
+        putValues(database, [
+          { key: KEY_SEGMENTS, value: list },
+          { key: KEY_SEGMENT_COUNT, value: count },
+        ])(),
     },
   });
 }

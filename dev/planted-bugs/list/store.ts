@@ -56,4 +56,13 @@ export const storeBugs: readonly PlantedBug[] = [
     search: 'raft',
     test: 'store/wal/segment-frame.test.ts',
   },
+  {
+    name: 'cut-taken-for-torn-write',
+    title: 'a segment that lost acknowledged entries is taken for one with a torn write',
+    file: 'store/wal/segment-list.ts',
+    find: 'found.last >= acknowledged.last',
+    replace: 'found.last >= 0',
+    search: 'raft',
+    test: 'store/watermark.test.ts',
+  },
 ];

@@ -32,7 +32,7 @@ const scenarios: Scenarios = {
 
   'a node that goes on although its log is damaged': breaks('damage-stops-the-node', (fixture) => {
     fixture.elect(2);
-    fixture.node('a').disk.noteDamageSeen();
+    fixture.node('a').disk.noteDamageSeen(1);
     fixture.nowMs = 100;
     fixture.step('a');
   }),

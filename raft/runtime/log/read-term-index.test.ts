@@ -2,8 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { AbleHookedStore } from '../../../dev/fixtures/hooked-store.ts';
 import { logOf } from '../../../dev/fixtures/runtime.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { TermIndex } from '../../core/term-index.ts';
-import { readTermIndex } from './read-term-index.ts';
+import { readTermIndex, readTermsAtStart } from './read-term-index.ts';
 
 /** Lengths of runs, each of a term above the one before, from `first` on. */
 function storeOf(
@@ -91,5 +93,32 @@ describe('the term index of a stored log', () => {
     beheaded.firstIndex = () => 1;
     beheaded.inner.deleteRange(1, 1);
     await expect(readTermIndex(beheaded, 0)).rejects.toThrow(/1/);
+  });
+});
+
+describe('a start that meets a damaged entry in a log of 1 to 6', () => {
+  const damage = new RaftError('ERR_STORE_CORRUPT', 'damaged on disk');
+
+  function start(damaged: number, snapshotIndex: number) {
+    const { store } = storeOf(1, [6], null);
+    const getLog = store.getLog.bind(store);
+    store.getLog = (index) => (index === damaged ? Promise.reject(damage) : getLog(index));
+    return { store, terms: readTermsAtStart(store, snapshotIndex, silentLogger) };
+  }
+
+  it.each([
+    { damaged: 1, snapshotIndex: 4, left: [4, 6] },
+    { damaged: 6, snapshotIndex: 6, left: [0, 0] },
+  ])('deletes what the snapshot covers: %o', async ({ damaged, snapshotIndex, left }) => {
+    const { store, terms } = start(damaged, snapshotIndex);
+    const { firstIndex, lastIndex } = await terms;
+    expect([firstIndex, lastIndex]).toEqual(left);
+    expect([await store.firstIndex(), await store.lastIndex()]).toEqual(left);
+  });
+
+  it.each([4, 6])('deletes nothing if it needs entry %i after a snapshot at 4', async (damaged) => {
+    const { store, terms } = start(damaged, 4);
+    await expect(terms).rejects.toBe(damage);
+    expect([await store.firstIndex(), await store.lastIndex()]).toEqual([1, 6]);
   });
 });

@@ -1,6 +1,7 @@
+import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TermIndex, type TermRun } from '../../core/term-index.ts';
-import { ErrLogNotFound } from '../../errors.ts';
+import { ErrLogNotFound, hasCode } from '../../errors.ts';
 import type { LogStore } from '../../ports/log.ts';
 
 /** The term of a stored entry, undefined when there is none. */
@@ -12,9 +13,14 @@ type ReadTerm = (index: number) => Promise<number | undefined>;
  * terms needs a few hundred reads.
  *
  * @param snapshotIndex where a user restore may have left a gap; 0 for none
+ * @param from entries before this one are left out
  */
-export async function readTermIndex(logs: LogStore, snapshotIndex: number): Promise<TermIndex> {
-  const first = await logs.firstIndex();
+export async function readTermIndex(
+  logs: LogStore,
+  snapshotIndex: number,
+  from = 0,
+): Promise<TermIndex> {
+  const first = Math.max(await logs.firstIndex(), from);
   const last = await logs.lastIndex();
   if (last === 0) return new TermIndex();
   if (first < 1 || first > last) {
@@ -40,6 +46,31 @@ export async function readTermIndex(logs: LogStore, snapshotIndex: number): Prom
     await addRuns(read, first, last, runs);
   }
   return new TermIndex(runs);
+}
+
+/**
+ * Like {@link readTermIndex}, but if it meets damage that the snapshot covers, it deletes the
+ * covered entries, as a compaction would. If entries follow the snapshot, its last entry must be
+ * intact: that one shows whether they continue it (rule 8).
+ */
+export async function readTermsAtStart(
+  logs: LogStore,
+  snapshotIndex: number,
+  log: Logger,
+): Promise<TermIndex> {
+  try {
+    return await readTermIndex(logs, snapshotIndex);
+  } catch (error) {
+    if (!hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
+    const [first, last] = [await logs.firstIndex(), await logs.lastIndex()];
+    const isFollowed = last > snapshotIndex;
+    const terms = isFollowed
+      ? await readTermIndex(logs, snapshotIndex, snapshotIndex)
+      : new TermIndex();
+    log.error({ error }, 'log is damaged, deleting the entries that the snapshot covers');
+    await logs.deleteRange(first, isFollowed ? snapshotIndex - 1 : last);
+    return terms;
+  }
 }
 
 /** The last index where `holds` is true: it is at `inside`, and no longer at `beyond`. */

@@ -114,11 +114,12 @@ export class Inbound {
     if (both === null) return null;
     const judge = (ours: readonly Log[]) =>
       compareEntries(node, request, ours, clock.monotonicMs());
+    const failed = (thrown: unknown) => readFailed(thrown, both.first <= node.snapshotIndex);
     try {
       const ours = entries.read(both.first, both.last, parts.limits.comparedBytes);
-      return isPromiseLike(ours) ? ours.then(judge).catch(readFailed) : judge(ours);
+      return isPromiseLike(ours) ? ours.then(judge).catch(failed) : judge(ours);
     } catch (error) {
-      return readFailed(error);
+      return failed(error);
     }
   }
 
@@ -194,11 +195,14 @@ export class Inbound {
   }
 }
 
-/** The result of a comparison whose entries could not be read. Damaged data stops the node. */
-function readFailed(thrown: unknown): Error | null {
+/**
+ * The result of a comparison whose entries could not be read. Damaged entries stop the node, unless
+ * a snapshot covers them: then they count as deleted.
+ */
+function readFailed(thrown: unknown, isCovered: boolean): Error | null {
   const error = asError(thrown);
-  if (isDamage(error)) throw error;
-  return error === ErrLogNotFound ? null : error;
+  if (isDamage(error) && !isCovered) throw error;
+  return isDamage(error) || error === ErrLogNotFound ? null : error;
 }
 
 /** The input for a request; null if it is not a request. */

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { newContext } from '../../../dev/fixtures/context.ts';
 import { newLeader, peerOf } from '../../../dev/fixtures/core.ts';
 import { AbleHookedStore, HookedStore } from '../../../dev/fixtures/hooked-store.ts';
@@ -207,6 +207,19 @@ describe('an entry that cannot be read', () => {
     senders.append(effect({ first: 4, last: 5, prevIndex: 3 }));
     await turn();
     expect([fatal, sent, kinds()]).toEqual([[damage], [], []]);
+  });
+
+  it('is replaced by the snapshot if that covers the damage, which is logged once', async () => {
+    const { senders, node, fatal, kinds, store, effect } = setUp();
+    const logged = vi.spyOn(node.log, 'error');
+    node.snapshotIndex = 4;
+    store.onRead = () => {
+      throw new RaftError('ERR_STORE_CORRUPT', 'log 4 is damaged on disk');
+    };
+    for (const first of [3, 4]) senders.append(effect({ first, last: 5, prevIndex: first - 1 }));
+    await turn();
+    expect([fatal, kinds()]).toEqual([[], ['entriesUnavailable', 'entriesUnavailable']]);
+    expect(logged).toHaveBeenCalledOnce();
   });
 
   it('is tried again after an error of the store, thrown or rejected (S77)', async () => {

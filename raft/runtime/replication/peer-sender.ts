@@ -40,6 +40,8 @@ interface OpenPipeline {
 export class PeerSenders {
   readonly #context: NodeContext;
   readonly #pipelines = new Map<Progress, OpenPipeline>();
+  /** The snapshot for which the log has said that it replaces damaged entries. */
+  #reportedSnapshot = 0;
 
   constructor(context: NodeContext) {
     this.#context = context;
@@ -109,7 +111,14 @@ export class PeerSenders {
     if (!isCurrent(this.#context, effect)) return;
     const { peer, epoch, first } = effect;
     const { node } = this.#context;
-    if (isDamage(error)) {
+    if (isDamage(error) && first <= node.snapshotIndex) {
+      // If the damage lies after the snapshot, the next read for this peer meets it again.
+      if (this.#reportedSnapshot !== node.snapshotIndex) {
+        node.log.error({ index: first, error }, 'log is damaged, sending the snapshot instead');
+      }
+      this.#reportedSnapshot = node.snapshotIndex;
+      this.#context.stepPeer({ kind: 'entriesUnavailable', peer, epoch });
+    } else if (isDamage(error)) {
       this.#context.fail(error);
     } else if (error !== ErrLogNotFound) {
       node.log.error({ index: first, error }, 'failed to get log');

@@ -41,6 +41,22 @@ export function damageEntry(disk: SimDisk): boolean {
   return files === null ? damageRecord(disk) : damageSegment(disk, files);
 }
 
+/**
+ * Cuts a file of the log short; false when there is none. Entries are only appended, so an older
+ * copy of the file looks the same.
+ */
+export function cutSegment(disk: SimDisk): boolean {
+  const names = logDirectory(disk.files)?.visible.values() ?? [];
+  const file = oneOf(
+    disk.random,
+    [...names].filter((entry) => entry instanceof SimFile),
+  );
+  if (file === undefined) return false;
+  file.cut(randomInteger(disk.random, 0, file.lastWriteAt));
+  disk.isDamaged = true;
+  return true;
+}
+
 function damageRecord(disk: SimDisk): boolean {
   const { durable, visible } = disk;
   const { firstIndex, lastIndex } = durable;

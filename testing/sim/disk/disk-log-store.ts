@@ -79,14 +79,14 @@ export class DiskStore implements LogStore, StableStore {
     return this.#disk.visible.number(utf8ToString(key));
   }
 
-  /** The entry as a reader sees it now. */
-  protected entry(index: number): Log {
+  /** The entry as a reader sees it now, in a read that begins at `first`. */
+  protected entry(index: number, first = index): Log {
     try {
       const log = this.#disk.visible.read(index);
       if (log === undefined) throw ErrLogNotFound;
       return log;
     } catch (error) {
-      if (error !== ErrLogNotFound) this.#disk.noteDamageSeen();
+      if (error !== ErrLogNotFound) this.#disk.noteDamageSeen(first);
       throw error;
     }
   }
@@ -132,7 +132,7 @@ export class AtomicDiskStore
       const logs: Log[] = [];
       let sizeBytes = 0;
       for (let i = first; i <= last; i += 1) {
-        const log = this.entry(i);
+        const log = this.entry(i, first);
         sizeBytes += log.data?.length ?? 0;
         if (logs.length > 0 && sizeBytes > maxBytes) break;
         logs.push(log);

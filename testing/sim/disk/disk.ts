@@ -1,5 +1,6 @@
 import { newDeferred } from '../../../internal/deferred.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
+import type { SegmentEnd } from '../../../store/stable-keys.ts';
 import { SLOW_WRITE_MS } from '../world/delays.ts';
 import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { DiskImage, type DiskWrite, type SnapshotOnDisk } from './disk-image.ts';
@@ -71,6 +72,8 @@ export class SimDisk {
   files = new FileTree();
   /** What a store keeps in files of its own. */
   readonly log: LogInFiles;
+  /** The last entry that such a store has acknowledged. */
+  watermark: SegmentEnd = { segment: '', last: 0 };
   /** Snapshots that were renamed into place and whose name is not durable yet, by name. */
   readonly #fresh = new Map<string, SnapshotOnDisk>();
   #fault: DiskFault | null = null;
@@ -246,9 +249,9 @@ export class SimDisk {
     }
   }
 
-  /** A process has read damaged data, and got an error. */
-  noteDamageSeen(): void {
-    this.damageSeenMs ??= this.#scheduler.nowMs;
+  /** A read of the entries from `first` on has met damage. It counts if no snapshot covers that. */
+  noteDamageSeen(first: number): void {
+    if (first > this.#visible.snapshotIndex) this.damageSeenMs ??= this.#scheduler.nowMs;
   }
 
   /**

@@ -142,6 +142,13 @@ export class SimFile {
     this.isRotten = true;
   }
 
+  /** Loses everything from `length` on, also what was synced. */
+  cut(length: number): void {
+    this.#show(this.visible.slice(0, length));
+    this.durable = this.durable.slice(0, length);
+    this.lastWriteAt = Math.min(this.lastWriteAt, length);
+  }
+
   /** Nothing is written over what others may still look at: there is no room behind `bytes`. */
   #show(bytes: Uint8Array): void {
     this.visible = bytes;

@@ -119,6 +119,7 @@ describe('the recommended store on simulated files', () => {
     }
     machine.crash('kill');
     machine.disk.files.file('data/log/segment-1-0').overwrite(new Uint8Array(512), 512)();
+    machine.disk.watermark = { segment: '', last: 0 };
     await machine.open();
     expect(machine.violations).toEqual([
       'stored-entries-stay: ' +

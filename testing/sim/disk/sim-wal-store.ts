@@ -8,7 +8,7 @@ import {
   encodeValue,
   type Pair,
 } from '../../../store/entry-codec.ts';
-import type { KeyDatabase } from '../../../store/stable-keys.ts';
+import type { KeyDatabase, SegmentEnd } from '../../../store/stable-keys.ts';
 import type { SegmentLog } from '../../../store/wal/segment-log.ts';
 import { openSegments, WALStore } from '../../../store/wal/wal-store.ts';
 import type { Profile } from '../world/profile.ts';
@@ -27,6 +27,15 @@ class SimDatabase implements KeyDatabase {
   constructor(disk: SimDisk, process: SimProcess) {
     this.#disk = disk;
     this.#process = process;
+  }
+
+  get acknowledged(): SegmentEnd {
+    return this.#disk.watermark;
+  }
+
+  /** At once and durable: no store can notice a loss that the real watermark has not reached. */
+  noteAcknowledged(end: SegmentEnd): void {
+    this.#disk.watermark = end;
   }
 
   /** No second process opens a simulated disk. */
@@ -68,12 +77,12 @@ function isSame(log: Log, stored: Log | undefined): boolean {
   );
 }
 
-/** Notes when a store finds out that its files are damaged. */
-async function noticingDamage<T>(disk: SimDisk, read: () => Promise<T>): Promise<T> {
+/** Notes when a store finds out that its files are damaged, in a read from `first` on. */
+async function noticingDamage<T>(disk: SimDisk, first: number, read: () => Promise<T>): Promise<T> {
   try {
     return await read();
   } catch (error) {
-    if (codeOf(error) === 'ERR_STORE_CORRUPT' && disk.isDamaged) disk.noteDamageSeen();
+    if (codeOf(error) === 'ERR_STORE_CORRUPT' && disk.isDamaged) disk.noteDamageSeen(first);
     throw error;
   }
 }
@@ -96,7 +105,7 @@ export class SimWALStore extends WALStore {
     const database = new SimDatabase(disk, process);
     const files = new SimFileSystem(disk, process, readDelayMs);
     const owner = String(disk.epoch);
-    return noticingDamage(disk, async () => {
+    return noticingDamage(disk, Number.POSITIVE_INFINITY, async () => {
       const log = await openSegments({ files, database, owner, segmentBytes });
       const { firstIndex: first, lastIndex: last } = log;
       const [end] = last === 0 ? [] : await log.read(last, last, 0);
@@ -135,7 +144,9 @@ export class SimWALStore extends WALStore {
   override async getLogRange(first: number, last: number, maxBytes: number): Promise<Log[]> {
     const { visible, name, log } = this.#disk;
     const before = Array.from({ length: last - first + 1 }, (_, i) => visible.entry(first + i));
-    const logs = await noticingDamage(this.#disk, () => super.getLogRange(first, last, maxBytes));
+    const logs = await noticingDamage(this.#disk, first, () =>
+      super.getLogRange(first, last, maxBytes),
+    );
     for (const [i, found] of logs.entries()) {
       // Entries may be replaced while they are read.
       if (isSame(found, before[i]) || isSame(found, visible.entry(first + i))) continue;

@@ -41,10 +41,11 @@ const diskFaults = [
   'snapshot-sync-fails',
   'rot-entry',
   'rot-snapshot',
+  'cut-file',
 ] as const;
 
 /** What a disk may lose of what it had. */
-export const damageFaults = ['rot-entry', 'rot-snapshot', 'rot-snapshot'] as const;
+export const damageFaults = ['rot-entry', 'rot-snapshot', 'rot-snapshot', 'cut-file'] as const;
 
 /** Faults that can be combined with any others. */
 export const swarmFaults = [...processFaults, ...networkFaults, ...diskFaults] as const;

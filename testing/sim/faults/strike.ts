@@ -1,6 +1,6 @@
 import { utf8 } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { damageEntry, damageSnapshot } from '../disk/damage.ts';
+import { cutSegment, damageEntry, damageSnapshot } from '../disk/damage.ts';
 import type { DiskFault, SimDisk } from '../disk/disk.ts';
 import type { FileFault } from '../disk/file-faults.ts';
 import { CALM, type NetworkWeather, type SimNetwork } from '../network/network.ts';
@@ -287,6 +287,11 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
   'snapshot-write-fails': onFiles('write-fails'),
   'snapshot-sync-fails': onFiles('sync-fails'),
   'rot-entry': rot(({ node }) => damageEntry(node.disk)),
+  'cut-file': rot(({ cluster, node, random, whileMs }) => {
+    if (!cutSegment(node.disk)) return false;
+    if (random.next() < 0.5) cluster.crash(node, 'kill', whileMs);
+    return true;
+  }),
   'rot-snapshot': rot(({ cluster, node, random, whileMs }) => {
     if (!damageSnapshot(node.disk)) return false;
     // A process reads its snapshots when it starts.

@@ -5,8 +5,8 @@ import type { Invariant } from '../../checker/invariant-checker.ts';
 const GRACE_MS = 50;
 
 /**
- * A node that reads a damaged entry stops: it neither continues with an unreadable log nor repeats
- * the read for ever.
+ * A node that reads a damaged entry after its snapshot stops: it neither continues with an
+ * unreadable log nor repeats the read for ever.
  */
 export const damageStopsTheNode: Invariant = {
   name: 'damage-stops-the-node',
