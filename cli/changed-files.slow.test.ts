@@ -214,8 +214,9 @@ describe.each<[Opener, End]>([
     const model = await temporaryDirectory(onTestFinished);
     await history(model, opener, end);
     for (const { name, at, how, change } of casesOf(model)) {
-      // LMDB maps these files: the system would end this process, which is a kill.
+      // LMDB maps these files: such a change can end the process, and this test with it.
       if (name.endsWith('.mdb') && how.startsWith('cut')) continue;
+      if (name.endsWith('lock.mdb') && how.startsWith('overwritten')) continue;
       // A server that has lost its lock keeps LMDB open: store/directory-lock.slow.test.ts.
       if (name.endsWith('owner')) continue;
       // Only a start reads the snapshots of a single server.

@@ -69,10 +69,7 @@ function damageRecord(disk: SimDisk): boolean {
   return visible.isRotten(index);
 }
 
-/**
- * A store cannot tell damage to its last write from a torn write: see
- * docs/maintainers/how-it-is-tested.md.
- */
+/** Spares the last write: it may not be acknowledged yet, and then looks like a torn one. */
 function damageSegment(disk: SimDisk, directory: SimDirectory): boolean {
   const files = [...directory.visible.values()]
     .filter((file) => file instanceof SimFile)
