@@ -202,11 +202,12 @@ export async function assembleReplica<
       layer,
       machines,
       logger: log,
-      openTransport: (provider) =>
+      openTransport: (provider, snapshotHandler) =>
         newTransport({
           stream: mux.layer(RAFT_HEADER),
           maxPool: MAX_POOL,
           timeout: TRANSPORT_TIMEOUT_MS,
+          snapshotHandler,
           ...(hasDiscovery && { serverAddressProvider: provider }),
         }),
     });

@@ -9,25 +9,29 @@ import {
 import type { FSM } from '../raft/ports/fsm.ts';
 import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
+import type { NodeEvents } from './events/node-events.ts';
 import type { RunnerParts } from './runner-parts.ts';
 
 /**
  * Opens the transport and starts the Raft node of a replica. Closes the transport if that fails.
  *
  * @param founders the members of a new cluster; `null` if the cluster exists
- * @param watch gets the transport before the node uses it
  */
 export async function openRaft(
   parts: RunnerParts,
   fsm: FSM,
   founders: ReadonlyMap<ServerID, ServerAddress> | null,
-  watch: (transport: Transport) => void,
+  events: NodeEvents,
 ): Promise<Raft> {
   const { config, logs, stable, snapshots, openTransport, newRaft } = parts;
   let raft: Raft | null = null;
-  const transport = openTransport({ serverAddr: (id) => addressOf(id, parts, raft) });
+  const { handler } = events.newSnapshotRequests((rpc) => {
+    const sending = transport.consumer().send(rpc);
+    sending.catch(() => {}); // the node has stopped
+  });
+  const provider = { serverAddr: (id: ServerID) => addressOf(id, parts, raft) };
+  const transport: Transport = openTransport(provider, handler);
   try {
-    watch(transport);
     if (founders !== null) {
       const members = new Configuration(Array.from(founders, ([id, address]) => ({ id, address })));
       await bootstrapCluster(config, logs, stable, snapshots, transport, members);

@@ -9,6 +9,7 @@ import type { newRaft } from '../raft/raft.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
+import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
@@ -38,7 +39,10 @@ export interface RunnerParts {
   /** Carries the protocol of the replicas. */
   readonly layer: StreamLayer;
   /** Opens the transport of Raft, when this replica may take part. */
-  readonly openTransport: (provider: ServerAddressProvider) => Transport;
+  readonly openTransport: (
+    provider: ServerAddressProvider,
+    snapshotHandler: SnapshotRequests['handler'],
+  ) => Transport;
   /** Closes the stores, at the very end. */
   readonly closeStores: () => Promise<void>;
 }

@@ -12,7 +12,6 @@ import {
 } from '../raft/configuration.ts';
 import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
-import type { Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Timeout } from '../raft/timeout.ts';
 import { ClientSession } from './commands/client-session.ts';
@@ -319,8 +318,7 @@ export class ReplicaRunner {
     try {
       const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
       if (tooOld !== null) throw tooOld;
-      const watch = (transport: Transport): void => this.events.watch(transport);
-      const raft = await openRaft(this.#parts, this.#fsm, founders, watch);
+      const raft = await openRaft(this.#parts, this.#fsm, founders, this.events);
       this.#raft = raft;
       const identify = (address: ServerAddress) => this.#peerRequests.identify(address);
       this.#peerRequests.use(new LeaderDuties(raft, identify, () => this.#fsm.inForce), raft);

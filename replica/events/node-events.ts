@@ -8,7 +8,7 @@ import { asError } from '../../raft/errors.ts';
 import type { Observation } from '../../raft/observation.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
-import type { Transport } from '../../raft/ports/transport.ts';
+import type { RPC } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
@@ -72,14 +72,13 @@ export class NodeEvents {
   }
 
   /** Lets listeners bring a snapshot in place of one that a leader wants to send. */
-  watch(transport: Transport): void {
-    const requests = new SnapshotRequests({
-      requests: transport.consumer(),
+  newSnapshotRequests(deliver: (rpc: RPC) => void): SnapshotRequests {
+    return new SnapshotRequests({
+      deliver,
       logger: this.#logger,
       canLoad: () => this.#hub.has('refresh'),
       load: (index) => this.#loadSnapshot(index),
     });
-    transport.consumer = () => requests;
   }
 
   /** The node has started. */

@@ -37,10 +37,10 @@ async function download(index: number) {
 }
 
 function setUp() {
-  const arriving = new Channel<RPC>(10);
+  const requests = new Channel<RPC>(10);
   const loading = newDeferred<OpenSnapshot | null>();
-  const requests = new SnapshotRequests({
-    requests: arriving,
+  const { handler } = new SnapshotRequests({
+    deliver: (rpc) => void requests.trySend(rpc),
     logger: silentLogger,
     canLoad: () => true,
     load: () => loading.promise,
@@ -51,7 +51,7 @@ function setUp() {
     const rpc = new RPC(request, null, (answer) => {
       answers.push({ index: lastLogIndex, ...answer });
     });
-    arriving.trySend(rpc);
+    handler()?.(rpc);
     return rpc;
   };
   return { requests, loading, ask, answers };

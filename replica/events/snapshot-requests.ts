@@ -1,5 +1,4 @@
 import { utf8ToString } from '../../internal/bytes.ts';
-import { Channel } from '../../internal/channel.ts';
 import { HeldReader } from '../../internal/held-reader.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -11,8 +10,8 @@ import { RPC } from '../../raft/ports/transport.ts';
 
 /** What {@link SnapshotRequests} need. */
 export interface SnapshotRequestsOptions {
-  /** Everything that arrives for this node. */
-  readonly requests: Channel<RPC>;
+  /** Passes a request to the node. */
+  readonly deliver: (rpc: RPC) => void;
   readonly logger: Logger;
   /** True if somebody may have a snapshot. */
   readonly canLoad: () => boolean;
@@ -21,66 +20,45 @@ export interface SnapshotRequestsOptions {
 }
 
 /**
- * Passes requests from the transport to the node, but holds back an InstallSnapshot request while
- * the listeners of "refresh" look for a snapshot. If they find one, the node gets that in place of
- * the leader's. Other requests pass meanwhile.
+ * Holds back an InstallSnapshot request while the listeners of "refresh" look for a snapshot. If
+ * they find one, the node gets that in place of the leader's, and checks it as it checks any.
  */
-export class SnapshotRequests extends Channel<RPC> {
+export class SnapshotRequests {
   readonly #options: SnapshotRequestsOptions;
   /** The newest request of a leader that waits; `null` while nothing is loaded. */
   #held: RPC | null = null;
-  /** These go to the node as they are. */
-  readonly #passed = new WeakSet<RPC>();
   /** The last snapshot from elsewhere could not be used: take the next one of the leader. */
   #hasFailed = false;
 
   constructor(options: SnapshotRequestsOptions) {
-    super();
     this.#options = options;
   }
 
-  override async receive(): Promise<IteratorResult<RPC, undefined>> {
-    for (;;) {
-      const next = await this.#options.requests.receive();
-      if (next.done === true || !this.#holds(next.value)) return next;
+  /** The handler for the next InstallSnapshot request; `null` if that goes to the node as it is. */
+  readonly handler = (): ((rpc: RPC) => void) | null => {
+    if (this.#held !== null || (!this.#hasFailed && this.#options.canLoad())) {
+      return (rpc) => this.#hold(rpc);
     }
-  }
+    this.#hasFailed = false;
+    return null;
+  };
 
-  override tryReceive(): IteratorYieldResult<RPC> | undefined {
-    for (;;) {
-      const next = this.#options.requests.tryReceive();
-      if (next === undefined || !this.#holds(next.value)) return next;
-    }
-  }
-
-  /** True for a request that the node gets later, in this form or in another one. */
-  #holds(rpc: RPC): boolean {
-    const { command } = rpc;
-    if (!(command instanceof InstallSnapshotRequest) || this.#passed.has(rpc)) return false;
-    if (this.#held !== null) {
-      // The leader's first request timed out while the listeners were loading, and it has sent
-      // another. The first one is answered, as its connection would stay open otherwise.
-      this.#held.respond(null, new RaftError('ERR_ABORTED', 'a newer request has arrived'));
-      this.#held = rpc;
-      return true;
-    }
-    if (this.#hasFailed || !this.#options.canLoad()) {
-      this.#hasFailed = false;
-      return false;
-    }
+  #hold(rpc: RPC): void {
+    const older = this.#held;
     this.#held = rpc;
-    void this.#load(command.lastLogIndex);
-    return true;
+    // The leader's first request timed out while the listeners were loading, and it has sent
+    // another. The first one is answered, as its connection would stay open otherwise.
+    if (older !== null)
+      older.respond(null, new RaftError('ERR_ABORTED', 'a newer request has arrived'));
+    else if (rpc.command instanceof InstallSnapshotRequest)
+      void this.#load(rpc.command.lastLogIndex);
   }
 
   async #load(index: number): Promise<void> {
     const found = await this.#options.load(index).catch(asError);
     const rpc = this.#held;
     this.#held = null;
-    if (rpc === null) return;
-    const next = found === null ? rpc : this.#replaced(rpc, found);
-    this.#passed.add(next);
-    this.#options.requests.send(next).catch(() => {}); // the node has stopped
+    if (rpc !== null) this.#options.deliver(found === null ? rpc : this.#replaced(rpc, found));
   }
 
   /** The same request with another snapshot, or as it is if that one cannot be used. */

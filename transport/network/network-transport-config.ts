@@ -1,7 +1,7 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import type { ServerAddressProvider } from '../../raft/ports/transport.ts';
+import type { RPC, ServerAddressProvider } from '../../raft/ports/transport.ts';
 import type { StreamLayer } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 
@@ -47,6 +47,11 @@ export interface NetworkTransportConfig {
   clock?: Clock;
   /** @internal Limits on incoming connections and requests. */
   limits?: TransportLimits;
+  /**
+   * @internal Asked for each InstallSnapshot. A handler that it returns gets the request in place
+   * of the consumer.
+   */
+  snapshotHandler?: () => ((rpc: RPC) => void) | null;
 }
 
 /** `value`, or a `RaftError` that names the field when it is no whole number of 0 or more. */

@@ -145,6 +145,7 @@ export class NetworkTransport
       logger: this.#logger,
       timeFormat: this.#timeFormat,
       heartbeatHandler: () => this.#heartbeatHandler,
+      snapshotHandler: config.snapshotHandler ?? (() => null),
       instruments: () => this.#instruments,
       disconnected: (peer) => this.#disconnectHandler(peer),
     });

@@ -33,6 +33,7 @@ export interface ServerContext {
   readonly limits: ConnectionLimiter;
   readonly own: TransportLimits;
   heartbeatHandler(): ((rpc: RPC) => void) | null;
+  snapshotHandler?(): ((rpc: RPC) => void) | null;
   instruments(): NetInstruments;
 }
 
@@ -243,7 +244,7 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
       slot.snapshot?.abandon();
       this.#planFlush();
     });
-    const handler = isHeartbeat(command) ? this.#context.heartbeatHandler() : null;
+    const handler = this.#handlerOf(command);
     if (handler === null) {
       this.#deliver(rpc, enqueued);
       return;
@@ -254,6 +255,12 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
       rpc.respond(null, asError(error));
     }
     enqueued();
+  }
+
+  /** The function that takes a request in place of the consumer, if there is one. */
+  #handlerOf(command: RPCRequest): ((rpc: RPC) => void) | null {
+    if (command.kind === 'InstallSnapshotRequest') return this.#context.snapshotHandler?.() ?? null;
+    return isHeartbeat(command) ? this.#context.heartbeatHandler() : null;
   }
 
   /** Milliseconds since the last call. */

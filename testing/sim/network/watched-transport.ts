@@ -56,7 +56,7 @@ export interface WatchedTransportOptions {
 class WatchedInbox extends Channel<RPC> {
   readonly #inbox: Channel<RPC>;
   readonly #watch: (rpc: RPC) => RPC;
-  /** Requests that a reader has put back: the checker has seen them already. */
+  /** Requests that a snapshot handler passes on: the checker has seen them already. */
   readonly #putBack = new WeakSet<RPC>();
 
   constructor(inbox: Channel<RPC>, watch: (rpc: RPC) => RPC) {
@@ -121,6 +121,10 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
       limits: drawTransportLimits(random, maxBytes),
       ...shared,
       timeout: timeoutMs,
+      snapshotHandler: () => {
+        const handler = shared?.snapshotHandler?.() ?? null;
+        return handler && ((rpc) => handler(this.#watched(rpc)));
+      },
     });
     this.process = process;
     this.address = address;
