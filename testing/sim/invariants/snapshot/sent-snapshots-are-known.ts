@@ -13,7 +13,7 @@ export const sentSnapshotsAreKnown: Invariant = {
         if (request.kind !== 'InstallSnapshotRequest' || raft === null) return;
         const sent = request.lastLogIndex;
         // A restore counts in `lastIndex()` only when the old log is deleted.
-        const last = Math.max(raft.lastIndex(), Number(raft.stats().last_snapshot_index ?? 0));
+        const last = Math.max(raft.lastIndex(), Number(raft.stats()['last_snapshot_index'] ?? 0));
         if (sent > last) violated(`${id} sends a snapshot up to ${sent}, its log ends at ${last}`);
       },
     };
