@@ -29,6 +29,7 @@ import {
   KEY_SEGMENTS,
   type ListedSegment,
   LOG_DIRECTORY,
+  type SegmentCount,
 } from '../store/wal/segment-list.ts';
 import { checkTransaction, readWatermark, type Watermark } from '../store/watermark.ts';
 import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
@@ -197,12 +198,14 @@ async function readNumbers(file: LMDBFile, report: Report) {
     LogSegmentCount: 0,
   };
   let neededSnapshot = decodeNeededSnapshot(null);
+  let hasList = false;
   for await (const { key, value } of file.database('stable', (text) => report('', text))) {
     const name = utf8ToString(key);
     const what = `stable key ${JSON.stringify(name)}`;
     try {
       const bytes = decodeValue(key, value, what);
       if (bytesEqual(key, KEY_NEEDED_SNAPSHOT)) neededSnapshot = decodeNeededSnapshot(bytes);
+      hasList ||= bytesEqual(key, KEY_SEGMENTS);
       if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
         numbers[name] = decodeUint64(bytes, what);
       }
@@ -211,12 +214,17 @@ async function readNumbers(file: LMDBFile, report: Report) {
       if (name === 'CurrentTerm') numbers.CurrentTerm = null;
     }
   }
-  const { CurrentTerm: currentTerm, LastVoteTerm: voteTerm, LogSegmentCount: segments } = numbers;
-  return { currentTerm, voteTerm, neededSnapshot, segments };
+  const { CurrentTerm: currentTerm, LastVoteTerm: voteTerm, LogSegmentCount: count } = numbers;
+  return { currentTerm, voteTerm, neededSnapshot, segments: { hasList, count } };
 }
 
 /** Throws if the watermark or the files of the log are newer than the data file at `path`. */
-async function checkIsNewest(path: string, file: LMDBFile, mark: Watermark, segments: number) {
+async function checkIsNewest(
+  path: string,
+  file: LMDBFile,
+  mark: Watermark,
+  segments: SegmentCount,
+) {
   checkTransaction(path, file.transaction, mark.transaction);
   const directory = join(dirname(path), LOG_DIRECTORY);
   const names = await readdir(directory).catch(() => []);

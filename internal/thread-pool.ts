@@ -10,6 +10,14 @@ export function poolThreads(): number {
   return size === undefined ? DEFAULT_THREADS : Math.max(Number.parseInt(size, 10) || 1, 1);
 }
 
+/**
+ * True if one thread can be left free for {@link probePool}. In a smaller pool, a write of the log
+ * would then wait for the sync of a snapshot.
+ */
+export function canProbePool(): boolean {
+  return poolThreads() >= DEFAULT_THREADS;
+}
+
 /** Calls `resume` when the pool has run a small task that needs no disk. */
 export function probePool(resume: () => void): void {
   const ended = (): void => resume();
@@ -25,7 +33,7 @@ const waiting = new RingBuffer<() => void>();
  * disk from a pool that other code has filled.
  */
 export async function onDisk<T>(operation: () => PromiseLike<T>): Promise<T> {
-  if (running === 0 || running < threadsForDisks()) running += 1;
+  if (running < threadsForDisks()) running += 1;
   else await new Promise<void>((start) => waiting.push(start));
   try {
     return await operation();
@@ -40,6 +48,6 @@ let maxRunning: number | undefined;
 
 /** Reads the environment once, as libuv does. */
 function threadsForDisks(): number {
-  maxRunning ??= poolThreads() - 1;
+  maxRunning ??= canProbePool() ? poolThreads() - 1 : Number.POSITIVE_INFINITY;
   return maxRunning;
 }

@@ -1,6 +1,7 @@
 import { constants, type FileHandle, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
+import { onDisk } from '../internal/thread-pool.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt, decodeValue, encodeValue } from './entry-codec.ts';
 import type { SegmentEnd } from './stable-keys.ts';
@@ -109,6 +110,6 @@ export class WatermarkWriter {
     const text = JSON.stringify([transaction, segment, last]).padEnd(TEXT_BYTES);
     const { record } = encodeValue(KEY, utf8(text));
     // A failed write leaves an older or a damaged watermark, and neither refuses a start.
-    await this.#file.write(record, 0, record.length, 0).catch(() => {});
+    await onDisk(() => this.#file.write(record, 0, record.length, 0)).catch(() => {});
   }
 }

@@ -1,4 +1,4 @@
-import { poolThreads, probePool } from '../thread-pool.ts';
+import { canProbePool, probePool } from '../thread-pool.ts';
 import { Timestamp } from './timestamp.ts';
 
 /** A running timer. Cancelling it after it has fired does nothing. */
@@ -80,12 +80,12 @@ function monotonicMs(): number {
 }
 
 /**
- * Does not wait under fake timers, whose time passes without the pool. Nor if the pool has one
- * thread: a write to a disk that hangs would keep it, and look like a full pool.
+ * Does not wait under fake timers, whose time passes without the pool. Nor if the pool is small:
+ * a write to a disk that hangs could fill it.
  */
 function afterThreadPool(resume: () => void): void {
   const isRealTime = uptimeSeconds !== undefined && setTimeout === realSetTimeout;
-  if (isRealTime && poolThreads() > 1) probePool(resume);
+  if (isRealTime && canProbePool()) probePool(resume);
   else resume();
 }
 

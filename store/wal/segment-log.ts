@@ -178,8 +178,9 @@ export class SegmentLog {
       if (found.last < first) throw corrupt(segment.path, `it ends before entry ${first}`);
       ranges.push({ segment, first, ...found });
     }
-    this.#count = Math.max(this.#options.list.readCount(), ...list.map(([name]) => numberOf(name)));
-    await checkListIsNewest(files, directory, present, this.#count);
+    const count = this.#options.list.readCount();
+    await checkListIsNewest(files, directory, present, { hasList: stored !== null, count });
+    this.#count = Math.max(count, ...list.map(([name]) => numberOf(name)));
     // Another process may still write to the last file; those entries must not count: see
     // DirectoryLock. And a killed process may have left a list without its sync (rule 5): the files
     // that it does not name are deleted below.

@@ -1,10 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { applyMany, firstOf, led } from '../../../dev/fixtures/behaviour.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { newRaft } from '../../../index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import type { Config } from '../../config.ts';
+import { KEY_RESTORING } from '../../ports/stable.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
 /** All have a snapshot of 3 commands. The follower is cut off, and needs the leader's of 8. */
@@ -52,6 +53,24 @@ it('an FSM that keeps its own state is restored at the start after a failed rest
   follower.renew(onDisk);
   await time.result(follower.start());
   expect(onDisk.applied).toEqual(['0', '1', '2']);
+  await nodes.close();
+});
+
+it('such an FSM is restored at every start, until the newest snapshot was read', async () => {
+  const { nodes, time, follower } = await withFollowerBehind({ noSnapshotRestoreOnStart: true });
+  nodes.connect();
+  await nodes.agree(8);
+  await time.result(follower.stop());
+  await follower.store.setUint64(KEY_RESTORING, 1);
+  const [newest] = firstOf(await follower.snaps.list(), 1);
+  const open = follower.snaps.open.bind(follower.snaps);
+  vi.spyOn(follower.snaps, 'list').mockResolvedValueOnce([newest, newest]);
+  vi.spyOn(follower.snaps, 'open').mockRejectedValueOnce(new Error('EIO')).mockImplementation(open);
+  follower.renew();
+  await expect(time.result(follower.start())).rejects.toMatchObject({ code: 'ERR_STARTUP' });
+  follower.renew();
+  await time.result(follower.start());
+  expect(follower.applied).toHaveLength(8);
   await nodes.close();
 });
 

@@ -18,8 +18,9 @@ export async function startFsm(
   if (keepsOwnState && !wasRestoring) return snaps.list();
   const failures: Error[] = [];
   const snapshots = await restoreNewestSnapshot(sources, (error) => failures.push(error));
-  if (snapshots === null) {
-    const [cause] = failures;
+  const [cause] = failures;
+  // An older snapshot does not do for such an FSM: the next start would take it for the newest.
+  if (snapshots === null || (keepsOwnState && cause !== undefined)) {
     throw new RaftError('ERR_STARTUP', 'failed to load any existing snapshots', { cause });
   }
   if (keepsOwnState && snapshots.length === 0) {
