@@ -52,6 +52,14 @@ export function readLogInput(log: unknown): Pick<Log, 'data' | 'extensions'> {
 }
 
 const stateMachine = ['apply', 'snapshot', 'restore'];
+const optionalOfStateMachine = [
+  'applyBatch',
+  'storeConfiguration',
+  'checkCommand',
+  'checkRestore',
+  'parseCommand',
+  'parseItem',
+];
 const logStore = ['firstIndex', 'lastIndex', 'getLog', 'storeLog', 'storeLogs', 'deleteRange'];
 const streamLayer = ['accept', 'addr', 'close', 'dial'];
 const senders = ['appendEntries', 'requestVote', 'installSnapshot', 'timeoutNow'];
@@ -74,7 +82,19 @@ const partMethods = {
 /** Throws unless each of these parts has its methods. For constructors: the calls do not check. */
 export function checkParts(parts: { readonly [Name in keyof typeof partMethods]?: unknown }): void {
   for (const [name, methods] of Object.entries(partMethods)) {
-    if (name in parts) checkMethods(name, Reflect.get(parts, name), methods);
+    if (!(name in parts)) continue;
+    const part: unknown = Reflect.get(parts, name);
+    checkMethods(name, part, methods);
+    if (methods === stateMachine) checkOptionalMethods(name, part);
+  }
+}
+
+/** Some are first called when a snapshot arrives, which may be months after the start. */
+function checkOptionalMethods(name: string, machine: unknown): void {
+  for (const method of optionalOfStateMachine) {
+    const value: unknown = Reflect.get(Object(machine), method) ?? null;
+    if (value === null || typeof value === 'function') continue;
+    throwInvalid(`${name}.${method}`, 'a function', value);
   }
 }
 

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { led } from '../../../dev/fixtures/behaviour.ts';
 import { failures, garbage, RejectionWatch, silence } from '../../../dev/fixtures/fault.ts';
 import { ListFSM, TestCluster } from '../../../dev/fixtures/runtime.ts';
+import { newRaft } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
@@ -21,6 +22,17 @@ describe('a state machine', () => {
     const { nodes, time, leader, raft } = await led(1, { fsm });
     return { cluster: nodes, time, node: leader, raft };
   };
+
+  it.each(['checkRestore', 'applyBatch'])('whose %s is no function is refused', async (method) => {
+    const { cluster, node } = await one(new ListFSM());
+    await cluster.close();
+    const { config, store, snaps, transport } = node;
+    const fsm = withFault({ [method]: 'yes' });
+    await expect(newRaft(config, fsm, store, store, snaps, transport)).rejects.toMatchObject({
+      code: 'ERR_INVALID_ARGUMENT',
+      message: expect.stringContaining(`fsm.${method}`),
+    });
+  });
 
   it.each([
     ['throws', 'apply', failures.throws, 'on purpose'],
