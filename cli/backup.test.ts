@@ -44,6 +44,13 @@ it('copies the newest snapshot of a node that has its store open', async () => {
   }
 });
 
+it('verify does not tell the owner of a damaged backup to remove a server', async () => {
+  const id = await snapshot(7);
+  await backUp(node, target);
+  await writeFile(join(target, 'snapshots', id, 'state.bin'), 'state of 8');
+  expect((await verify(target)).lines.at(-1)).toMatch(/^do: If this is a backup, use another/);
+});
+
 it('takes the one before when the newest is damaged, and leaves nothing half', async () => {
   const [whole, damaged] = [await snapshot(4), await snapshot(7)];
   const file = join(node, 'snapshots', damaged, 'state.bin');

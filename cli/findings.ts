@@ -4,7 +4,7 @@ import { codeOf, hasCode } from '../raft/errors.ts';
 const DAMAGE_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
 
 /** What an operator must do about damage. */
-export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
+export type Remedy = 'replace-node' | 'drop-snapshot' | 'other-backup' | 'newer-release' | 'none';
 
 /** A problem in a data directory. */
 export interface Finding {
@@ -27,7 +27,9 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     `Do not start a node on this data: ${REPLACE}. The leader sends all that it needs. ` +
     'Without a quorum of healthy nodes: restore a backup, or see recoverCluster.',
   'drop-snapshot':
-    'Move the directory of that snapshot away: the node starts from the other one and its log.',
+    'Move the directory of that snapshot away: the node starts from its log, and from an older ' +
+    'snapshot if there is one.',
+  'other-backup': 'If this is a backup, use another one or make a new one.',
   none:
     'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
     'place. Check the disk.',

@@ -247,7 +247,9 @@ export async function readLog(
     isWhole = false;
     const error = asError(thrown);
     const remedy = remedyFor(error);
-    found({ where: where === '' ? path : `${path}, ${where}`, what: error.message, remedy, index });
+    const segments = join(dirname(path), LOG_DIRECTORY);
+    const file = error.message.includes(segments) ? segments : path;
+    found({ where: where === '' ? file : `${file}, ${where}`, what: error.message, remedy, index });
   };
   const watermark = await readWatermark(dirname(path));
   let file: LMDBFile;

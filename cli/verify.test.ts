@@ -350,7 +350,11 @@ describe('verify', () => {
     await mkdir(join(directory, 'snapshots', '1-2-3.tmp'), { recursive: true });
     expect(await verify(directory)).toEqual({
       isGood: true,
-      lines: ['snapshots: 0 whole, 0 damaged, 1 unfinished', 'ok'],
+      lines: [
+        expect.stringMatching(/^log: none, as in a backup/),
+        'snapshots: 0 whole, 0 damaged, 1 unfinished',
+        'ok',
+      ],
     });
   });
 });

@@ -1,9 +1,13 @@
 import { dirname } from 'node:path';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
+import { DAMAGE_ADVICE } from '../raft/errors.ts';
 import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
 import { readLog, type StoredLog } from './read-log.ts';
 import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
+
+const NO_STORE =
+  'log: none, as in a backup; a server does not start without its log, term and vote';
 
 /** The result for a data directory. */
 export interface Verdict {
@@ -102,7 +106,9 @@ function linesOf(findings: readonly Finding[]): string[] {
   const remedies = new Set(findings.map(({ remedy }) => remedy));
   if (remedies.has('replace-node')) remedies.delete('none');
   return [
-    ...findings.map(({ where, what }) => `bad: ${where}: ${what}`),
+    ...findings.map(
+      ({ where, what }) => `bad: ${where}: ${what.replace(`; ${DAMAGE_ADVICE}`, '')}`,
+    ),
     ...[...remedies].map((remedy) => `do: ${REMEDIES[remedy]}`),
   ];
 }
@@ -177,7 +183,8 @@ export async function verify(directory: string): Promise<Verdict> {
     );
   }
   for (const { path: where, error } of snapshots.bad) {
-    const remedy = remedyOfSnapshot(error, log, snapshots);
+    const isBackup = store === null && remedyFor(error) !== 'newer-release';
+    const remedy = isBackup ? 'other-backup' : remedyOfSnapshot(error, log, snapshots);
     findings.push({ where, what: error.message, remedy });
   }
   const covered = snapshots.good[0]?.index ?? 0;
@@ -188,5 +195,5 @@ export async function verify(directory: string): Promise<Verdict> {
   const isGood = findings.length === 0;
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
   const lines = [...describe(log, snapshots), ...linesOf(judged), ...(isGood ? ['ok'] : [])];
-  return { isGood, lines };
+  return { isGood, lines: store === null ? [NO_STORE, ...lines] : lines };
 }

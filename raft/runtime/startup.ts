@@ -93,7 +93,8 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   if (currentTerm < lastTerm) {
     throw damaged(
       `current term ${currentTerm} is below ${lastTerm}, the term of the last entry or snapshot: ` +
-        'the stable store does not belong to this log, or bootstrapCluster() was not awaited',
+        'the stable store was deleted or does not belong to this log, or bootstrapCluster() was ' +
+        'not awaited',
     );
   }
   const identity = await readIdentity(stable);
