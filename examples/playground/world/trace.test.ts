@@ -33,8 +33,10 @@ it('shows what the simulator has written, up to the rule that was broken', async
     'a rule is broken: election-safety: n1 and n2 lead term 3',
   );
   expect(recording.happenings.some(({ text }) => /^n\d leads term 2$/.test(text))).toBe(true);
-  const messages = Array.from({ length: 800 }, (_, ms) => recording.at(ms).messages).flat();
-  expect(messages.some(({ kind, to }) => kind === 'entries' && to === 'n3')).toBe(true);
+  const sent = trace.find((line) => /sends append t\d+ prev \S+ \[\d/.test(line)) ?? '';
+  expect(recording.at(Number.parseFloat(sent) + 0.01).messages).toContainEqual(
+    expect.objectContaining({ kind: 'entries', to: sent.split(' ').at(-1) }),
+  );
 });
 
 it.each([formatHclogLine, formatHclogJSON])('shows the logs of real servers: %o', (format) => {
