@@ -1,5 +1,6 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { type Profiler, Session } from 'node:inspector';
+import { extname } from 'node:path';
 
 /** Where marks are whose branches the simulator of Raft reaches. */
 export const MARKED_IN_RAFT: readonly string[] = [
@@ -7,11 +8,14 @@ export const MARKED_IN_RAFT: readonly string[] = [
   'raft/runtime/',
   'snapshot/',
   'store/',
-  'transport/inbox.ts',
+  'transport/inbox',
   'transport/network/',
 ];
 /** The comment in or after a branch that handles a fault or a reached limit, and says which. */
 const MARK = /\/\/ (?:Fault|Limit): (.+)$/gm;
+
+/** That of this file: `.ts` in tests, `.js` when it is built. */
+const EXTENSION = extname(import.meta.url);
 
 /** So much is shown of a block that was never run, and of what is before it. */
 const SHOWN_CHARACTERS = 70;
@@ -39,12 +43,14 @@ export function markedBranches(source: string): Branch[] {
   });
 }
 
-/** The sources in some directories, beside this file as it was built. */
+/** The sources in some directories or modules, beside this file as it was built. */
 export async function markedSources(paths: readonly string[]): Promise<URL[]> {
   const found: URL[] = [];
   for (const path of paths) {
     const url = new URL(`../../${path}`, import.meta.url);
-    const all = path.endsWith('/') ? await readdir(url, { recursive: true }) : [url.href];
+    const all = path.endsWith('/')
+      ? await readdir(url, { recursive: true })
+      : [url.href + EXTENSION];
     const names = all.filter((name) => /(?<!\.test|\.d)\.[jt]s$/.test(name));
     found.push(...names.sort().map((name) => new URL(name, url)));
   }
