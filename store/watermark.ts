@@ -12,8 +12,8 @@ export const WATERMARK_FILE = 'watermark';
 const KEY = utf8(WATERMARK_FILE);
 /** Every watermark has this length, so each overwrites all of the one before. */
 const TEXT_BYTES = 120;
-/** The pause between two writes of the file: a busy store writes it once for many entries. */
-const PAUSE_MS = 10;
+/** The pause between two writes of the file. With 10 ms, a single writer was 7 % slower. */
+const PAUSE_MS = 100;
 
 /**
  * How far a store has acknowledged writes, at least. It is written after those writes are durable,
