@@ -32,6 +32,7 @@ import type { Machine } from './map/replicated-map.ts';
 import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
+import { keepClusterName } from './peers/cluster-name.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
@@ -64,7 +65,7 @@ export interface Platform {
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
   ReplicaOptions<StateMachine>,
-  'data' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
+  'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
 >;
 
 const MAX_POOL = 3;
@@ -183,6 +184,7 @@ export async function assembleReplica<
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
     store ??= await platform.openStore(options);
+    await keepClusterName(store, options.cluster ?? '');
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
     const { snapshots } = store;

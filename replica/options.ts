@@ -28,6 +28,12 @@ export interface ReplicaOptions<
   /** The name of this replica, which no other one has. It never changes. */
   readonly id: string | undefined;
   /**
+   * The name of the cluster, the same on all its replicas: 1 to 128 letters, digits and `_.:/-`. A
+   * replica talks only to replicas of this name. It is stored with the data, and a later start
+   * under another name is refused. Needed with `discover`. Default: no name.
+   */
+  readonly cluster?: string;
+  /**
    * The addresses of all replicas by their names, `{ a: 'host:port', ... }`, with this one; the
    * same on all of them. Three replicas go on when one fails, five when two do. Not needed with
    * `address`.
@@ -40,7 +46,7 @@ export interface ReplicaOptions<
   readonly address?: string;
   /**
    * Finds the other replicas by gossip: one address is enough, and there is no list of them. Needs
-   * `secretKeys` or `tls`.
+   * `cluster`, and `secretKeys` or `tls`.
    */
   readonly discover?: DiscoverOptions;
   /**

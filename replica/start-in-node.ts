@@ -38,9 +38,9 @@ const node: Platform = {
       ? newTCPStreamLayer(listen, address)
       : newTLSStreamLayer(listen, address, tls);
   },
-  openDiscovery(id, address, discover, { tls, logger }) {
+  openDiscovery(id, address, discover, { cluster: label = '', tls, logger }) {
     if (tls === undefined) checkKeys(discover);
-    return GossipDiscovery.open(id, address, logger ? { ...discover, logger } : discover);
+    return GossipDiscovery.open(id, address, { ...discover, label, ...(logger && { logger }) });
   },
 };
 

@@ -32,7 +32,7 @@ const secretKeys = key === undefined ? [] : [key];
 const records = replicatedMap<string, unknown>();
 const discover = { bind: gossip, seeds: join, expect: Number(expect), secretKeys };
 const members = bootstrap ? { peers: { [id]: raft } } : { address: raft, discover };
-const replica = await startReplica({ id, ...members, data, machine: records });
+const replica = await startReplica({ id, cluster: 'kv', ...members, data, machine: records });
 const { hostname: host, port } = new URL(`http://${http}`);
 await storeApp(replica, records).listen({ host, port: Number(port) });
 console.log(`${id} answers at http://${http}`);

@@ -119,6 +119,7 @@ describe('the options of a replica', () => {
     const options = readReplicaOptions({
       machine: new Words(),
       join: list,
+      cluster: 'orders',
       discover: { seeds: list, secretKeys: [key] },
       config: { skipEntries: list },
     });

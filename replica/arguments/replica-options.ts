@@ -12,6 +12,7 @@ import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
 import { machineOf } from '../map/replicated-map.ts';
 import type { DiscoverOptions } from '../membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from '../options.ts';
+import { isClusterName } from '../peers/cluster-name.ts';
 import { readConfig } from './raft-config.ts';
 import {
   fieldsOf,
@@ -41,6 +42,11 @@ export const readName: Reader<string> = (name, value) => {
   checkName(name, value);
   return value === '' ? throwInvalid(name, 'a string that is not empty', value) : String(value);
 };
+
+const readCluster: Reader<string> = (name, value) =>
+  typeof value === 'string' && isClusterName(value)
+    ? value
+    : throwInvalid(name, '1 to 128 letters, digits and _.:/-', value);
 
 const readMachineName: Reader<string> = (name, value) => {
   const text = readName(name, value);
@@ -151,7 +157,6 @@ const readDiscover = fieldsOf<DiscoverOptions>({
     Array.isArray(value)
       ? listOf(readSecret)(name, value)
       : throwInvalidSecret(name, 'an array', value),
-  label: readString,
   compress: readFlag,
   profile: oneOf('lan', 'wan', 'local'),
   config: fieldsOf<Record<string, number>>(
@@ -164,6 +169,7 @@ const readFields = fieldsOf<AnyOptions>(
   {
     // An id that is empty or missing gets the error that lists the peers.
     id: readString,
+    cluster: readCluster,
     peers: recordOf(readName, readName),
     address: readName,
     discover: readDiscover,
@@ -213,5 +219,9 @@ export function readReplicaOptions(given: unknown): AnyOptions {
   if (count > MAX_MACHINES)
     throw invalid(`expected at most ${MAX_MACHINES} machines, got ${count}`);
   checkPeers(options);
+  if (options.discover !== undefined && options.cluster === undefined) {
+    const why = 'without a name, a replica could join another service';
+    throw invalid(`expected cluster with discover, such as cluster: 'orders', got none: ${why}`);
+  }
   return options;
 }

@@ -10,7 +10,8 @@ it('needs keys or TLS, as strangers could have the data sent to them', async () 
   const machine = replicatedMap<string, number>();
   const open: DiscoverOptions[] = [{}, { bind: '0.0.0.0:0', secretKeys: [] }];
   for (const discover of open) {
-    const starting = startReplica({ id: 'a', address: '127.0.0.1:0', discover, data, machine });
+    const place = { cluster: 'orders', id: 'a', address: '127.0.0.1:0' };
+    const starting = startReplica({ ...place, discover, data, machine });
     await expect(starting).rejects.toThrow('expected discover.secretKeys or tls');
   }
 });

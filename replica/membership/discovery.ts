@@ -5,9 +5,10 @@ import type { Discovery } from './discovered-founding.ts';
 
 /**
  * How a replica finds the others without a list of them: the options of `createGossip`. Without
- * `secretKeys`, the replica needs `tls`, unless `bind` is an address of loopback.
+ * `secretKeys`, the replica needs `tls`, unless `bind` is an address of loopback. The `label` is
+ * the name of the cluster.
  */
-export interface DiscoverOptions extends Omit<GossipOptions, 'name' | 'tags' | 'logger'> {
+export interface DiscoverOptions extends Omit<GossipOptions, 'name' | 'tags' | 'label' | 'logger'> {
   /**
    * How many replicas found the cluster, 3 or more: it begins when so many are there. Exactly so
    * many must have this option, with the same number: if more had it, they could found two clusters
@@ -56,7 +57,7 @@ export class GossipDiscovery implements Discovery {
   static async open(
     id: ServerID,
     address: ServerAddress,
-    options: DiscoverOptions & Pick<GossipOptions, 'logger'>,
+    options: DiscoverOptions & Pick<GossipOptions, 'label' | 'logger'>,
   ): Promise<GossipDiscovery> {
     const { expect = 0, ...more } = options;
     if (expect !== 0 && !(Number.isInteger(expect) && expect >= MIN_EXPECT)) {

@@ -21,6 +21,7 @@ const number = NAMES.indexOf(id);
 
 const peers = { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}`, c: `127.0.0.1:${port + 2}` };
 const discovering = {
+  cluster: 'register',
   address: `127.0.0.1:${port + number}`,
   discover: {
     bind: `127.0.0.1:${port + GOSSIP_PORTS + number}`,
