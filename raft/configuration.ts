@@ -96,7 +96,7 @@ export interface ConfigurationChange {
   readonly serverAddress: ServerAddress;
   /** If above 0, the change is rejected unless the latest configuration has this index. */
   readonly prevIndex: number;
-  /** AddVoter adds the server without checking it first. Beyond Go. */
+  /** The leader checks neither a new server nor the voters that remain. Beyond Go. */
   readonly unchecked?: boolean;
 }
 

@@ -34,12 +34,13 @@ export interface LogInput {
   readonly extensions?: Uint8Array | null;
 }
 
-/** Options of `addVoter` and `addNonvoter`. */
+/** Options of `addVoter`, `addNonvoter`, `demoteVoter` and `removeServer`. */
 export interface AddVoterOptions extends TimeoutOptions {
   /**
    * Adds the server at once, as Go does, even if it does not answer or has other data. A voter that
    * is down then counts for the quorum: a cluster of one cannot write until the new server runs.
-   * Default: false.
+   * Takes a vote at once, even if no majority of the remaining voters answers: the cluster then has
+   * no leader until they do. Default: false.
    */
   readonly unchecked?: boolean | undefined;
 }
@@ -204,17 +205,29 @@ export interface RaftNode {
 
   /**
    * Takes the vote of a server. A demoted leader steps down and continues as a follower. Needs
-   * protocol version 3. Parameters and errors as for {@link RaftNode.addVoter}. Go:
+   * protocol version 3. Parameters and errors as for {@link RaftNode.removeServer}. Go:
    * `Raft.DemoteVoter`.
    */
-  demoteVoter(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture<void>;
+  demoteVoter(
+    id: ServerID,
+    prevIndex?: number,
+    timeout?: Timeout | AddVoterOptions,
+  ): IndexFuture<void>;
 
   /**
    * Removes a server; does nothing if it is no member. A removed leader steps down, and shuts down
    * unless `shutdownOnRemove` is false. Needs protocol version 2. Parameters and errors as for
    * {@link RaftNode.addVoter}. Go: `Raft.RemoveServer`.
+   *
+   * Unlike Go, the leader first sends heartbeats. If no majority of the remaining voters answers
+   * within an election timeout, the call fails with `ERR_NO_MAJORITY`, and nothing has changed.
+   * `{ unchecked: true }` in the place of the timeout skips that.
    */
-  removeServer(id: ServerID, prevIndex?: number, timeout?: Timeout): IndexFuture<void>;
+  removeServer(
+    id: ServerID,
+    prevIndex?: number,
+    timeout?: Timeout | AddVoterOptions,
+  ): IndexFuture<void>;
 
   /**
    * Transfers the leadership to the voter that lacks the fewest entries, of those that answer

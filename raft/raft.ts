@@ -133,13 +133,21 @@ export class Raft implements RaftNode {
     return this.#runner.requests.change(3, change, timeout);
   }
 
-  demoteVoter(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
+  demoteVoter(
+    id: ServerID,
+    prevIndex = 0,
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.DemoteVoter;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
     return this.#runner.requests.change(3, change, timeout);
   }
 
-  removeServer(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
+  removeServer(
+    id: ServerID,
+    prevIndex = 0,
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
     const command = ConfigurationChangeCommand.RemoveServer;
     const change = { command, serverID: id, serverAddress: '', prevIndex };
     return this.#runner.requests.change(2, change, timeout);

@@ -17,7 +17,7 @@ import type { PeerName } from '../ports/transport.ts';
 import type { Candidacy } from './election/candidacy.ts';
 import type { CoreConfig } from './node-state.ts';
 import type { RequestID } from './request-id.ts';
-import type { CatchUp, Leadership, Progress, Transfer } from './state-parts.ts';
+import type { CatchUp, Leadership, Progress, Removal, Transfer } from './state-parts.ts';
 import type { PeerTimerName, TimerName } from './timers.ts';
 
 /** The time at which an input is handled. */
@@ -110,7 +110,9 @@ export type MainInput =
     }
   /** A server that is about to get a vote may have caught up, or has failed. */
   | { readonly kind: 'catchUp'; readonly catchUp: CatchUp }
-  /** The caller of `addVoter` has given up. */
+  /** Enough voters may have answered for a removal, or its time may be over. */
+  | { readonly kind: 'decideRemoval'; readonly removal: Removal }
+  /** The caller of a configuration change has given up. */
   | { readonly kind: 'stopCatchUp'; readonly requestID: RequestID }
   | { readonly kind: 'verify'; readonly requestID: RequestID }
   | { readonly kind: 'readIndex'; readonly requestID: RequestID }

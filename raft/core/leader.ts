@@ -43,6 +43,7 @@ export function endLeadership(node: NodeState, now: Now, out: Effects): void {
   out.cancelTimer('lease');
   // These servers were not added yet, so the next leader has nothing to undo.
   for (const catchUp of leadership.catchUps.values()) endCatchUp(catchUp, ErrNotLeader, out);
+  if (leadership.removal !== null) out.fail(leadership.removal.requestID, ErrNotLeader);
   for (const peer of [...leadership.peers.values(), ...leadership.removedPeers]) {
     peer.hasEnded = true;
     out.push({ kind: 'closePipeline', peer });

@@ -1,7 +1,7 @@
 import { type Configuration, type ServerID, votersOf } from '../configuration.ts';
 
 /** Any two majorities have a voter in common (§5.2). All rules count with this function. */
-function majorityOf(voters: number): number {
+export function majorityOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }
 

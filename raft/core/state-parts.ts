@@ -83,6 +83,7 @@ export class Leadership {
   readonly reads = new PendingReads();
   /** Numbers all requests to peers, to tell which replies came after a read began. */
   round = 0;
+  removal: Removal | null = null;
   transfer: Transfer | null = null;
   restore: UserRestore | null = null;
 
@@ -197,6 +198,15 @@ export interface CatchUp {
   failure: RaftError | null;
   /** The main lane was notified, and has not handled it yet. */
   reported: boolean;
+}
+
+/** A removal or demotion of a voter that waits for the answers of the other voters. */
+export interface Removal {
+  readonly change: ConfigurationChange;
+  readonly requestID: RequestID;
+  /** Only a reply to a later request proves that a voter is running. */
+  readonly round: number;
+  readonly deadlineMs: number;
 }
 
 /** A leadership transfer in progress; meanwhile the leader takes no requests (thesis §3.10). */

@@ -35,6 +35,7 @@ import {
   announceFormerMembers,
   onCatchUp,
   onChangeConfiguration,
+  onDecideRemoval,
   onStopCatchUp,
 } from './membership/membership.ts';
 import {
@@ -90,6 +91,7 @@ const mainRules: { readonly [K in MainInput['kind']]: Rule<K> } = {
   propose: onPropose,
   changeConfiguration: onChangeConfiguration,
   catchUp: onCatchUp,
+  decideRemoval: onDecideRemoval,
   stopCatchUp: onStopCatchUp,
   verify: onVerify,
   readIndex: onReadIndex,

@@ -15,6 +15,7 @@ const ROUND_MS = 100;
 const PERMANENT = new Set<RaftErrorCode>([
   'ERR_INVALID_CONFIG',
   'ERR_INVALID_CONFIGURATION',
+  'ERR_NO_MAJORITY',
   'ERR_NOT_MEMBER',
 ]);
 

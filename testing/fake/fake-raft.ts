@@ -191,11 +191,19 @@ export class FakeRaft implements RaftNode {
     return this.#change(ConfigurationChangeCommand.AddNonvoter, id, address, prevIndex, timeout);
   }
 
-  demoteVoter(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
+  demoteVoter(
+    id: ServerID,
+    prevIndex = 0,
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
     return this.#change(ConfigurationChangeCommand.DemoteVoter, id, '', prevIndex, timeout);
   }
 
-  removeServer(id: ServerID, prevIndex = 0, timeout: Timeout = 0): IndexFuture<void> {
+  removeServer(
+    id: ServerID,
+    prevIndex = 0,
+    timeout: Timeout | AddVoterOptions = 0,
+  ): IndexFuture<void> {
     return this.#change(ConfigurationChangeCommand.RemoveServer, id, '', prevIndex, timeout);
   }
 

@@ -93,7 +93,8 @@ describe('during writes', () => {
     async (change) => {
       const { nodes, time, leader, raft, others } = await led(3);
       nodes.isolate(leader);
-      expect(await time.error(raft[change](leader.id))).toBe(ErrLeadershipLost);
+      const changed = raft[change](leader.id, 0, { unchecked: true });
+      expect(await time.error(changed)).toBe(ErrLeadershipLost);
       const next = await nodes.leader(others);
       await time.result(next.raft.apply(utf8('afterwards')));
       nodes.connect();

@@ -264,7 +264,8 @@ describe('removing', () => {
     const [first, second, third] = others;
     if (first === undefined || second === undefined) throw new Error('no follower');
     nodes.isolate(first, second);
-    expect(await time.error(raft.removeServer(third?.id ?? ''))).toBe(ErrLeadershipLost);
+    const removed = raft.removeServer(third?.id ?? '', 0, { unchecked: true });
+    expect(await time.error(removed)).toBe(ErrLeadershipLost);
     await nodes.close();
   });
 

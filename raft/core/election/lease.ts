@@ -21,6 +21,8 @@ const STOP_MS = 10;
 export function onLeaseTimeout(node: NodeState, lateMs: number, now: Now, out: Effects): void {
   const { leadership, config } = node;
   if (leadership === null) return;
+  const { removal } = leadership;
+  if (removal !== null) out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
   const leaseMs = config.leaderLeaseTimeoutMs;
   let contacted = 0;
   let unasked = 0;

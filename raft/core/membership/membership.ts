@@ -31,11 +31,12 @@ import {
   notReady,
   startCatchUp,
 } from './new-server.ts';
+import { askVoters, mustAskVoters, validateRemoval } from './removal.ts';
 
 /**
  * True when the next configuration change may start: the previous one is committed, an entry of
- * this term is committed (the fix for the thesis' single-server changes), and no restore and no
- * other new nonvoter is in progress. Other changes wait in a queue.
+ * this term is committed (the fix for the thesis' single-server changes), and no restore, no
+ * removal and no other new nonvoter is in progress. Other changes wait in a queue.
  */
 export function acceptsConfigurationChange(node: NodeState, own?: CatchUp): boolean {
   const { leadership, configurations } = node;
@@ -44,6 +45,7 @@ export function acceptsConfigurationChange(node: NodeState, own?: CatchUp): bool
     configurations.latestIndex === configurations.committedIndex &&
     node.commitIndex >= leadership.commitment.startIndex &&
     leadership.restore === null &&
+    leadership.removal === null &&
     [...leadership.catchUps.values()].every((other) => other === own || !isNonvoter(other))
   );
 }
@@ -78,7 +80,28 @@ export const onChangeConfiguration: Rule<'changeConfiguration'> = (
     endCatchUp(running, notReady(running, `${command} was called meanwhile`), out);
   }
   if (mustCatchUp(node, change)) startCatchUp(node, leadership, change, requestID, now, out);
-  else changeConfiguration(node, leadership, change, next, requestID, now, out);
+  else if (mustAskVoters(node, change)) {
+    const removal = askVoters(node, leadership, { change, requestID }, now, out);
+    // The leader may be the only voter that remains.
+    onDecideRemoval(node, { kind: 'decideRemoval', removal }, now, out);
+  } else changeConfiguration(node, leadership, change, next, requestID, now, out);
+};
+
+/**
+ * Takes a vote when a majority of the remaining voters has answered, and refuses after an election
+ * timeout. Runs after the first answer of each voter, and at each check of the lease. Beyond Go.
+ */
+export const onDecideRemoval: Rule<'decideRemoval'> = (node, { removal }, now, out) => {
+  const { leadership } = node;
+  if (leadership?.removal !== removal || leadership.restore !== null) return;
+  const refusal = validateRemoval(node, leadership, removal);
+  if (refusal !== null && now.ms < removal.deadlineMs) return;
+  leadership.removal = null;
+  const { change, requestID } = removal;
+  if (refusal !== null) return out.fail(requestID, refusal);
+  if (leadership.transfer !== null) return out.fail(requestID, ErrLeadershipTransferInProgress);
+  const next = configurationAfter(node, change, requestID, out);
+  if (next !== null) changeConfiguration(node, leadership, change, next, requestID, now, out);
 };
 
 /**
@@ -164,6 +187,7 @@ export const onCatchUp: Rule<'catchUp'> = (node, { catchUp }, now, out) => {
 /** The caller cancelled the change: the server stays what it was. */
 export const onStopCatchUp: Rule<'stopCatchUp'> = (node, { requestID }, _now, out) => {
   const { leadership } = node;
+  if (leadership?.removal?.requestID === requestID) leadership.removal = null;
   for (const catchUp of leadership?.catchUps.values() ?? []) {
     if (catchUp.requestID === requestID) endCatchUp(catchUp, null, out);
   }

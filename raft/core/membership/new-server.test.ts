@@ -205,7 +205,7 @@ describe('while a new voter catches up', () => {
     const node = settled();
     const asked = add(node, 'd', { prevIndex: 1 });
     const ready = filled(node, answered(node, asked));
-    const out = change(node, 'c', { command: Command.RemoveServer });
+    const out = change(node, 'c', { command: Command.RemoveServer, unchecked: true });
     expect(theOnly(out, 'bindEntry').index).toBe(3);
     // The removal is not committed yet: the next answer tries again.
     expect(mainLane(node, ready).list).toEqual([]);

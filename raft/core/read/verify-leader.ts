@@ -58,9 +58,13 @@ function askQuorum(
   answerConfirmed(node, leadership, out);
 }
 
-/** A follower has answered request `round`; earlier reads may have their quorum now. */
+/** A follower has answered request `round`; earlier reads, or a removal, may have their quorum. */
 export function confirmRound(node: NodeState, peer: Progress, round: number, out: Effects): void {
   if (round <= peer.confirmedRound) return;
+  const { removal } = peer.leadership;
+  if (removal !== null && peer.confirmedRound <= removal.round && round > removal.round) {
+    out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
+  }
   peer.confirmedRound = round;
   answerConfirmed(node, peer.leadership, out);
 }

@@ -265,6 +265,7 @@ export class MainLane {
     const { pendingReplies } = this.#context;
     if (input.kind === 'timer') return this.#timers.consumeFired(input.timer);
     if (input.kind === 'catchUp') return pendingReplies.has(input.catchUp.requestID);
+    if (input.kind === 'decideRemoval') return pendingReplies.has(input.removal.requestID);
     if (input.kind !== 'restore' && input.kind !== 'appendEntries') return true;
     return pendingReplies.has(input.requestID);
   }

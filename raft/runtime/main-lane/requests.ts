@@ -116,7 +116,7 @@ export class Requests {
       this.#main.proposeChange(request);
       giveUpOn(signal, future, (error) => {
         if (pendingReplies.has(requestID)) {
-          // No entry is appended yet: the server is still catching up.
+          // No entry is appended yet: the server catches up, or the voters are being asked.
           pendingReplies.fail(requestID, error);
           post({ kind: 'stopCatchUp', requestID });
         }

@@ -34,7 +34,10 @@ export function orphanChanges(cluster: SupervisedCluster, random: Random): void 
     const other = cluster.nodes.find((node) => node !== leader);
     if (leader === undefined || other === undefined) return;
     isolate(cluster, leader);
-    leader.process?.deliver(0, () => void leader.raft?.demoteVoter(other.id));
+    leader.process?.deliver(
+      0,
+      () => void leader.raft?.demoteVoter(other.id, 0, { unchecked: true }),
+    );
     scheduler.schedule(400, () => network.heal());
   };
   for (const atMs of [500, 1000, 1500]) scheduler.schedule(atMs, cutOff);

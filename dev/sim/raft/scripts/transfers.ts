@@ -23,7 +23,8 @@ export function transferPastASlowDisk({ nodes, world }: SupervisedCluster): void
       const { raft } = leader;
       if (raft === null) return;
       const members = raft.getConfiguration().configuration();
-      if (leader !== slow && hasVote(members, slow.id)) raft.demoteVoter(slow.id);
+      if (leader !== slow && hasVote(members, slow.id))
+        raft.demoteVoter(slow.id, 0, { unchecked: true });
       else raft.leadershipTransferToServer(to.id, to.address);
     });
   };

@@ -1,0 +1,74 @@
+import { describe, expect, it } from 'vitest';
+import {
+  commitWith,
+  elect,
+  heartbeatReplied,
+  newNode,
+  only,
+  posted,
+  step,
+  theOnly,
+  voters,
+} from '../../../dev/fixtures/core.ts';
+import { ConfigurationChangeCommand as Command, hasVote } from '../../configuration.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../node-state.ts';
+import { acceptsConfigurationChange } from './membership.ts';
+
+/** The leader a, which has just heard from b and c. */
+function leader(): NodeState {
+  const node = newNode({ servers: voters('a', 'b', 'c') });
+  for (const beat of only(elect(node).out, 'sendHeartbeat')) heartbeatReplied(node, beat);
+  commitWith(node, 'b', 2);
+  return node;
+}
+
+describe.each([Command.RemoveServer, Command.DemoteVoter])('taking a vote by %i', (command) => {
+  const ask = (node: NodeState, serverID: string, unchecked = false): Effects => {
+    const change = { command, serverID, serverAddress: '', prevIndex: 0, unchecked };
+    return step(node, { kind: 'changeConfiguration', change, requestID: 5 });
+  };
+  const votes = (node: NodeState, id: string): boolean => hasVote(node.configurations.latest, id);
+
+  it('waits for the voters that remain, and not for the one that goes', () => {
+    const node = leader();
+    const beat = theOnly(ask(node, 'c'), 'sendHeartbeat');
+    expect([votes(node, 'c'), acceptsConfigurationChange(node)]).toEqual([true, false]);
+    posted(node, heartbeatReplied(node, beat));
+    expect(votes(node, 'c')).toBe(false);
+  });
+
+  it('is refused when a voter that answered before the call dies before it answers again', () => {
+    const node = leader();
+    ask(node, 'c');
+    const check = step(node, { kind: 'timer', timer: 'lease', lateMs: 0 });
+    const { electionTimeoutMs } = node.config;
+    expect(posted(node, check, electionTimeoutMs - 1).list).toEqual([]);
+    expect(JSON.stringify(posted(node, check, electionTimeoutMs).list)).toContain('NO_MAJORITY');
+    expect([votes(node, 'c'), acceptsConfigurationChange(node)]).toEqual([true, true]);
+  });
+
+  it('does not count the leader for its own successors', () => {
+    const node = leader();
+    const beats = only(ask(node, 'a'), 'sendHeartbeat');
+    const kept = beats.map((beat) => {
+      posted(node, heartbeatReplied(node, beat));
+      return votes(node, 'a');
+    });
+    expect(kept).toEqual([true, false]);
+  });
+
+  it('changes nothing after the caller has given up', () => {
+    const node = leader();
+    const answered = heartbeatReplied(node, theOnly(ask(node, 'c'), 'sendHeartbeat'));
+    step(node, { kind: 'stopCatchUp', requestID: 5 });
+    posted(node, answered);
+    expect(votes(node, 'c')).toBe(true);
+  });
+
+  it('asks nobody when it is unchecked', () => {
+    const node = leader();
+    ask(node, 'c', true);
+    expect(votes(node, 'c')).toBe(false);
+  });
+});
