@@ -29,8 +29,8 @@ import {
 import type { StateMachine } from './commands/state-machine.ts';
 import { MapMachine } from './map/map-machine.ts';
 import type { Machine } from './map/replicated-map.ts';
-import type { Discovery } from './membership/discovered-founding.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
+import type { Discovery } from './membership/gossip-founders.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';

@@ -10,7 +10,7 @@ import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
 import type { SnapshotRequests } from './events/snapshot-requests.ts';
-import type { Discovery } from './membership/discovered-founding.ts';
+import type { Discovery } from './membership/gossip-founders.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
 /** What a replica is made of. Tests and the simulator bring their own. */

@@ -60,11 +60,8 @@ export class ReplicaRunner {
   readonly #closing = new AbortController();
   readonly #started: Deferred<void> = newDeferred();
   readonly #end: Deferred<Error | null> = newDeferred();
-  readonly #entering: Promise<void>;
   #raft: Raft | null = null;
-  #isReady = false;
   #isStopped = false;
-  #isLeaving = false;
   #stopping: Promise<void> | null = null;
 
   private constructor(parts: RunnerParts, hasData: boolean) {
@@ -95,29 +92,18 @@ export class ReplicaRunner {
       maxCommandSize: config.maxCommandSize,
       propose: (entries) => this.#peerRequests.propose(entries),
     });
-    this.#joining = new Joining({
-      ...parts,
-      code: this.#fsm.code,
-      process,
-      hasData,
-      clock,
-      closing,
-      raft: () => this.#raft,
-      start: (founders) => this.#start(founders),
-      identify: (address) => this.#peerRequests.identify(address),
-      apply: (leader, applicant) => this.#peerRequests.admit(leader, applicant),
-    });
+    this.#joining = this.#newJoining(process, hasData);
     this.membership = new MembershipChanges({
       clock,
       closing,
       joining: this.#joining,
       peerRequests: this.#peerRequests,
       raft: () => this.#raft,
-      isReady: () => this.#isReady,
+      isReady: () => this.#joining.isReady,
     });
     this.#started.promise.catch(() => {});
     for (const machine of Object.values(machines)) this.#host(machine);
-    this.#entering = this.#enter();
+    this.#joining.tell({ kind: 'round' });
   }
 
   /**
@@ -161,16 +147,11 @@ export class ReplicaRunner {
   }
 
   get isReady(): boolean {
-    return this.#isReady && this.locks.refusal === null;
+    return this.#joining.isReady && this.locks.refusal === null;
   }
 
   get isLive(): boolean {
     return !this.#isStopped;
-  }
-
-  /** True if it comes back when others have removed it, because they could not reach it. */
-  get #returns(): boolean {
-    return this.#parts.discovery !== null || !this.#parts.isVoter;
   }
 
   get waitsFor(): string | null {
@@ -216,7 +197,7 @@ export class ReplicaRunner {
   /** Ends the membership of this replica, and closes it in any case. */
   async leave(timeout: Timeout): Promise<void> {
     await this.locks.close(closed(), timeout);
-    this.#isLeaving = true;
+    this.#joining.tell({ kind: 'end' });
     try {
       await this.membership.leave(this.address, timeout);
     } finally {
@@ -234,6 +215,24 @@ export class ReplicaRunner {
   async #applyToLocks(command: LockCommand, timeout: Timeout): Promise<unknown> {
     const [data, isUrgent] = [this.#fsm.encode(LOCKS, command), command.kind === 'renew'];
     return await this.#session.apply({ machine: LOCKS, data, isUrgent }, timeout);
+  }
+
+  #newJoining(process: string, hasData: boolean): Joining {
+    return new Joining({
+      ...this.#parts,
+      code: this.#fsm.code,
+      process,
+      hasData,
+      clock: this.#clock,
+      closing: this.#closing.signal,
+      raft: () => this.#raft,
+      start: (founders) => this.#start(founders),
+      identify: (address) => this.#peerRequests.identify(address),
+      apply: (leader, applicant) => this.#peerRequests.admit(leader, applicant),
+      catchUp: () => this.sync(0, () => this.#readAsMember()),
+      ready: () => this.#becomeReady(),
+      stop: (error) => void this.#stop(error),
+    });
   }
 
   #newPeerRequests(process: string): PeerRequests {
@@ -275,7 +274,7 @@ export class ReplicaRunner {
     await this.#raft?.untilApplied(index, timeout);
   }
 
-  /** The same, as long as others have not removed it; then see `Joining.rejoin`. */
+  /** The same, as long as others have not removed it. */
   async #readAsMember(): Promise<void> {
     await this.#readNewest();
     const members = this.#raft?.getConfiguration().configuration() ?? new Configuration();
@@ -293,22 +292,7 @@ export class ReplicaRunner {
     onAbort(this.#closing.signal, () => machine.history.close());
   }
 
-  async #enter(): Promise<void> {
-    try {
-      await this.#joining.enter();
-      // A replica that is ready and then removed stops in #configured, unless it joins again.
-      const isEnough = (): boolean => this.#isReady && !this.#returns;
-      await Promise.all([this.#becomeReady(), this.#joining.rejoin(isEnough)]);
-    } catch (error) {
-      // Not awaited: stopping waits for the end of this function.
-      if (!this.#closing.signal.aborted) void this.#stop(asError(error));
-    }
-  }
-
-  async #becomeReady(): Promise<void> {
-    await this.sync(0, () => this.#readAsMember());
-    this.#isReady = this.#stopping === null;
-    if (!this.#isReady) return;
+  #becomeReady(): void {
     this.#logger.info({}, 'this replica is ready');
     this.events.ready();
     this.#parts.discovery?.entered(this.clusterID);
@@ -343,10 +327,7 @@ export class ReplicaRunner {
   /** A committed configuration: this replica stops when it was removed, unless it comes back. */
   #configured(configuration: Configuration): void {
     this.events.configured(configuration);
-    const { id } = this.#parts;
-    if (!this.#isReady || this.#isLeaving || inConfiguration(configuration, id)) return;
-    if (this.#returns) return;
-    void this.#stop(removed(id));
+    this.#joining.tell({ kind: 'configured', isMember: inConfiguration(configuration, this.id) });
   }
 
   #stop(cause: Error | null): Promise<void> {
@@ -355,7 +336,7 @@ export class ReplicaRunner {
   }
 
   async #shutDown(cause: Error | null): Promise<void> {
-    this.#isReady = false;
+    this.#joining.tell({ kind: 'end' });
     if (cause !== null) this.#logger.error({ error: cause }, 'this replica stops');
     const reason = cause ?? closed();
     this.locks.stop(reason);
@@ -367,7 +348,7 @@ export class ReplicaRunner {
     const transferLeadership = failure === ErrLeadershipTransferInProgress;
     this.#session.close(reason);
     this.#closing.abort(reason);
-    await this.#entering;
+    await this.#joining.diskWork;
     const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;
     if (error !== null) this.#logger.error({ error }, 'the node did not shut down in order');
     await this.#peerRequests.close();

@@ -15,7 +15,7 @@ import {
 import type { Observation } from '../../raft/observation.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { RunnerParts } from '../runner-parts.ts';
-import type { Discovery } from './discovered-founding.ts';
+import type { Discovery } from './gossip-founders.ts';
 
 /** Silence after which a member is removed. A restart takes less, and so removes nobody. */
 const DEAD_AFTER_MS = 60_000;

@@ -1,7 +1,7 @@
 import { createGossip, type Gossip, type GossipOptions, type Tags } from '../../gossip/index.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import type { Discovery } from './discovered-founding.ts';
+import type { Discovery } from './gossip-founders.ts';
 
 /**
  * How a replica finds the others without a list of them: the options of `createGossip`. Without
@@ -24,7 +24,7 @@ export interface DiscoverOptions extends Omit<GossipOptions, 'name' | 'tags' | '
 const MIN_EXPECT = 3;
 
 /** The gossip tags of a replica. It sets `cluster` when it has become a member. */
-const TAGS = { address: 'raft_addr', cluster: 'raft_cluster' } as const;
+const TAGS = { address: 'raft_addr', expect: 'raft_expect', cluster: 'raft_cluster' } as const;
 
 /** Throws `ERR_INVALID_CONFIG` if strangers could take part in the gossip. */
 export function checkKeys({ bind = '', secretKeys = [] }: DiscoverOptions): void {
@@ -35,8 +35,8 @@ export function checkKeys({ bind = '', secretKeys = [] }: DiscoverOptions): void
 }
 
 /** What a replica says of itself before it is a member of a cluster. */
-export function tagsOf(address: ServerAddress): Tags {
-  return { [TAGS.address]: address };
+export function tagsOf(address: ServerAddress, expect: number): Tags {
+  return { [TAGS.address]: address, ...(expect > 0 && { [TAGS.expect]: String(expect) }) };
 }
 
 /** Finds the other replicas by gossip. */
@@ -67,7 +67,7 @@ export class GossipDiscovery implements Discovery {
     if (/\s/.test(id)) {
       throw new RaftError('ERR_INVALID_CONFIG', `expected an id without spaces, got "${id}"`);
     }
-    const tags = tagsOf(address);
+    const tags = tagsOf(address, expect);
     return new GossipDiscovery(await createGossip({ ...more, name: id, tags }), tags, expect);
   }
 
@@ -76,6 +76,16 @@ export class GossipDiscovery implements Discovery {
     for (const { name, tags } of this.#gossip.members()) {
       const address = tags[TAGS.address];
       if (name !== this.#gossip.name && address !== undefined) found.set(name, address);
+    }
+    return found;
+  }
+
+  founders(): ReadonlyMap<ServerID, number> {
+    const found = new Map<ServerID, number>();
+    for (const { name, tags, status } of this.#gossip.members()) {
+      const expect = tags[TAGS.expect];
+      if (name === this.#gossip.name || status === 'left' || expect === undefined) continue;
+      if (tags[TAGS.address] !== undefined) found.set(name, Number(expect));
     }
     return found;
   }

@@ -5,10 +5,16 @@ export interface Introduction {
   readonly id: ServerID;
   /** A random name of its process. */
   readonly process: string;
+  /** The name of its cluster; '' for none. */
+  readonly cluster: string;
   /** The peers that it was started with, as one text. */
   readonly peers: string;
   /** It has data of a cluster. */
   readonly hasData: boolean;
+  /** Its data is damaged, and it asks the leader to remove it. */
+  readonly isDamaged: boolean;
+  /** It has a backup to found a cluster with. */
+  readonly hasBackup: boolean;
   /** The ID of its cluster; '' while that has none. */
   readonly clusterID: string;
   /** How many members vote, as far as it knows. */
@@ -31,6 +37,8 @@ export type FoundingStep =
   | { readonly kind: 'wait'; readonly reason: string }
   /** Nobody has data: write the first configuration, then start. */
   | { readonly kind: 'found' }
+  /** Nobody has data: found a cluster of this replica alone from its backup. The others join. */
+  | { readonly kind: 'restore' }
   /** Start without data, and wait for those of the leader. */
   | { readonly kind: 'start' }
   /**
@@ -78,10 +86,11 @@ export class Founding {
       };
     }
     if (known.some(hasDataOfCluster)) return this.#joinExisting(known);
-    const problem = this.#problemWith(answers);
-    if (problem !== null) {
+    const others = [...this.#peers.keys()].filter((id) => id !== this.#self.id);
+    const problems = others.flatMap((id) => this.#problemWith(id, answers.get(id)) ?? []);
+    if (problems.length > 0) {
       this.#emptyProcesses = null;
-      return { kind: 'wait', reason: problem };
+      return { kind: 'wait', reason: problems.join('; ') };
     }
     // The peers answer at different times: one may answer "empty" and get data, before another
     // loses its disk and answers "empty", too. A process never loses data while it runs. So if the
@@ -90,6 +99,10 @@ export class Founding {
     const isConfirmed = processes === this.#emptyProcesses || known.length === 0;
     this.#emptyProcesses = processes;
     if (!isConfirmed) return { kind: 'wait', reason: '' };
+    const withBackup = [this.#self, ...known].filter(({ hasBackup }) => hasBackup);
+    const [restorer] = withBackup.map(({ id }) => id).sort();
+    if (restorer === this.#self.id) return { kind: 'restore' };
+    if (restorer !== undefined) return { kind: 'wait', reason: `${restorer} restores its backup` };
     const [first] = [...this.#peers.keys()].sort();
     return first === this.#self.id ? { kind: 'found' } : { kind: 'start' };
   }
@@ -112,15 +125,11 @@ export class Founding {
     return { kind: isFounder || isNew || isPair ? 'start' : 'replace' };
   }
 
-  #problemWith(answers: ReadonlyMap<ServerID, IdentityAnswer>): string | null {
-    for (const [id, address] of this.#peers) {
-      if (id === this.#self.id) continue;
-      const answer = answers.get(id);
-      if (answer === undefined) return `${id} at ${address} has not answered`;
-      if (answer instanceof Error) return `${id} does not answer: ${answer.message}${hint(answer)}`;
-      if (answer.peers !== this.#self.peers) {
-        return `${id} was started with other peers: ${answer.peers}, here ${this.#self.peers}`;
-      }
+  #problemWith(id: ServerID, answer: IdentityAnswer | undefined): string | null {
+    if (answer === undefined) return `${id} at ${this.#peers.get(id)} has not answered`;
+    if (answer instanceof Error) return `${id} does not answer: ${answer.message}${hint(answer)}`;
+    if (answer.peers !== this.#self.peers) {
+      return `${id} was started with other peers: ${answer.peers}, here ${this.#self.peers}`;
     }
     return null;
   }

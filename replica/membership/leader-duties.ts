@@ -155,10 +155,11 @@ export class LeaderDuties {
     } catch {
       return;
     }
-    // A replica asks to be removed only while it has no data. If the process has data, the request
-    // is an old one, or somebody else has sent it in its name.
+    // A replica asks to be removed only while it has no data, or damaged data. Otherwise the
+    // request is an old one, or somebody else has sent it in its name.
     const isApplicant =
-      found.process === applicant.process && (applicant.isRunning || !found.hasData);
+      found.process === applicant.process &&
+      (applicant.isRunning || !found.hasData || found.isDamaged);
     if (found.id !== id || isApplicant) return;
     const text = `${id} runs already at ${address}, and cannot run at ${applicant.address} too`;
     throw new RaftError('ERR_ID_IN_USE', `${text}: give each replica an id of its own`);

@@ -48,6 +48,9 @@ export class MembershipChanges {
     joining.invite(address);
     await this.#repeat(timeout, 'this replica did not join', async () => {
       if (!isReady()) throw new RaftError('ERR_NOT_STARTED', joining.waitsFor ?? 'it starts');
+      // It may have become ready in a cluster that the other one is no member of.
+      const servers = this.#options.raft()?.getConfiguration().configuration().servers ?? [];
+      if (!servers.some((server) => server.address === address)) await this.#invite(address);
     });
   }
 

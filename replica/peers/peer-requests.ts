@@ -314,8 +314,9 @@ function entriesOf(values: readonly unknown[]): readonly Uint8Array[] {
 }
 
 function introductionOf(answer: unknown): Introduction {
-  const texts = { id: '', process: '', peers: '', clusterID: '', leader: '' };
-  if (hasShape(answer, { ...texts, hasData: true, voters: 0, knowsYou: true })) return answer;
+  const texts = { id: '', process: '', cluster: '', peers: '', clusterID: '', leader: '' };
+  const flags = { hasData: true, isDamaged: true, hasBackup: true, knowsYou: true };
+  if (hasShape(answer, { ...texts, ...flags, voters: 0 })) return answer;
   throw malformed('an introduction', answer);
 }
 

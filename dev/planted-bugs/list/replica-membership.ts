@@ -7,7 +7,7 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
     title: 'a replica that does not answer is taken for an empty one',
     file: 'replica/membership/founding.ts',
     find: 'if (answer instanceof Error) return',
-    replace: 'if (answer instanceof Error) continue;\nif (false) return',
+    replace: 'if (answer instanceof Error) return null;\nif (false) return',
     search: 'replicas',
     test: 'replica/membership/founding.test.ts',
   },
@@ -27,6 +27,6 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
     find: "'alive' : 'left'",
     replace: "'alive' : 'failed'",
     search: 'discovery',
-    test: 'replica/membership/discovered-founding.test.ts',
+    test: 'replica/membership/gossip-founders.test.ts',
   },
 ];

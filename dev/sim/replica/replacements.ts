@@ -153,7 +153,7 @@ class Replacements {
   #discover({ id, address, host }: SimulatedReplica<Register>, expect: number): GossipDiscovery {
     const { process } = host;
     if (process === null) throw new Error(`expected ${id} to run`);
-    const tags = tagsOf(address);
+    const tags = tagsOf(address, expect);
     const random = host.newRandom();
     const options = { name: id, address, process, random, tags, seeds: ['replicas'] };
     return new GossipDiscovery(openMember(this.#sockets, options).gossip, tags, expect);

@@ -3,7 +3,7 @@ import type { ServerID } from '../../../raft/configuration.ts';
 import { Raft } from '../../../raft/raft.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
-import type { Discovery } from '../../../replica/membership/discovered-founding.ts';
+import type { Discovery } from '../../../replica/membership/gossip-founders.ts';
 import type { ReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';

@@ -7,9 +7,6 @@ import {
 import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { type ServerAddress, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import { RaftState } from '../../raft/state.ts';
-import { InmemStore } from '../../store/inmem-store.ts';
-import { DiscoveredFounding } from './discovered-founding.ts';
-import type { FoundingStep, IdentityAnswer, Introduction } from './founding.ts';
 
 type Simulated = SimulatedReplica<Register>;
 
@@ -18,19 +15,23 @@ class Discovering {
   readonly all: SimulatedReplicas<Register>;
   /** Whether gossip has told the first one of the second one. */
   knows: (id: ServerID, other: ServerID) => boolean = () => true;
+  readonly #expected = new Map<ServerID, number>();
   readonly #members = new Set<ServerID>();
 
-  constructor(seed: number, ids: readonly ServerID[], expected = 3) {
+  constructor(seed: number, ids: readonly ServerID[], founders = 3) {
     this.all = new SimulatedReplicas({ seed, ids: [], machine: () => new Register() });
-    for (const id of ids) this.add(id, expected);
+    for (const [i, id] of ids.entries()) this.add(id, i < founders ? 3 : 0);
   }
 
   /** @param expected 0 for a replica that only joins */
   add(id: ServerID, expected: number): Simulated {
     const replica = this.all.add(id, null);
+    if (expected > 0) this.#expected.set(id, expected);
     replica.discover = () => ({
       expect: expected,
       others: () => this.#othersOf(id),
+      founders: () =>
+        new Map([...this.#expected].filter(([other]) => this.#othersOf(id).has(other))),
       isAlive: (other) => this.all.get(other).process !== null && this.knows(id, other),
       hasCluster: () => [...this.#othersOf(id).keys()].some((other) => this.#members.has(other)),
       entered: () => void this.#members.add(id),
@@ -55,84 +56,6 @@ class Discovering {
   }
 }
 
-/** A replica that only founds: it asks the others one by one, and may stand still in between. */
-class Founder {
-  readonly id: ServerID;
-  readonly #disk = new InmemStore();
-  #founding: DiscoveredFounding | null = null;
-  #process = 0;
-  #hasData = false;
-  #answers = new Map<ServerID, IdentityAnswer>();
-  /** What it has done at the end. */
-  end: FoundingStep['kind'] = 'wait';
-
-  /** @param list the founders that it held before */
-  constructor(id: ServerID, list: string) {
-    this.id = id;
-    const encoder = new TextEncoder();
-    this.#disk.set(encoder.encode('Founders'), encoder.encode(list));
-  }
-
-  introduce(): Introduction {
-    const { id } = this;
-    const voters = this.#hasData ? 3 : 0;
-    const facts = { clusterID: '', voters, leader: '', knowsYou: false };
-    const peers = this.#founding?.text ?? '';
-    return { id, process: `${id}${this.#process}`, peers, hasData: this.#hasData, ...facts };
-  }
-
-  async restart(): Promise<void> {
-    if (this.end !== 'wait') return;
-    this.#process += 1;
-    this.#answers.clear();
-    this.#founding = new DiscoveredFounding({
-      address: this.id,
-      discovery: {
-        expect: 3,
-        others: () => new Map(),
-        isAlive: () => true,
-        hasCluster: () => false,
-        entered() {},
-      },
-      stable: this.#disk,
-      introduce: () => this.introduce(),
-    });
-    await this.#founding.load();
-  }
-
-  /** Asks one of the others, or decides if it has asked all. */
-  async goOn(others: readonly Founder[], isSilent = false): Promise<void> {
-    // A founder has data only a moment after its decision.
-    if (this.end === 'found') this.#hasData = true;
-    if (this.end !== 'wait') return;
-    const next = others.find(({ id }) => !this.#answers.has(id));
-    if (next !== undefined) {
-      this.#answers.set(next.id, isSilent ? new Error('silent') : next.introduce());
-      return;
-    }
-    const addresses = new Map(others.map(({ id }) => [id, id]));
-    const answers = this.#answers;
-    this.#answers = new Map();
-    this.end = (await this.#founding?.step(addresses, answers))?.kind ?? 'wait';
-  }
-}
-
-/** Five of them, a to e. */
-async function startFounders(listOf: () => string) {
-  const start = async (id: ServerID) => {
-    const founder = new Founder(id, listOf());
-    await founder.restart();
-    return founder;
-  };
-  return [
-    await start('a'),
-    await start('b'),
-    await start('c'),
-    await start('d'),
-    await start('e'),
-  ] as const;
-}
-
 const votersOf = ({ node }: Simulated) =>
   node?.raft
     ?.getConfiguration()
@@ -141,7 +64,9 @@ const votersOf = ({ node }: Simulated) =>
 
 describe('replicas without a list of peers', () => {
   it('wait until as many are there as expected, and say so', async () => {
-    const { all } = new Discovering(1, ['c', 'a', 'b']);
+    const discovering = new Discovering(1, ['c', 'a', 'b']);
+    const { all } = discovering;
+    discovering.knows = (_, other) => all.get(other).process !== null;
     all.start([all.get('a'), all.get('b')]);
     await all.run(5000);
     expect(all.get('a').node).toMatchObject({ raft: null, waitsFor: '2 of 3 replicas are there' });
@@ -150,7 +75,16 @@ describe('replicas without a list of peers', () => {
     expect(votersOf(all.get('c'))).toEqual(['a', 'b', 'c']);
   });
 
-  it('take in those that come later, with or without an expectation', async () => {
+  it('found no cluster if more than expected may found one', async () => {
+    const { all } = new Discovering(1, ['a', 'b', 'c', 'd'], 4);
+    all.start();
+    await all.run(2000);
+    for (const { node } of all.replicas) {
+      expect(node?.waitsFor).toMatch('expected 3 replicas with discover.expect, got 4');
+    }
+  });
+
+  it('take in those that only join', async () => {
     const discovering = new Discovering(2, ['a', 'b', 'c', 'd', 'e']);
     const { all } = discovering;
     all.start();
@@ -260,55 +194,6 @@ describe('replicas without a list of peers', () => {
     await all.allReady();
   });
 
-  it('keep a list while its first member may still found it', async () => {
-    const [a, b, c, d, e] = await startFounders(() => '');
-    const ask = async (founder: Founder, ...others: Founder[]) => {
-      for (const _ of others) await founder.goOn(others);
-    };
-    const askAndDecide = async (founder: Founder, ...others: Founder[]) => {
-      await ask(founder, ...others);
-      await founder.goOn(others);
-    };
-    await askAndDecide(a, d, e);
-    await askAndDecide(e, a);
-    await askAndDecide(b, c, d);
-    await askAndDecide(c, b);
-    await askAndDecide(d, b);
-    await askAndDecide(b, c, d);
-    await ask(b, c, d);
-    // b stands still here, with all answers. Then d hears of the smaller list of a.
-    await askAndDecide(d, a, b, c);
-    await d.restart();
-    await askAndDecide(d, a, b, c);
-    for (let round = 0; round < 3; round += 1) await askAndDecide(a, d, e);
-    await b.goOn([c, d]);
-    expect([a, b].map(({ end }) => end)).toEqual(['wait', 'found']);
-  });
-
-  it('agree on one list, whichever they held, in every order of answers and restarts', async () => {
-    for (let seed = 1; seed <= 200; seed += 1) {
-      const random = seededRandom(seed);
-      const founders = await startFounders(
-        () => ['', 'a b c', 'a d e', 'b c d', 'b d e', 'c d e'][randomInteger(random, 0, 5)] ?? '',
-      );
-      const known = new Set<string>();
-      for (let step = 0; step < 300; step += 1) {
-        const founder = founders[randomInteger(random, 0, 4)] ?? founders[0];
-        known.add(founder.id + founders[randomInteger(random, 0, 4)]?.id);
-        if (random.next() < 0.02) await founder.restart();
-        const others = founders.filter(({ id }) => id !== founder.id && known.has(founder.id + id));
-        await founder.goOn(others, random.next() < 0.1);
-      }
-      for (let step = 0; step < 500; step += 1) {
-        const founder = founders[step % 5] ?? founders[0];
-        await founder.goOn(founders.filter((other) => other !== founder));
-      }
-      const ends = founders.map(({ end }) => end);
-      expect(ends.filter((end) => end === 'found').length, `seed ${seed}: ${ends}`).toBe(1);
-      expect(ends).not.toContain('wait');
-    }
-  });
-
   it('stop if another process has taken their place while they stood still', async () => {
     const discovering = new Discovering(10, ['a', 'b', 'c']);
     const { all } = discovering;
@@ -378,6 +263,8 @@ describe('replicas without a list of peers', () => {
     }
     all.start([a, all.get('b'), all.get('c')]);
     await all.run(5000);
-    expect(a.node).toMatchObject({ raft: null, waitsFor: 'no member of the cluster answers' });
+    expect(a.node?.waitsFor).toMatch(
+      /^no member of the cluster answers .*sim:d: connection refused/,
+    );
   });
 });
