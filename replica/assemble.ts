@@ -29,6 +29,7 @@ import {
 import type { StateMachine } from './commands/state-machine.ts';
 import { MapMachine } from './map/map-machine.ts';
 import type { Machine } from './map/replicated-map.ts';
+import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
@@ -200,6 +201,8 @@ export async function assembleReplica<
       ...{ logs: store, stable: store, closeStores },
       limits: REPLICA_LIMITS,
       join: options.join ?? null,
+      priority: options.priority ?? 0,
+      removal: { ...DEFAULT_REMOVAL, ...options.removal },
       listeners: options.on ?? {},
       layer,
       machines,

@@ -94,6 +94,22 @@ export interface ReplicaOptions<
    * `demoteVoter`. Default: true; in a browser false, as browsers may delete data.
    */
   readonly voter?: boolean;
+  /**
+   * The voter with the highest number leads. It gets the leadership by a transfer, when it has been
+   * ready and caught up for 10 seconds; twice as long after each transfer that did not last.
+   * Elections ignore it. Default: 0.
+   */
+  readonly priority?: number;
+  /**
+   * When the leader removes members that do not answer: those without a vote, and with `discover`
+   * also voters. Give all replicas the same.
+   */
+  readonly removal?: {
+    /** Milliseconds of silence, 1 or more. Default: 60,000. */
+    readonly after?: number;
+    /** No voter is removed if fewer would remain; 1 or more. Default: 3. */
+    readonly minVoters?: number;
+  };
   /** A pino logger or one like it. Default: lines on standard error. */
   readonly logger?: Logger;
   /**

@@ -91,6 +91,11 @@ export interface ReplicaStatus {
   readonly applied: number;
   /** The members, as this replica knows them. */
   readonly members: readonly Server[];
+  /**
+   * How many more voters may fail before writes stop, as the leader counts each second; `null`
+   * without a leader, until a new one has told it, and on a replica without a vote.
+   */
+  readonly failureTolerance: number | null;
 }
 
 /**
@@ -338,6 +343,7 @@ export class Replica<
       committed: raft?.commitIndex() ?? 0,
       applied: raft?.appliedIndex() ?? 0,
       members: configuration.servers,
+      failureTolerance: this.#runner.failureTolerance,
     };
   }
 

@@ -10,6 +10,7 @@ import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
 import type { SnapshotRequests } from './events/snapshot-requests.ts';
+import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
@@ -24,6 +25,8 @@ export interface RunnerParts {
   readonly join: readonly ServerAddress[] | null;
   /** How this replica finds the others, if `peers` has only this one; or `null`. */
   readonly discovery: Discovery | null;
+  readonly priority: number;
+  readonly removal: RemovalPolicy;
   /** By name; `''` for the main one. */
   readonly machines: Readonly<Record<string, StateMachine>>;
   /** Listeners that miss nothing, as they are there before the start. */

@@ -25,10 +25,10 @@ import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { LOCKS, type LockCommand } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
 import { MapMachine } from './map/map-machine.ts';
-import { removeUnreachable } from './membership/dead-replicas.ts';
 import { Joining } from './membership/joining.ts';
 import { endFormerSessions, LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
+import { VoterWatch } from './membership/voter-watch.ts';
 import { openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
@@ -61,6 +61,7 @@ export class ReplicaRunner {
   readonly #started: Deferred<void> = newDeferred();
   readonly #end: Deferred<Error | null> = newDeferred();
   #raft: Raft | null = null;
+  #voters: VoterWatch | null = null;
   #isStopped = false;
   #stopping: Promise<void> | null = null;
 
@@ -154,6 +155,10 @@ export class ReplicaRunner {
     return !this.#isStopped;
   }
 
+  get failureTolerance(): number | null {
+    return this.#voters?.failureTolerance ?? null;
+  }
+
   get waitsFor(): string | null {
     return this.#joining.waitsFor;
   }
@@ -226,10 +231,11 @@ export class ReplicaRunner {
       clock: this.#clock,
       closing: this.#closing.signal,
       raft: () => this.#raft,
-      start: (founders) => this.#start(founders),
+      start: (founders) => this.#start(founders, process),
       identify: (address) => this.#peerRequests.identify(address),
       apply: (leader, applicant) => this.#peerRequests.admit(leader, applicant),
       catchUp: () => this.sync(0, () => this.#readAsMember()),
+      lacks: () => this.#voters?.lacks() ?? null,
       ready: () => this.#becomeReady(),
       stop: (error) => void this.#stop(error),
     });
@@ -298,19 +304,24 @@ export class ReplicaRunner {
     this.#parts.discovery?.entered(this.clusterID);
   }
 
-  async #start(founders: ReadonlyMap<ServerID, ServerAddress> | null): Promise<void> {
+  async #start(
+    founders: ReadonlyMap<ServerID, ServerAddress> | null,
+    process: string,
+  ): Promise<void> {
     try {
       const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
       if (tooOld !== null) throw tooOld;
       const raft = await openRaft(this.#parts, this.#fsm, founders, this.events);
       this.#raft = raft;
       const identify = (address: ServerAddress) => this.#peerRequests.identify(address);
-      this.#peerRequests.use(new LeaderDuties(raft, identify, () => this.#fsm.inForce), raft);
+      const own = { raft, process, clock: this.#clock, closing: this.#closing.signal };
+      const [requests, isReady] = [this.#peerRequests, () => this.isReady];
+      this.#voters = new VoterWatch({ ...this.#parts, ...own, requests, isReady });
+      requests.use(new LeaderDuties(raft, identify, () => this.#fsm.inForce, this.#voters), raft);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });
       void raft.stopped.then((error) => this.#stop(error));
-      removeUnreachable(raft, this.#parts, this.#clock, (at) => this.#peerRequests.statsOf(at));
       writeTicks(raft, this.#fsm, this.#clock, this.#closing.signal);
       this.#started.resolve();
     } catch (error) {

@@ -21,6 +21,12 @@ export const readString: Reader<string> = (name, value) =>
 export const readNumber: Reader<number> = (name, value) =>
   Number.isFinite(value) ? Number(value) : throwInvalid(name, 'a finite number', value);
 
+/** Reads a whole number from 1. */
+export const readCount: Reader<number> = (name, value) =>
+  Number.isSafeInteger(value) && Number(value) >= 1
+    ? Number(value)
+    : throwInvalid(name, 'a whole number from 1', value);
+
 /** Reads true or false. */
 export const readFlag: Reader<boolean> = (name, value) =>
   typeof value === 'boolean' ? value : throwInvalid(name, 'true or false', value);

@@ -1,89 +1,72 @@
-import {
-  type AutopilotServer,
-  newAutopilot,
-  type Promoter,
-  type ServerStats,
-} from '../../autopilot/index.ts';
-import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import {
-  type ServerAddress,
-  type ServerID,
-  ServerSuffrage,
-  serverOf,
-} from '../../raft/configuration.ts';
+import { type ServerID, ServerSuffrage, serverOf } from '../../raft/configuration.ts';
 import type { Observation } from '../../raft/observation.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { RunnerParts } from '../runner-parts.ts';
-import type { Discovery } from './gossip-founders.ts';
 
-/** Silence after which a member is removed. A restart takes less, and so removes nobody. */
-const DEAD_AFTER_MS = 60_000;
-
-/** Replicas get a vote when they join, so one without a vote was demoted on purpose. */
-const KEEPS_VOTES: Promoter = { calculatePromotionsAndDemotions: () => ({}) };
-
-/** What {@link removeDeadReplicas} needs. */
-interface DeadReplicasOptions {
-  readonly raft: Raft;
-  readonly discovery: Discovery;
-  readonly logger: Logger;
-  readonly clock: Clock;
-  /** Asks the replica at an address how far its log is. */
-  readonly statsOf: (address: ServerAddress) => Promise<ServerStats>;
+/** When members that do not answer are removed. */
+export interface RemovalPolicy {
+  /** Milliseconds of silence. */
+  readonly after: number;
+  /** A voter is not removed if fewer would remain. */
+  readonly minVoters: number;
 }
 
-/** Removes silent replicas without a vote, and others that are dead, if gossip tells so. */
-export function removeUnreachable(
-  raft: Raft,
-  { peers, discovery, logger }: Pick<RunnerParts, 'peers' | 'discovery' | 'logger'>,
-  clock: Clock,
-  statsOf: DeadReplicasOptions['statsOf'],
-): void {
-  removeSilentNonvoters(raft, clock, (id) => peers.has(id));
-  if (discovery !== null) removeDeadReplicas({ raft, discovery, logger, clock, statsOf });
+/** A restart takes less than a minute, and so removes nobody. */
+export const DEFAULT_REMOVAL: RemovalPolicy = { after: 60_000, minVoters: 3 };
+
+/** Questions in a row that a voter must miss: gossip may be blocked while the leader reaches it. */
+const MISSED_ROUNDS = 3;
+
+/** For how long a voter has been silent. */
+export interface Silence {
+  /** Without a sign of life, by gossip or to this replica. Followers count this, too. */
+  readonly ms: number;
+  /** Questions of this leader without an answer. */
+  readonly missed: number;
 }
 
-/**
- * While this replica leads, removes dead voters, as long as three voters remain. So in a cluster of
- * three, a dead voter stays until its replacement has joined. Ends when the node stops.
- */
-function removeDeadReplicas(options: DeadReplicasOptions): void {
-  const { raft, discovery, logger, clock, statsOf } = options;
-  const knownServers = (): ReadonlyMap<ServerID, AutopilotServer> => {
-    const known = new Map<ServerID, AutopilotServer>();
-    for (const [id, address] of discovery.others()) {
-      // Autopilot removes only servers that have 'left'. Gossip keeps a dead one as 'failed', in
-      // case it returns, so every server that is not alive is reported as 'left'.
-      known.set(id, { id, address, nodeStatus: discovery.isAlive(id) ? 'alive' : 'left' });
-    }
-    return known;
+/** The silence of a voter after one more round. `answered` is null if this replica did not ask. */
+export function nextSilence(
+  { ms, missed }: Silence = { ms: 0, missed: 0 },
+  round: { elapsedMs: number; isAlive: boolean; answered: boolean | null },
+): Silence {
+  return {
+    ms: round.isAlive || round.answered === true ? 0 : ms + round.elapsedMs,
+    missed: round.answered === false ? missed + 1 : 0,
   };
-  const autopilot = newAutopilot(
-    raft,
-    {
-      autopilotConfig: () => ({ cleanupDeadServers: true, lastContactThreshold: DEAD_AFTER_MS }),
-      knownServers,
-      fetchServerStats: ({ address }) => statsOf(address),
-      removeFailedServer: () => {},
-    },
-    { logger, clock, promoter: KEEPS_VOTES },
-  );
-  autopilot.start();
 }
 
 /**
- * While this replica leads, removes nonvoters that have not answered for a minute. Most are web
+ * The voter to remove now, if any. So in a cluster of three, a dead voter stays until its
+ * replacement has joined.
+ *
+ * @param silences of all voters
+ */
+export function deadVoter(
+  silences: ReadonlyMap<ServerID, Silence>,
+  { after, minVoters }: RemovalPolicy,
+): ServerID | undefined {
+  if (silences.size <= minVoters) return undefined;
+  return [...silences].find(([, { ms, missed }]) => ms >= after && missed >= MISSED_ROUNDS)?.[0];
+}
+
+/**
+ * While this replica leads, removes nonvoters that have not answered for `afterMs`. Most are web
  * pages that were closed for good. A nonvoter that starts again joins again by itself.
  *
  * @param keeps true for a server that is never removed
  */
-function removeSilentNonvoters(raft: Raft, clock: Clock, keeps: (id: ServerID) => boolean): void {
+export function removeSilentNonvoters(
+  raft: Raft,
+  clock: Clock,
+  afterMs: number,
+  keeps: (id: ServerID) => boolean,
+): void {
   const removing = new Set<ServerID>();
   const observe = ({ data }: Observation): undefined => {
     if (data.kind !== 'FailedHeartbeatObservation' || removing.has(data.peerID)) return;
     const { peerID: id, lastContact } = data;
-    if (clock.wallTime().getTime() - lastContact.getTime() < DEAD_AFTER_MS || keeps(id)) return;
+    if (clock.wallTime().getTime() - lastContact.getTime() < afterMs || keeps(id)) return;
     const members = raft.getConfiguration();
     const server = serverOf(members.configuration(), id);
     if (server?.suffrage !== ServerSuffrage.Nonvoter) return;

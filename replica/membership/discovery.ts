@@ -95,6 +95,10 @@ export class GossipDiscovery implements Discovery {
     return status === 'alive' || status === 'suspect';
   }
 
+  hasLeft(id: ServerID): boolean {
+    return this.#gossip.peer(id)?.status === 'left';
+  }
+
   hasCluster(): boolean {
     return this.#gossip
       .members()

@@ -13,6 +13,8 @@ export interface Discovery {
   founders(): ReadonlyMap<ServerID, number>;
   /** Whether one of the others seems to run. */
   isAlive(id: ServerID): boolean;
+  /** Whether one of the others has said that it stops. */
+  hasLeft?(id: ServerID): boolean;
   /** Whether one of the others has been a member of a cluster. */
   hasCluster(): boolean;
   /** Why gossip has reached none of its seeds; `null` if it has, or has not tried. */

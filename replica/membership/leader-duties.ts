@@ -17,6 +17,7 @@ import type { Rejection } from '../commands/session-runner.ts';
 import type { VersionList } from '../commands/version-list.ts';
 import { validateCode } from '../commands/version-table.ts';
 import type { Introduction } from './founding.ts';
+import type { VoterWatch } from './voter-watch.ts';
 
 /** A server that wants to be a member. */
 export interface Applicant {
@@ -51,11 +52,12 @@ const CHANGE_TIMEOUT_MS = 10_000;
 
 /** What a leader does for the other replicas, and for its own process. */
 export class LeaderDuties {
+  readonly voters: VoterWatch;
   readonly #raft: Raft;
   readonly #identify: (address: ServerAddress) => Promise<Introduction>;
   readonly #inForce: () => VersionList;
   /** Servers that are being added; a second request waits for the same. */
-  readonly #adding = new Map<ServerID, IndexFuture>();
+  readonly #adding = new Map<ServerID, { added: IndexFuture; isVoter: boolean }>();
 
   /**
    * @param identify asks the replica at an address who it is
@@ -65,7 +67,9 @@ export class LeaderDuties {
     raft: Raft,
     identify: (address: ServerAddress) => Promise<Introduction>,
     inForce: () => VersionList,
+    voters: VoterWatch,
   ) {
+    this.voters = voters;
     this.#inForce = inForce;
     this.#raft = raft;
     this.#identify = identify;
@@ -108,7 +112,8 @@ export class LeaderDuties {
     if (known !== undefined) await this.#expectSilence(known, applicant);
     if (isRunning) await this.#freeAddress(applicant);
     if (isRunning && hasVote && !isVoter) await this.#raft.demoteVoter(id, 0, CHANGE_TIMEOUT_MS);
-    if (isRunning) await (this.#adding.get(id) ?? this.#add(applicant));
+    if (isRunning && isVoter && !hasVote) await this.voters.askBeforeGrowth(applicant);
+    if (isRunning) await (this.#adding.get(id)?.added ?? this.#add(applicant));
     else if (known !== undefined) await this.#raft.removeServer(id, 0, CHANGE_TIMEOUT_MS);
     // An earlier request may have removed it by an entry that is not committed yet. If this leader
     // failed now, the server would be a voter again. The barrier waits for that commit.
@@ -191,12 +196,19 @@ export class LeaderDuties {
       const text = `expected at most ${MAX_ADDING} servers that join at the same time, got more`;
       throw new RaftError('ERR_TOO_MANY_SERVERS', text);
     }
-    const adding = isVoter
+    if (isVoter) {
+      const joining = [...this.#adding].filter(([, other]) => other.isVoter);
+      this.voters.checkGrowth(
+        id,
+        joining.map(([other]) => other),
+      );
+    }
+    const added = isVoter
       ? this.#raft.addVoter(id, address, 0, CHANGE_TIMEOUT_MS)
       : this.#raft.addNonvoter(id, address, 0, CHANGE_TIMEOUT_MS);
-    this.#adding.set(id, adding);
-    void adding.error().then(() => this.#adding.delete(id));
-    return adding;
+    this.#adding.set(id, { added, isVoter });
+    void added.error().then(() => this.#adding.delete(id));
+    return added;
   }
 }
 

@@ -1,4 +1,3 @@
-import { type ServerStats, serverStats } from '../../autopilot/index.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -14,6 +13,7 @@ import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
+import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
 import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
@@ -97,11 +97,22 @@ export class PeerRequests {
     return introductionOf(answer);
   }
 
-  /** Asks the replica at an address how far its log is. */
-  async statsOf(address: ServerAddress): Promise<ServerStats> {
-    const answer = await this.#client.call(address, RequestKind.Stats, null, IDENTIFY_TIMEOUT_MS);
-    if (hasShape(answer, { lastContact: 0, lastTerm: 0, lastIndex: 0 })) return answer;
-    throw malformed('stats', answer);
+  /** Asks the replica at an address for its report, and tells it how many voters may fail. */
+  async reportOf(address: ServerAddress, tolerance: Tolerance): Promise<VoterReport> {
+    const body = { clusterID: this.#ownCluster(), ...tolerance };
+    const answer = await this.#client.call(address, RequestKind.Stats, body, IDENTIFY_TIMEOUT_MS);
+    const numbers = { founders: 0, priority: 0, lastIndex: 0 };
+    if (hasShape(answer, { id: '', process: '', isReady: true, ...numbers })) return answer;
+    throw malformed('a report', answer);
+  }
+
+  /** See `VoterWatch.confirmSeat`. */
+  async confirmSeat(id: ServerID): Promise<Tolerance> {
+    const leader = this.#leader();
+    const duties = this.#dutiesAt(leader);
+    if (duties !== null) return await duties.voters.confirmSeat(id);
+    const body: Removal = { clusterID: this.#ownCluster(), id, address: this.address };
+    return toleranceOf(await this.#askLeader(leader, RequestKind.Seat, body, PROPOSE_TIMEOUT_MS));
   }
 
   /** Asks the leader at an address to admit a server. */
@@ -226,7 +237,12 @@ export class PeerRequests {
     if (duties === null || raft === null) {
       throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
     }
-    if (kind === RequestKind.Stats) return serverStats(raft, this.#options.clock);
+    if (kind === RequestKind.Stats || kind === RequestKind.Seat) {
+      this.#checkCluster(Object(body).clusterID);
+      if (kind === RequestKind.Seat) return duties.voters.confirmSeat(removalOf(body).id);
+      duties.voters.learn(toleranceOf(body));
+      return duties.voters.report();
+    }
     if (kind === RequestKind.Join) return duties.admit(applicantOf(body));
     if (kind === RequestKind.Remove) {
       const removal = removalOf(body);
@@ -297,6 +313,11 @@ function askerOf(body: unknown): Asker {
 function removalOf(body: unknown): Removal {
   if (hasShape(body, { clusterID: '', id: '', address: '' })) return body;
   throw malformed('a member', body);
+}
+
+function toleranceOf(body: unknown): Tolerance {
+  if (hasShape(body, { term: 0, failures: 0 })) return { term: body.term, failures: body.failures };
+  throw malformed('a failure tolerance', body);
 }
 
 function applicantOf(body: unknown): Applicant {

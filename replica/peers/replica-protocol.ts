@@ -17,7 +17,7 @@ export const RequestKind = Object.freeze({
   Propose: 3,
   /** At which index can I read? */
   ReadIndex: 4,
-  /** How far is your log? */
+  /** The leader asks a voter for its report. */
   Stats: 5,
   /** Join the cluster of the replica at this address. */
   Invite: 6,
@@ -25,6 +25,8 @@ export const RequestKind = Object.freeze({
   Leave: 7,
   /** Remove this member. */
   Remove: 8,
+  /** Is the member that I replace removed? */
+  Seat: 12,
 } as const);
 /** One of the numbers of {@link RequestKind}. */
 export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];

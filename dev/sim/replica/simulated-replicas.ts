@@ -59,6 +59,7 @@ export class SimulatedReplica<M extends StateMachine> {
   /** Called at each start: what gossip tells it; `null` for a replica that does not gossip. */
   discover: (() => OpenDiscovery) | null = null;
   isVoter = true;
+  priority = 0;
   listeners: ReplicaListeners = {};
   /** The state machine of its newest process. */
   newestMachine: M | null = null;
@@ -265,6 +266,7 @@ export class SimulatedReplicas<M extends StateMachine> {
       ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
       ...(join !== null && { join }),
       voter: replica.isVoter,
+      priority: replica.priority,
       machine: replica.newestMachine,
       machines: machines?.() ?? {},
       on: replica.listeners,

@@ -1,0 +1,253 @@
+import { failureTolerance } from '../../autopilot/failure-tolerance.ts';
+import type { Logger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import {
+  hasVote,
+  type Server,
+  type ServerAddress,
+  type ServerID,
+  serverOf,
+  votersOf,
+} from '../../raft/configuration.ts';
+import { asError, ErrNotLeader } from '../../raft/errors.ts';
+import type { Raft } from '../../raft/raft.ts';
+import { RaftState } from '../../raft/state.ts';
+import { repeat } from '../repeat.ts';
+import {
+  deadVoter,
+  nextSilence,
+  type RemovalPolicy,
+  removeSilentNonvoters,
+  type Silence,
+} from './dead-replicas.ts';
+import type { Discovery } from './gossip-founders.ts';
+import { PreferredLeader } from './preferred-leader.ts';
+import { replacedBy, validateGrowth } from './seats.ts';
+
+/** Time between two rounds. */
+const ROUND_MS = 1000;
+/** A round that comes later was delayed by a pause of this process, which is nobody's silence. */
+const MAX_ROUND_MS = 3000;
+const CHANGE_TIMEOUT_MS = 10_000;
+
+/** What a voter tells its leader. */
+export interface VoterReport {
+  readonly id: ServerID;
+  /** The random name of its process. */
+  readonly process: string;
+  /** How many empty replicas it needs to found a cluster; 0 if it never founds one. */
+  readonly founders: number;
+  readonly priority: number;
+  readonly isReady: boolean;
+  readonly lastIndex: number;
+}
+
+/** What a leader tells its voters. */
+export interface Tolerance {
+  readonly term: number;
+  /** How many more voters may fail; below 0 if that is not known. */
+  readonly failures: number;
+}
+
+/** What a {@link VoterWatch} needs. */
+export interface VoterWatchOptions {
+  readonly id: ServerID;
+  readonly process: string;
+  readonly isVoter: boolean;
+  readonly peers: ReadonlyMap<ServerID, ServerAddress>;
+  readonly join: readonly ServerAddress[] | null;
+  readonly discovery: Discovery | null;
+  readonly priority: number;
+  readonly removal: RemovalPolicy;
+  readonly logger: Logger;
+  readonly raft: Raft;
+  readonly clock: Clock;
+  /** Aborted when this replica closes. */
+  readonly closing: AbortSignal;
+  readonly isReady: () => boolean;
+  readonly requests: {
+    reportOf(address: ServerAddress, tolerance: Tolerance): Promise<VoterReport>;
+    confirmSeat(id: ServerID): Promise<Tolerance>;
+  };
+}
+
+/**
+ * While this replica leads, asks the voters for a report each second. From these it decides who is
+ * dead, who should lead, whether the cluster may grow, and how many more voters may fail.
+ */
+export class VoterWatch {
+  readonly #options: VoterWatchOptions;
+  readonly #preferred: PreferredLeader;
+  /** What each server said last of its founders, also if it is silent now. */
+  readonly #founders = new Map<ServerID, number>();
+  #silences: ReadonlyMap<ServerID, Silence> = new Map();
+  #tolerance: Tolerance = { term: 0, failures: -1 };
+  /** When the last round began, and the commit index then. */
+  #last: { readonly ms: number; readonly commitIndex: number };
+
+  /** Watches until the replica closes. */
+  constructor(options: VoterWatchOptions) {
+    const { raft, clock, closing, priority, removal, peers } = options;
+    removeSilentNonvoters(raft, clock, removal.after, (id) => peers.has(id));
+    this.#options = options;
+    this.#preferred = new PreferredLeader(priority);
+    this.#last = { ms: clock.monotonicMs(), commitIndex: 0 };
+    const again = new Error('the next round follows');
+    const rounds = { clock, closing, timeout: 0, everyMs: ROUND_MS, failure: '' };
+    repeat(rounds, () => this.#round().then(() => Promise.reject(again))).catch(() => {});
+  }
+
+  /** See `ReplicaStatus.failureTolerance`. */
+  get failureTolerance(): number | null {
+    const { raft, id } = this.#options;
+    const { term, failures } = this.#tolerance;
+    const isCurrent = term === raft.currentTerm() && raft.leader() !== '' && failures >= 0;
+    return isCurrent && hasVote(raft.getConfiguration().configuration(), id) ? failures : null;
+  }
+
+  /** Takes what the leader has counted. */
+  learn(tolerance: Tolerance): void {
+    if (tolerance.term === this.#options.raft.currentTerm()) this.#tolerance = tolerance;
+  }
+
+  /** Why the leader does not confirm the seat of this replica; `null` when it does. */
+  async lacks(): Promise<string | null> {
+    const { id, isVoter, requests } = this.#options;
+    try {
+      if (isVoter) this.learn(await requests.confirmSeat(id));
+      return null;
+    } catch (error) {
+      return asError(error).message;
+    }
+  }
+
+  /** What this replica tells its leader. */
+  report(): VoterReport {
+    const { id, process, priority, join, discovery, peers, isReady, raft } = this.#options;
+    const founders = join === null ? (discovery?.expect ?? peers.size) : 0;
+    return { id, process, founders, priority, isReady: isReady(), lastIndex: raft.lastIndex() };
+  }
+
+  /** Asks the voters and one that wants to become a voter, for {@link VoterWatch.checkGrowth}. */
+  async askBeforeGrowth(applicant: Pick<Server, 'id' | 'address'>): Promise<void> {
+    await this.#askVoters();
+    await this.#ask(applicant);
+  }
+
+  /**
+   * Throws if `applicant` must get no vote. Voters that have left in order do not count: they lose
+   * their seats before the applicant is ready.
+   *
+   * @param joining others that are getting a vote
+   */
+  checkGrowth(applicant: ServerID, joining: readonly ServerID[]): void {
+    // A voter that only changes its address is no growth.
+    if (this.#voters().includes(applicant)) return;
+    const staying = this.#voters().filter((id) => !this.#hasLeft(id));
+    const voters = new Set([...staying, ...joining, applicant]);
+    const founders = new Map([...voters].map((id) => [id, this.#founders.get(id) ?? 0]));
+    const refusal = validateGrowth(applicant, voters.size, founders);
+    if (refusal !== null) throw refusal;
+  }
+
+  /**
+   * Rejects until the member that `id` replaces is removed, and that is committed: the next step of
+   * an update stops another voter. A member that has left in order is removed here, at once.
+   */
+  async confirmSeat(id: ServerID): Promise<Tolerance> {
+    const { raft, discovery, removal } = this.#options;
+    if (!this.#leads) throw ErrNotLeader;
+    const index = raft.getConfiguration().index();
+    const reports = await this.#askVoters();
+    if (!this.#leads) throw ErrNotLeader;
+    if (discovery === null) return this.#tolerance;
+    if (raft.getConfiguration().index() !== index || raft.commitIndex() < index) {
+      throw new RaftError('ERR_NOT_STARTED', 'the members are changing');
+    }
+    const voters = this.#voters();
+    const replaced = replacedBy(id, voters, (voter) => reports.has(voter), removal.minVoters);
+    if (replaced === undefined) return this.#tolerance;
+    const left = voters.find((voter) => !reports.has(voter) && this.#hasLeft(voter));
+    if (left === undefined) {
+      const text = `${replaced} does not answer, and keeps its vote for up to ${removal.after} ms`;
+      throw new RaftError('ERR_NOT_STARTED', text);
+    }
+    await this.#remove(left, index);
+    return await this.confirmSeat(id);
+  }
+
+  get #leads(): boolean {
+    return this.#options.raft.state() === RaftState.Leader && !this.#options.closing.aborted;
+  }
+
+  #voters(): ServerID[] {
+    return votersOf(this.#options.raft.getConfiguration().configuration()).map(({ id }) => id);
+  }
+
+  #hasLeft(id: ServerID): boolean {
+    return this.#options.discovery?.hasLeft?.(id) ?? false;
+  }
+
+  async #round(): Promise<void> {
+    const { raft, clock, discovery, removal } = this.#options;
+    const before = this.#last;
+    this.#last = { ms: clock.monotonicMs(), commitIndex: raft.commitIndex() };
+    const elapsedMs = Math.min(this.#last.ms - before.ms, MAX_ROUND_MS);
+    const reports = this.#leads ? await this.#askVoters() : null;
+    const silenceOf = (id: ServerID): [ServerID, Silence] => {
+      const isAlive = id === this.#options.id || (discovery?.isAlive(id) ?? true);
+      const answered = reports?.has(id) ?? null;
+      return [id, nextSilence(this.#silences.get(id), { elapsedMs, isAlive, answered })];
+    };
+    this.#silences = new Map(this.#voters().map(silenceOf));
+    const fit = [...(reports?.values() ?? [])].filter(
+      ({ isReady, lastIndex }) => isReady && lastIndex >= before.commitIndex,
+    );
+    const preferred = this.#preferred.next(fit);
+    if (!this.#leads) return;
+    const dead = deadVoter(this.#silences, removal);
+    if (dead !== undefined) await this.#remove(dead, raft.getConfiguration().index());
+    else if (preferred !== undefined) await this.#transferTo(preferred);
+  }
+
+  /** The reports of the voters that answer, with that of this replica. */
+  async #askVoters(): Promise<ReadonlyMap<ServerID, VoterReport>> {
+    const { raft } = this.#options;
+    const term = raft.currentTerm();
+    const members = raft.getConfiguration().configuration();
+    for (const id of this.#founders.keys()) {
+      if (serverOf(members, id) === undefined) this.#founders.delete(id);
+    }
+    const answers = await Promise.all(votersOf(members).map((voter) => this.#ask(voter)));
+    const reports = answers.filter((report) => report !== null);
+    this.learn({ term, failures: Math.max(0, failureTolerance(answers.length, reports.length)) });
+    return new Map(reports.map((report) => [report.id, report]));
+  }
+
+  /** Null if the server does not answer, or another one does. */
+  async #ask({ id, address }: Pick<Server, 'id' | 'address'>): Promise<VoterReport | null> {
+    const { requests, id: own } = this.#options;
+    const report =
+      id === own
+        ? this.report()
+        : await requests.reportOf(address, this.#tolerance).catch(() => null);
+    if (report?.id !== id) return null;
+    this.#founders.set(id, report.founders);
+    return report;
+  }
+
+  async #remove(id: ServerID, prevIndex: number): Promise<void> {
+    const { raft, logger } = this.#options;
+    await raft.removeServer(id, prevIndex, CHANGE_TIMEOUT_MS);
+    logger.info({ id }, 'removed server');
+  }
+
+  async #transferTo(id: ServerID): Promise<void> {
+    const { raft, logger } = this.#options;
+    const server = serverOf(raft.getConfiguration().configuration(), id);
+    if (server === undefined) return;
+    logger.info({ id }, 'transferring leadership to a replica of higher priority');
+    await raft.leadershipTransferToServer(id, server.address);
+  }
+}
