@@ -39,8 +39,7 @@ const page =
     const found = blocksOf(path, language).find((block) => block.includes('startReplica({'));
     const program = `${before}${found}`
       .replace(/process\.env\.HOSTNAME|hostname\(\),/, (name) => name.replace(/[^,]+/, "'a'"))
-      .replace(/'cfg-0'|\.cfg(?=:)/g, (name) => (name === '.cfg' ? '.invalid' : 'a'))
-      .replace(/(cfg-0\.invalid|0\.0\.0\.0|\$\{hostname\(\)\}):7000/g, `127.0.0.1:${port}`)
+      .replace(/(0\.0\.0\.0|\$\{hostname\(\)\}):7000/g, `127.0.0.1:${port}`)
       .replace(/\b(7001|7408)\b/, String(port))
       .replace(/\b700([23])\b/g, (_, number) => String(port + Number(number) - 1))
       .replace(/\b(8000|8001|8408)\b/, String(port + 1000))
@@ -51,6 +50,19 @@ const page =
     return { args: [script, 'a'] };
   };
 
+/** The service for Kubernetes, alone and without certificates. */
+const deployed: Service = async (port, directory) => {
+  const program = `${blocksOf('docs/deploy.md', 'js')[0]}`
+    .replace('process.env;', "{ HOSTNAME: 'a', PEERS: 'a' };")
+    .replace(/(\$\{name\}\.cfg|0\.0\.0\.0):7000/g, `127.0.0.1:${port}`)
+    .replace('tls: certificates(),', '')
+    .replace(/\b800[01]\b/g, '0')
+    .replace('/data', directory);
+  const script = join(directory, 'server.mjs');
+  await writeFile(script, program);
+  return { args: [script] };
+};
+
 const IMPORTS = `import { replicatedMap, startReplica } from 'quorate/replica';
 const settings = replicatedMap();
 `;
@@ -58,7 +70,7 @@ const settings = replicatedMap();
 const SERVICES: Record<string, Service> = {
   'README.md': page('README.md'),
   'docs/first-replica.md': page('docs/first-replica.md'),
-  'docs/deploy.md': page('docs/deploy.md'),
+  'docs/deploy.md': deployed,
   'docs/discovery.md': page('docs/discovery.md', 'js', IMPORTS),
   'docs/browser.md': page('docs/browser.md', 'ts'),
   'examples/kv/server.ts': example('kv'),

@@ -1,0 +1,20 @@
+import { rm } from 'node:fs/promises';
+import { beforeAll, expect, it } from 'vitest';
+import { needs } from '../../fixtures/needs.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { userDirectory } from '../service/user-directory.ts';
+import { loopback } from './network.ts';
+import { printedWalks, TOURS, takeWalks } from './walks.ts';
+
+beforeAll(buildFirst);
+
+it('each walk of docs/deploy.md is part of a tour', () => {
+  expect(new Set(Object.values(TOURS).flat())).toEqual(new Set(printedWalks().keys()));
+});
+
+it('the walks with peers lose no write on loopback', async (context) => {
+  needs(context, '/proc', 'curl'); // Linux has all of 127.0.0.0/8
+  const directory = userDirectory();
+  context.onTestFinished(() => rm(directory, { recursive: true, force: true }));
+  await takeWalks(TOURS['peers'] ?? [], loopback(), directory);
+});

@@ -1,0 +1,189 @@
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from 'node:tls';
+import { type Server, ServerSuffrage } from '../../../raft/configuration.ts';
+import { codeBlocks } from '../../documentation/code-blocks.ts';
+import { TestAuthority } from '../../fixtures/certificates.ts';
+import { ROOT } from '../../root.ts';
+import { waitFor } from '../cluster/wait.ts';
+import { Clients } from './clients.ts';
+import { Kubectl } from './kubectl.ts';
+import type { Network } from './network.ts';
+import type { Pod } from './pod.ts';
+
+const PAGE = 'docs/deploy.md';
+const CHECK_LIMIT_MS = 60_000;
+
+/** The scripts of docs/deploy.md that use `kubectl`, by the comment in their first line. */
+export function printedWalks(): Map<string, string> {
+  const blocks = codeBlocks(PAGE, readFileSync(join(ROOT, PAGE), 'utf8'));
+  const scripts = blocks.filter(({ text }) => /^\s*kubectl /m.test(text));
+  return new Map(scripts.map(({ text }) => [/^# (.*)/.exec(text)?.[1] ?? text, text]));
+}
+
+const OF_THREE = [
+  'Update',
+  'Replace all machines',
+  'Renew the certificates',
+  'Back up',
+  'Restore',
+  'Recover',
+];
+
+/** Each tour is the life of one service: these walks, one after the other. */
+export const TOURS: Readonly<Record<string, readonly string[]>> = {
+  peers: ['Start with peers', ...OF_THREE],
+  discover: ['Start with discover', 'From three to five', 'From five to three', ...OF_THREE],
+  growing: [
+    'Start with one',
+    'From one to three',
+    'From three to five',
+    'From five to three',
+    'From three to one',
+  ],
+};
+
+const keysOf = async ({ ip }: Pod) =>
+  new Set<string>(await (await fetch(`http://${ip}:8000/`)).json());
+
+/** Takes walks under writes, and checks after each what the page promises. */
+class Tour {
+  readonly kubectl: Kubectl;
+  readonly clients: Clients;
+  readonly #directory: string;
+  readonly #authority: TestAuthority;
+  #inBackup = new Set<string>();
+
+  constructor(network: Network, directory: string, authority: TestAuthority) {
+    this.kubectl = new Kubectl(network, directory);
+    this.clients = new Clients(this.kubectl.set);
+    this.#directory = directory;
+    this.#authority = authority;
+  }
+
+  async walk(name: string): Promise<void> {
+    const script = printedWalks().get(name);
+    if (script === undefined) throw new Error(`expected a walk of ${PAGE}, got "${name}"`);
+    const check = await this.#prepare(name);
+    const hasGossip = this.kubectl.set.env.some(({ name }) => name === 'GOSSIP_KEY');
+    await this.kubectl.run(hasGossip ? script.replace(/^kubectl set env .*/m, '') : script);
+    await this.clients.goOn();
+    await check?.();
+    await this.kubectl.set.ready();
+    for (const pod of this.kubectl.set.pods.values()) await this.#checkPod(pod);
+  }
+
+  /** Does what comes before a walk. Gives the check that only this walk needs. */
+  async #prepare(name: string): Promise<(() => Promise<void>) | undefined> {
+    if (name.startsWith('Start')) await this.#issueCertificate();
+    if (name === 'Back up') this.#inBackup = new Set(this.clients.acknowledged.keys());
+    if (name === 'Recover') await this.#loseMajority();
+    if (name === 'Restore') return this.#beforeRestore();
+    return name === 'Renew the certificates' ? this.#issueCertificate() : undefined;
+  }
+
+  /** Gives the check that all pods show the new certificate. */
+  async #issueCertificate(): Promise<() => Promise<void>> {
+    const { cert, key } = await this.#authority.member({ names: ['cfg.internal'] });
+    const files = { 'ca.crt': this.#authority.pem, 'tls.crt': `${cert}`, 'tls.key': `${key}` };
+    mkdirSync(join(this.#directory, 'tls'), { recursive: true });
+    for (const [name, text] of Object.entries(files)) {
+      writeFileSync(join(this.#directory, 'tls', name), text);
+    }
+    const tls = { ca: files['ca.crt'], cert: files['tls.crt'], key: files['tls.key'] };
+    const showsIt = async ({ ip }: Pod) => {
+      const socket = connect({ ...tls, host: ip, port: 7000, servername: 'cfg.internal' });
+      await once(socket, 'secureConnect');
+      const shown = socket.getPeerCertificate().serialNumber;
+      socket.destroy();
+      return shown === new X509Certificate(tls.cert).serialNumber || (await sleep(200, false));
+    };
+    return async () => {
+      for (const pod of this.kubectl.set.pods.values()) {
+        await waitFor(`the new certificate of ${pod.name}`, () => showsIt(pod), CHECK_LIMIT_MS);
+      }
+    };
+  }
+
+  /** A restore keeps the writes from before the backup, and those after the old pods have ended. */
+  async #beforeRestore(): Promise<() => Promise<void>> {
+    const { set } = this.kubectl;
+    const mistake = { method: 'PUT', body: '1' };
+    const { ok } = await fetch(`http://${set.pod('cfg-0').ip}:8000/mistake`, mistake);
+    if (!ok) throw new Error('the write after the backup has failed');
+    const old = new Set(set.pods.values());
+    return async () => {
+      this.#forget((key, pod) => old.has(pod) && !this.#inBackup.has(key));
+      if ((await keysOf(set.pod('cfg-0'))).has('/mistake')) throw new Error('nothing was restored');
+    };
+  }
+
+  /** Two machines are lost with their disks. Writes that had not reached the third may be lost. */
+  async #loseMajority(): Promise<void> {
+    const { set } = this.kubectl;
+    await Promise.all(['cfg-1', 'cfg-2'].map((name) => set.end(name, 'SIGKILL')));
+    for (const disk of ['data-cfg-1', 'data-cfg-2']) set.deleteDisk(disk);
+    const survived = await keysOf(set.pod('cfg-0'));
+    this.#forget((key) => !survived.has(key));
+  }
+
+  #forget(mayBeLost: (key: string, pod: Pod) => boolean): void {
+    const { acknowledged } = this.clients;
+    for (const [key, pod] of acknowledged) if (mayBeLost(key, pod)) acknowledged.delete(key);
+  }
+
+  /** The pod has every acknowledged write, and the members are the pods, each with a vote. */
+  async #checkPod(pod: Pod): Promise<void> {
+    const acknowledged = [...this.clients.acknowledged.keys()];
+    const expected = [...this.kubectl.set.pods.keys()]
+      .map((name) => `${name} ${ServerSuffrage.Voter}`)
+      .sort();
+    const isRight = async () => {
+      const keys = await keysOf(pod);
+      const lost = acknowledged.filter((key) => !keys.has(key));
+      if (lost.length > 0) throw new Error(`it lacks ${lost.length} writes, first ${lost[0]}`);
+      const status = JSON.parse(`${await pod.exec('curl -fsS 127.0.0.1:8001/status')}`);
+      const members = status.members.map(({ id, suffrage }: Server) => `${id} ${suffrage}`);
+      if (`${members.sort()}` !== `${expected}`) throw new Error(`its members are ${members}`);
+      return true;
+    };
+    await waitFor(`the writes and members of ${pod.name}`, isRight, CHECK_LIMIT_MS);
+  }
+}
+
+/**
+ * Takes these walks in a directory that has the package, and prints a line for each.
+ *
+ * @throws Error with the logs of the pods, for the first walk that goes wrong
+ */
+export async function takeWalks(
+  names: readonly string[],
+  network: Network,
+  directory: string,
+): Promise<void> {
+  cpSync(join(ROOT, 'examples/kubernetes'), directory, { recursive: true });
+  const tour = new Tour(network, directory, await TestAuthority.create('cfg'));
+  const { clients, kubectl } = tour;
+  const seconds = (ms: number) => `${(ms / 1000).toFixed(2)} s`;
+  try {
+    for (const name of names) {
+      const startMs = performance.now();
+      clients.longestWaitMs = 0;
+      await tour.walk(name).catch((cause) => {
+        const logs = [...kubectl.set.pods.values()].map(
+          (pod) => `${pod.name}:\n${pod.log.slice(-3000)}`,
+        );
+        throw new Error(`${name}: ${cause}\n${logs.join('\n')}`);
+      });
+      const wait = `longest wait of a client ${seconds(clients.longestWaitMs)}`;
+      const took = `took ${seconds(performance.now() - startMs)}`;
+      console.log(`${name}: ${wait}, ${clients.acknowledged.size} writes are there, ${took}`);
+    }
+  } finally {
+    await Promise.allSettled([...kubectl.set.pods.values()].map((pod) => pod.end('SIGKILL')));
+    await clients.stop();
+  }
+}
