@@ -33,6 +33,7 @@ import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, validateConfig } from './raft/config.ts';
+import { nodeStatusOf, supportsStatus } from './raft/node-status.ts';
 import type { FSM } from './raft/ports/fsm.ts';
 import type { LogStore } from './raft/ports/log.ts';
 import type { SnapshotStore } from './raft/ports/snapshot.ts';
@@ -207,7 +208,8 @@ export {
 
 /**
  * Starts a node on its stores; it continues where it stopped. A node that was neither bootstrapped
- * nor added to a cluster waits quietly. Go: `NewRaft`.
+ * nor added to a cluster waits quietly. If `npx quorate recover` has left a request, it carries
+ * that out first. Go: `NewRaft`.
  *
  * @param conf see {@link defaultConfig}; checked and copied. Without a `logger` the node writes
  *   hclog's lines to `logOutput`, from `logLevel` on. Transport and snapshot store log there too,
@@ -236,7 +238,12 @@ export async function newRaft(
   if (supportsLogger(trans)) trans.useLogger(named(logger, 'raft-net'));
   if (supportsLogger(snaps)) snaps.useLogger(named(logger, 'snapshot'));
   const meter = conf.meter ?? openTelemetryMeter();
-  return startRaft({ ...conf, logger, meter }, fsm, logs, stable, snaps, trans, newMeterSink);
+  const config = { ...conf, logger, meter };
+  const raft = await startRaft(config, fsm, logs, stable, snaps, trans, newMeterSink);
+  if (config.admin !== false && supportsStatus(trans)) {
+    trans.useStatus(() => nodeStatusOf(config.localID, raft));
+  }
+  return raft;
 }
 
 /**

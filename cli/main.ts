@@ -2,6 +2,7 @@
 /**
  * `npx quorate verify DIR` says whether the data directory of a node that does not run is whole;
  * `npx quorate backup DIR TARGET` copies the newest snapshot of a node that may run;
+ * `npx quorate recover DIR` makes a new cluster of a server whose majority is lost;
  * `npx quorate import FROM TO` converts the directory of a Go server. Ends with 0 when all is well,
  * with 1 when data are damaged, with 2 when it could not do what it was asked.
  */
@@ -13,9 +14,11 @@ import { isSystemError } from './findings.ts';
 import { importDirectory } from './import/import.ts';
 import { DamagedSource } from './import/source-file.ts';
 import { NotADataDirectory } from './places.ts';
+import { recover } from './recover.ts';
 import { verify } from './verify.ts';
 
-const USAGE = 'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO';
+const USAGE =
+  'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO | quorate recover DIR';
 const HELP = `${USAGE}
 
 verify   Says whether the data directory of a node that does not run is whole, and what to do if it
@@ -24,6 +27,10 @@ backup   Copies the newest snapshot of a node into TARGET. The node may run. To 
          written so far, let it take a snapshot first: raft.snapshot().
 import   Converts the data directory of a stopped Go server (raft-boltdb or raft-wal) into the new
          directory TO: entries, term, vote and snapshots. It changes nothing in FROM.
+recover  For a cluster that has lost more than half of its servers for good. Asks the other members,
+         and lets the next start of this stopped server found a new cluster with all that it has.
+         --yes: silent members are lost for good. --cancel: takes the request back before that
+         start. With TLS: --tls-ca FILE --tls-cert FILE --tls-key FILE [--tls-server-name NAME].
 
 DIR has the store and the snapshots of the node in it or below it.
 
@@ -49,6 +56,7 @@ async function runImport(from: string, to: string): Promise<number> {
 
 async function run(args: readonly string[]): Promise<number | null> {
   const [command, directory, target] = args;
+  if (command === 'recover') return recover(args.slice(1));
   if (command === 'verify' && directory !== undefined && args.length === 2) {
     const { isGood, lines } = await verify(directory);
     for (const line of lines) console.log(line);

@@ -149,6 +149,8 @@ export interface Config {
    * all of them have a later snapshot. Default: none.
    */
   skipEntries?: readonly string[];
+  /** Beyond Go: a `NetworkTransport` tells `npx quorate` the node's status. Default: true. */
+  admin?: boolean;
   /** Beyond Go: the clock. Default: the machine's. */
   clock?: Clock;
   /**
@@ -287,6 +289,7 @@ const fieldChecks: Readonly<Record<keyof Config, FieldCheck>> = {
   slowApplyThreshold: optional(finite),
   diskTimeout: optional(finite),
   eagerCommit: unchecked,
+  admin: optional(must('be true or false', (value) => typeof value === 'boolean')),
   meter: optional(must('have createCounter, createGauge and createHistogram', isMeter)),
   maxCommandSize: optional(commandSize),
   skipEntries: optional(entryNames),

@@ -6,36 +6,25 @@ import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state-parts.ts';
-import { hasCode, performStep, wrapError } from './errors.ts';
-import { checkSnapshot, type FSM } from './ports/fsm.ts';
-import { copyLog, type Log, type LogStore, LogType, type MaybePromise } from './ports/log.ts';
-import { type SnapshotMeta, type SnapshotStore, SnapshotVersionMax } from './ports/snapshot.ts';
+import { hasCode, wrapError } from './errors.ts';
+import type { FSM } from './ports/fsm.ts';
+import { copyLog, type Log, type LogStore, LogType } from './ports/log.ts';
+import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import {
-  KEY_CAMPAIGN_INDEX,
   KEY_CURRENT_TERM,
-  KEY_FORMER_MEMBERS,
-  readBytes,
   readIdentity,
   readUint64,
+  type SnapshotEnd,
   type StableStore,
   writeIdentity,
   writeNeededSnapshot,
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
-import { persistInto } from './runtime/fsm/persist.ts';
 import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
+import { allowCampaigns, forgetFormerMembers, step, writeSnapshot } from './runtime/recovery.ts';
 import { logAfter, newestWithClusterID } from './runtime/startup.ts';
-
-/** The last entry that an FSM has applied. */
-interface Position {
-  readonly index: number;
-  readonly term: number;
-}
-
-const step = <T>(failure: string, work: () => MaybePromise<T>): Promise<T> =>
-  performStep('ERR_RECOVER', failure, work);
 
 /**
  * The cluster ID before the recovery. If the recovery is repeated before the server has started,
@@ -62,7 +51,7 @@ async function replay(
   snaps: SnapshotStore,
   snapshot: SnapshotMeta | null,
   skipped: SkippedEntries,
-): Promise<Position> {
+): Promise<SnapshotEnd> {
   const from = snapshot ?? { index: 0, term: 0 };
   const last = await step('failed to find last log', () => logs.lastIndex());
   const stored = await readTermIndex(logs, from.index);
@@ -84,34 +73,6 @@ async function replay(
   return at;
 }
 
-/** Writes a snapshot of the FSM with the new configuration. */
-async function writeSnapshot(
-  fsm: FSM,
-  snaps: SnapshotStore,
-  trans: Transport,
-  configuration: Configuration,
-  clusterID: ClusterID,
-  { index, term }: Position,
-): Promise<void> {
-  const snapshot = await step('failed to snapshot FSM', async () =>
-    checkSnapshot(await fsm.snapshot()),
-  );
-  try {
-    const sink = await step('failed to create snapshot', () =>
-      snaps.create(SnapshotVersionMax, index, term, configuration, 1, trans, clusterID),
-    );
-    try {
-      await step('failed to persist snapshot', () => persistInto(sink, snapshot));
-      await step('failed to finalize snapshot', () => sink.close());
-    } catch (error) {
-      await sink.cancel();
-      throw error;
-    }
-  } finally {
-    snapshot.release();
-  }
-}
-
 /**
  * Raises the term to that of the snapshot, which may come from another node: no leader may append
  * entries after it in an older term. Go does not do this, and its next leader can.
@@ -120,22 +81,6 @@ async function raiseTerm(stable: StableStore, term: number): Promise<void> {
   await step('failed to raise current term', async () => {
     if ((await readUint64(stable, KEY_CURRENT_TERM)) >= term) return;
     await stable.setUint64(KEY_CURRENT_TERM, term);
-  });
-}
-
-/** The recovered snapshot is the whole state, so the node may campaign at once. */
-async function allowCampaigns(stable: StableStore): Promise<void> {
-  await step('failed to end catching up', async () => {
-    if ((await readUint64(stable, KEY_CAMPAIGN_INDEX)) === 0) return;
-    await stable.setUint64(KEY_CAMPAIGN_INDEX, 0);
-  });
-}
-
-/** A server that was not recovered may have applied entries that the recovered cluster lacks. */
-async function forgetFormerMembers(stable: StableStore): Promise<void> {
-  await step('failed to forget former members', async () => {
-    if ((await readBytes(stable, KEY_FORMER_MEMBERS)) === null) return;
-    await stable.set(KEY_FORMER_MEMBERS, new Uint8Array());
   });
 }
 
@@ -198,7 +143,7 @@ export async function recoverCluster(
   const last = await replay(fsm, checkedLogs, snaps, snapshots[0] ?? null, skipped);
   const old = await step('failed to read cluster ID', () => readOldClusterID(stable, snapshots));
   const clusterID = recoveredClusterID(old, members);
-  await writeSnapshot(fsm, snaps, trans, members, clusterID, last);
+  await writeSnapshot(fsm, snaps, trans, members, clusterID, last, 1);
   await raiseTerm(stable, last.term);
   await allowCampaigns(stable);
   await forgetFormerMembers(stable);

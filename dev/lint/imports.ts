@@ -68,7 +68,8 @@ const ARROWS: Record<string, readonly string[]> = {
   core: ['internal', 'words', 'core'],
   runtime: ['internal', 'words', 'core', 'runtime'],
   face: ['internal', 'words', 'core', 'runtime', 'face'],
-  transport: ['internal', 'words', 'transport'],
+  // A network transport also answers the request for the status.
+  transport: ['internal', 'words', 'transport', 'requests'],
   // The body of a request is a value, packed as the values of snapshots are.
   requests: ['internal', 'words', 'transport', 'snapshot', 'requests'],
   store: ['internal', 'words', 'store'],

@@ -75,6 +75,9 @@ export const KEY_RESTORING = encoder.encode('Restoring');
 /** Key of the last entry of the snapshot for which the log was last shortened. Beyond Go. */
 export const KEY_NEEDED_SNAPSHOT = encoder.encode('NeededSnapshot');
 
+/** Key of the request that `quorate recover` leaves for the next start. Beyond Go. */
+export const KEY_RECOVERY = encoder.encode('Recovery');
+
 /** Reads a number; a missing key is 0. */
 export async function readUint64(store: StableStore, key: Uint8Array): Promise<number> {
   try {
@@ -144,4 +147,27 @@ export function decodeNeededSnapshot(value: Uint8Array | null): SnapshotEnd {
 /** Saves the end of a durable snapshot, before entries are deleted for it. */
 export function writeNeededSnapshot(store: StableStore, end: SnapshotEnd): MaybePromise<void> {
   return store.set(KEY_NEEDED_SNAPSHOT, encoder.encode(`${end.term}-${end.index}`));
+}
+
+/** Asks the next start to make this server the only voter of a new cluster. */
+export interface RecoveryRequest {
+  /** The random ID of the new cluster. */
+  readonly clusterID: string;
+  /** A start may have applied entries that were not committed, so there is no way back. */
+  readonly hasBegun: boolean;
+}
+
+/** Reads the request for a recovery; `null` if there is none. */
+export async function readRecoveryRequest(store: StableStore): Promise<RecoveryRequest | null> {
+  const [clusterID = '', mark] = utf8ToString(await readBytes(store, KEY_RECOVERY)).split(' ');
+  return clusterID === '' ? null : { clusterID, hasBegun: mark !== undefined };
+}
+
+/** Saves the request for a recovery; `null` clears it. */
+export function writeRecoveryRequest(
+  store: StableStore,
+  request: RecoveryRequest | null,
+): MaybePromise<void> {
+  const text = request === null ? '' : request.clusterID + (request.hasBegun ? ' begun' : '');
+  return store.set(KEY_RECOVERY, encoder.encode(text));
 }

@@ -33,11 +33,11 @@ import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';
 import { coreConfigOf, type Parts, selfOf } from './parts.ts';
 import { type Published, published, steppedDown } from './published.ts';
+import { readRecoveredState } from './recovery.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
 import { SnapshotSender } from './replication/snapshot-sender.ts';
 import { checkReleased, holdUntil, untilEnded } from './shutdown.ts';
-import { readInitialState } from './startup.ts';
 import { diskLimitMs } from './time-limits.ts';
 
 /** How long a shutdown waits before it fails and names what has not ended. */
@@ -142,7 +142,7 @@ export class NodeRunner implements NodeContext {
     const clock = clockOf(config);
     const inTime = <S extends object>(store: S): S =>
       withTimeLimit(store, clock, diskLimitMs(config));
-    const initial = await readInitialState({
+    const initial = await readRecoveredState({
       ...given,
       isOneStore: Object.is(given.logs, given.stable),
       logs: inTime(new CheckedLogs(given.logs)),

@@ -231,7 +231,7 @@ async function syncEverything(
 export async function logAfter(
   used: SnapshotMeta | null,
   stored: TermIndex,
-  snaps: ReadableSnapshots,
+  snaps: Pick<ReadableSnapshots, 'list'>,
 ): Promise<TermIndex> {
   const terms = fitsSnapshot(stored, used?.index ?? 0, used?.term ?? 0) ? stored : new TermIndex();
   const skipped = await skippedSnapshots(snaps, used);
@@ -268,7 +268,7 @@ async function renewNeededSnapshot(
 
 /** The snapshots that are newer than the one that is used, because they could not be read. */
 async function skippedSnapshots(
-  snaps: ReadableSnapshots,
+  snaps: Pick<ReadableSnapshots, 'list'>,
   used: SnapshotMeta | null,
 ): Promise<SnapshotIdentity[]> {
   const newest = await newestSnapshot(snaps);

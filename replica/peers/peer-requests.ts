@@ -2,11 +2,13 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
+import { EMPTY_STATUS, type NodeStatus, nodeStatusOf } from '../../raft/node-status.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { shortened } from '../../transport/requests/frames.ts';
 import { RequestClient } from '../../transport/requests/request-client.ts';
 import { RequestServer } from '../../transport/requests/request-server.ts';
+import { encodeStatus, STATUS_KIND } from '../../transport/requests/status.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
@@ -226,6 +228,7 @@ export class PeerRequests {
   }
 
   async #handle(kind: number, body: unknown): Promise<unknown> {
+    if (kind === STATUS_KIND) return encodeStatus(this.#status());
     if (kind === RequestKind.Hello) return this.#options.introduce(askerOf(body));
     if (kind === RequestKind.Invite) {
       this.#options.invited(textOf(body));
@@ -258,6 +261,11 @@ export class PeerRequests {
     this.#checkCluster(cluster);
     const refusal = await duties.propose(entriesOf(entries));
     return refusal && { place: refusal.place, message: shortened(refusal.error.message) };
+  }
+
+  #status(): NodeStatus {
+    const { id, hasData } = this.#options.introduce({ process: '' });
+    return this.#raft === null ? { ...EMPTY_STATUS, id, hasData } : nodeStatusOf(id, this.#raft);
   }
 
   /** Stops this replica. Refuses a request for another server, which had this address before. */

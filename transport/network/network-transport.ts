@@ -195,6 +195,11 @@ export class NetworkTransport
     if (supportsLogger(this.#stream)) this.#stream.useLogger(logger);
   }
 
+  /** @internal Answers requests for the status from now on. A node calls this when it starts. */
+  useStatus(status: RPCServer['status']): void {
+    this.#server.status = status;
+  }
+
   /** True from the call of {@link NetworkTransport.close} on. Go: `IsShutdown`. */
   isShutdown(): boolean {
     return this.#closing !== null;

@@ -1,4 +1,7 @@
+import type { NodeStatus } from '../../raft/node-status.ts';
 import type { PeerName } from '../../raft/ports/transport.ts';
+import { PROTOCOL_HEADER } from '../requests/frames.ts';
+import { answerStatus } from '../requests/status.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
 import { ServerConnection, type ServerContext } from './server-connection.ts';
@@ -11,13 +14,15 @@ export interface RPCServerOptions extends ServerContext {
 
 /** Accepts connections of a stream layer and serves each of them. */
 export class RPCServer {
+  /** Answers requests for the status; without it their connections are closed. */
+  status: (() => NodeStatus) | null = null;
   readonly #layer: StreamLayer;
   readonly #context: RPCServerOptions;
   readonly #accepting: AcceptLoop<ServerConnection>;
 
   constructor(layer: StreamLayer, context: RPCServerOptions) {
     this.#layer = layer;
-    this.#context = context;
+    this.#context = { ...context, protocolOf: (firstByte) => this.#protocolOf(firstByte) };
     this.#accepting = new AcceptLoop(layer, {
       clock: context.clock,
       logger: context.logger,
@@ -42,6 +47,12 @@ export class RPCServer {
       'accepted connection',
     );
     return new ServerConnection(stream, this.#context);
+  }
+
+  #protocolOf(firstByte: number) {
+    const { status } = this;
+    if (firstByte !== PROTOCOL_HEADER || status === null) return null;
+    return (stream: StreamConnection) => answerStatus(stream, this.#context, status);
   }
 
   #closed({ peer }: ServerConnection): void {

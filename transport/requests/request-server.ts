@@ -51,10 +51,15 @@ export interface RequestServerOptions {
   readonly handle: RequestHandler;
 }
 
-/** Answers the requests of one connection, in any order. */
-class AnsweringConnection implements StreamHandler, LimitedConnection {
+/** What one connection needs of them. */
+interface AnsweringOptions extends Omit<RequestServerOptions, 'layer' | 'limits'> {
+  readonly limits: Omit<RequestLimits, 'connections' | 'incompleteBytes'>;
+}
+
+/** Answers the requests of one connection, in any order. Its owner starts the stream. */
+export class AnsweringConnection implements StreamHandler, LimitedConnection {
   readonly #stream: StreamConnection;
-  readonly #options: RequestServerOptions;
+  readonly #options: AnsweringOptions;
   readonly #limits: ConnectionLimiter;
   readonly #frames: FrameReader;
   readonly #usage: ConnectionUsage;
@@ -69,13 +74,12 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
   #hasEnded = false;
   #isClosed = false;
 
-  constructor(stream: StreamConnection, options: RequestServerOptions, limits: ConnectionLimiter) {
+  constructor(stream: StreamConnection, options: AnsweringOptions, limits: ConnectionLimiter) {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
     this.#frames = new FrameReader(options.maxRequestBytes);
     this.#usage = limits.add(this);
-    stream.start(this);
   }
 
   awaitsRest(): boolean {
@@ -238,7 +242,11 @@ export class RequestServer {
       clock,
       logger,
     );
-    const serve = (stream: StreamConnection) => new AnsweringConnection(stream, options, limits);
+    const serve = (stream: StreamConnection) => {
+      const connection = new AnsweringConnection(stream, options, limits);
+      stream.start(connection);
+      return connection;
+    };
     this.#accepting = new AcceptLoop(layer, { clock, logger, serve });
   }
 

@@ -1,0 +1,54 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
+import { afterEach, beforeAll, expect, it } from 'vitest';
+import { killChildren } from '../processes/cluster/child-process.ts';
+import { buildFirst } from '../processes/cluster/program.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { example, HTTPService } from '../processes/service/http-service.ts';
+import { blocksOf } from './page-service.ts';
+
+const PAGE = 'docs/when-things-go-wrong.md';
+
+beforeAll(buildFirst);
+afterEach(killChildren);
+
+/** Runs a command in a terminal, which `script` provides, and answers its question. */
+async function inTerminal(command: string, answer: string): Promise<string> {
+  const child = spawn('script', ['-qec', command, '/dev/null']);
+  let shown = '';
+  child.stdout.on('data', (text) => {
+    shown += text;
+    if (String(text).includes('type their names')) {
+      child.stdin.write(`${answer}\n`);
+    }
+  });
+  const [code] = await once(child, 'close');
+  expect(code, shown).toBe(0);
+  return stripVTControlCharacters(shown).replaceAll('\r', '');
+}
+
+const withoutNumbers = (text: string): string => text.replaceAll(/\d+/g, '0').trim();
+
+it(`${PAGE} brings back a service that has lost two of three disks`, async () => {
+  const command = blocksOf(PAGE, 'sh').find((text) => text.includes('quorate recover')) ?? '';
+  const printed = blocksOf(PAGE, 'text').find((text) => text.includes('last entry')) ?? 'nothing';
+  await using service = await HTTPService.start(example('examples/kv/server.js'));
+  const put = { method: 'PUT', body: 'kept' };
+  await service.ask('a', '/kv/one', put);
+  await Promise.all(service.names.map((name) => service.end(name, 'SIGKILL')));
+  for (const name of ['b', 'c']) await rm(join(service.directory, name), { recursive: true });
+  service.start('b');
+  await waitFor('b to run', () => fetch(`${service.url('b')}/status`));
+  const here = command
+    .trim()
+    .replace('npx quorate', 'node dist/cli/main.js')
+    .replace('./data', service.directory);
+  expect(withoutNumbers(await inTerminal(here, 'c'))).toContain(withoutNumbers(printed));
+  service.start('a');
+  await service.ask('a', '/kv/two', put);
+  service.start('c');
+  for (const name of service.names) expect(await service.ask(name, '/kv/one')).toContain('kept');
+});

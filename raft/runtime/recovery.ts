@@ -1,0 +1,149 @@
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { applyFailure, SkippedEntries } from '../apply-failure.ts';
+import { Configuration } from '../configuration.ts';
+import { decodeConfiguration, encodeConfiguration } from '../configuration-codec.ts';
+import type { InitialState } from '../core/node-state.ts';
+import type { ClusterID } from '../core/state-parts.ts';
+import { performStep } from '../errors.ts';
+import { checkSnapshot, type FSM, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
+import { copyLog, type Log, LogType, type MaybePromise } from '../ports/log.ts';
+import { type SnapshotStore, SnapshotVersionMax } from '../ports/snapshot.ts';
+import {
+  KEY_CAMPAIGN_INDEX,
+  KEY_CURRENT_TERM,
+  KEY_FORMER_MEMBERS,
+  readBytes,
+  readRecoveryRequest,
+  readUint64,
+  type SnapshotEnd,
+  type StableStore,
+  writeIdentity,
+  writeRecoveryRequest,
+} from '../ports/stable.ts';
+import type { Transport } from '../ports/transport.ts';
+import { persistInto } from './fsm/persist.ts';
+import type { Parts } from './parts.ts';
+import { readInitialState, type Sources } from './startup.ts';
+
+type RecoverySources = Sources & Pick<Parts, 'config' | 'snaps' | 'trans'>;
+
+/** Performs one step of a recovery. */
+export const step = <T>(failure: string, work: () => MaybePromise<T>): Promise<T> =>
+  performStep('ERR_RECOVER', failure, work);
+
+/** Writes a snapshot of the FSM with the new configuration. */
+export async function writeSnapshot(
+  fsm: FSM,
+  snaps: SnapshotStore,
+  trans: Transport,
+  configuration: Configuration,
+  clusterID: ClusterID,
+  { index, term }: SnapshotEnd,
+  configurationIndex: number,
+): Promise<void> {
+  const snapshot = await step('failed to snapshot FSM', async () =>
+    checkSnapshot(await fsm.snapshot()),
+  );
+  try {
+    const sink = await step('failed to create snapshot', () =>
+      snaps.create(
+        SnapshotVersionMax,
+        index,
+        term,
+        configuration,
+        configurationIndex,
+        trans,
+        clusterID,
+      ),
+    );
+    try {
+      await step('failed to persist snapshot', () => persistInto(sink, snapshot));
+      await step('failed to finalize snapshot', () => sink.close());
+    } catch (error) {
+      await sink.cancel();
+      throw error;
+    }
+  } finally {
+    snapshot.release();
+  }
+}
+
+/** The recovered snapshot is the whole state, so the node may campaign at once. */
+export async function allowCampaigns(stable: StableStore): Promise<void> {
+  await step('failed to end catching up', async () => {
+    if ((await readUint64(stable, KEY_CAMPAIGN_INDEX)) === 0) return;
+    await stable.setUint64(KEY_CAMPAIGN_INDEX, 0);
+  });
+}
+
+/** A server that was not recovered may have applied entries that the recovered cluster lacks. */
+export async function forgetFormerMembers(stable: StableStore): Promise<void> {
+  await step('failed to forget former members', async () => {
+    if ((await readBytes(stable, KEY_FORMER_MEMBERS)) === null) return;
+    await stable.set(KEY_FORMER_MEMBERS, new Uint8Array());
+  });
+}
+
+/**
+ * Reads the state of a starting node. If `quorate recover` has left a request, it first makes the
+ * node the only voter of a new cluster. The new snapshot decides: a start that does not find it
+ * begins again, and a start that finds it only does the steps after it.
+ */
+export async function readRecoveredState(sources: RecoverySources): Promise<InitialState> {
+  const { stable, config, self, log } = sources;
+  const before = await readInitialState(sources);
+  const request = await readRecoveryRequest(stable);
+  if (request === null) return before;
+  const { clusterID } = request;
+  if (before.clusterID !== clusterID) {
+    await writeRecoveryRequest(stable, { clusterID, hasBegun: true });
+    await writeRecoveredSnapshot(sources, before, clusterID);
+    await writeIdentity(stable, { clusterID, serverID: self.id });
+  }
+  await allowCampaigns(stable);
+  await forgetFormerMembers(stable);
+  await writeRecoveryRequest(stable, null);
+  log.warn({ 'cluster-id': clusterID }, 'recovered: this server is the only one of a new cluster');
+  // The FSM has the state of the new snapshot already.
+  return readInitialState({ ...sources, config: { ...config, noSnapshotRestoreOnStart: true } });
+}
+
+/**
+ * Applies the whole log and then the new configuration, and writes a snapshot. That has a term of
+ * its own, so it is newer than all other snapshots, and a start deletes the log that it replaces.
+ */
+async function writeRecoveredSnapshot(
+  sources: RecoverySources,
+  { currentTerm, snapshotIndex, terms }: InitialState,
+  clusterID: ClusterID,
+): Promise<void> {
+  const { fsm, logs, stable, snaps, trans, config, self, log } = sources;
+  const skipped = new SkippedEntries(config.skipEntries ?? [], log);
+  const end = { index: Math.max(snapshotIndex, terms.lastIndex) + 1, term: currentTerm + 1 };
+  for (let index = snapshotIndex + 1; index < end.index; index += 1) {
+    const entry = await step(`failed to get log at index ${index}`, () => logs.getLog(index));
+    if (entry.type === LogType.LogCommand && skipped.has(entry)) continue;
+    await applyEntry(sources, entry);
+  }
+  const members = new Configuration([{ id: self.id, address: self.address }]);
+  const content = { data: encodeConfiguration(members), extensions: null, appendedAt: ZERO_TIME };
+  await applyEntry(sources, { ...end, type: LogType.LogConfiguration, ...content });
+  await stable.setUint64(KEY_CURRENT_TERM, end.term);
+  await writeSnapshot(fsm, snaps, trans, members, clusterID, end, end.index);
+}
+
+/** Gives a command or a configuration to the method of the FSM that a running node calls. */
+async function applyEntry({ fsm, log }: Sources, entry: Log): Promise<void> {
+  const isCommand = entry.type === LogType.LogCommand;
+  if (!isCommand && entry.type !== LogType.LogConfiguration) return;
+  try {
+    if (isBatchingFSM(fsm)) await fsm.applyBatch([copyLog(entry)]);
+    else if (isCommand) await fsm.apply(copyLog(entry));
+    else if (isConfigurationStore(fsm)) {
+      const configuration = decodeConfiguration(entry.data ?? new Uint8Array());
+      await fsm.storeConfiguration(entry.index, configuration);
+    }
+  } catch (thrown) {
+    throw applyFailure([entry], thrown, log);
+  }
+}
