@@ -121,7 +121,9 @@ describe('quorate recover', () => {
     const a = await startOne('a', tls);
     await b.replica.sync(GENEROUS_MS);
     const c = await startOne('c', tls);
-    expect((await b.replica.lock('job')).token).toBeGreaterThan(token);
+    const lock = await b.replica.lock('job');
+    await lock.release();
+    expect(lock.token).toBeGreaterThan(token);
     expect([a.machine.size, b.machine.size]).toEqual([30, 30]);
     expect([a.seen.length, new Set(a.seen).size]).toEqual([20, 20]);
     expect(c.replica.ready).toBe(false);

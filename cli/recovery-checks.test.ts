@@ -18,7 +18,7 @@ it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
   ['a majority has data', { b: WITH_DATA, c: WITH_DATA }, '3 of 5 voters have their data'],
   ['one knows a leader', { b: { ...WITH_DATA, leader: 'c' } }, 'c leads it'],
   ['one was recovered', { b: { ...WITH_DATA, clusterID: 'new' } }, 'another cluster'],
-  ['one has not read its data', { b: { hasData: true } }, 'b still reads its data'],
+  ['one has not read its data', { b: { hasData: true } }, 'b has not read its data'],
   ['the server itself answers', { a: WITH_DATA }, 'a runs'],
 ])('judges a recovery of a if %s', (_, heard, reason) => {
   const answers = members.map((member) => {

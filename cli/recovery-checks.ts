@@ -33,7 +33,8 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
     );
   }
   if (leader !== '') return `the cluster works, ${leader} leads it: start this server as it is`;
-  if (status.hasData && status.role === WAITING) return `${id} still reads its data: try again`;
+  if (status.hasData && status.role === WAITING)
+    return `${id} has not read its data: wait, or stop it`;
   if ((lastTerm - survivor.lastTerm || lastIndex - survivor.lastIndex) <= 0) return null;
   return `${id} has a newer log, up to entry ${lastIndex} of term ${lastTerm}: recover that one`;
 }

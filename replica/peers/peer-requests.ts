@@ -264,8 +264,9 @@ export class PeerRequests {
   }
 
   #status(): NodeStatus {
-    const { id, hasData } = this.#options.introduce({ process: '' });
-    return this.#raft === null ? { ...EMPTY_STATUS, id, hasData } : nodeStatusOf(id, this.#raft);
+    const { id, hasData, cluster: clusterName } = this.#options.introduce({ process: '' });
+    if (this.#raft === null) return { ...EMPTY_STATUS, id, hasData, clusterName };
+    return { ...nodeStatusOf(id, this.#raft), clusterName };
   }
 
   /** Stops this replica. Refuses a request for another server, which had this address before. */
