@@ -11,17 +11,23 @@ import { nodeCipher } from './wire/node-cipher.ts';
 export class GossipKeys {
   /** @internal */
   readonly cipher = nodeCipher;
-  #keys: readonly Uint8Array[];
+  #keys: readonly Uint8Array[] = [];
 
   /** @internal */
   constructor(keys: readonly (Uint8Array | string)[]) {
-    checkArray('keys', keys);
-    this.#keys = keys.map(keyBytes);
+    this.set(keys);
   }
 
   /** All keys. The first one encrypts. */
   get keys(): readonly Uint8Array[] {
     return this.#keys;
+  }
+
+  /** Replaces all keys, or none if it throws `ERR_GOSSIP_KEY`. The first one encrypts. */
+  set(keys: readonly (Uint8Array | string)[]): void {
+    checkArray('keys', keys);
+    if (keys.length === 0) throw new GossipError('ERR_GOSSIP_KEY', 'expected a key, got none');
+    this.#keys = keys.map(keyBytes);
   }
 
   /** Accepts messages with one more key, of 16, 24 or 32 bytes. Go: `Keyring.AddKey`. */

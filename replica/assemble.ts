@@ -39,6 +39,7 @@ import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
 import { ReplicaRunner } from './runner.ts';
 import type { RunnerParts } from './runner-parts.ts';
+import { Secrets } from './secrets.ts';
 
 /** What is different in Node, in a browser and in the simulator. */
 export interface Platform {
@@ -216,7 +217,7 @@ export async function assembleReplica<
           ...(hasDiscovery && { serverAddressProvider: provider }),
         }),
     });
-    return new Replica<M, Others>(node);
+    return new Replica<M, Others>(node, new Secrets(stream, discovery));
   } catch (error) {
     await layer?.close();
     await stream?.close();

@@ -9,6 +9,7 @@ import {
 import type { Raft } from '../raft/raft.ts';
 import { raftStateToString } from '../raft/state.ts';
 import type { Timeout, TimeoutOptions } from '../raft/timeout.ts';
+import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
 import { readTimeout } from './arguments/call-timeout.ts';
 import { readName } from './arguments/replica-options.ts';
 import type { StateMachine } from './commands/state-machine.ts';
@@ -25,6 +26,7 @@ import {
 import type { MapCommand, MapTransaction, TransactionResult } from './map/map-command.ts';
 import type { Machine, ReplicatedMap } from './map/replicated-map.ts';
 import type { ReplicaRunner } from './runner.ts';
+import type { Secrets } from './secrets.ts';
 
 /** The commands of a state machine; of a map, those for one key. */
 export type CommandOf<M extends Machine> = M extends StateMachine
@@ -96,6 +98,8 @@ export interface ReplicaStatus {
    * without a leader, until a new one has told it, and on a replica without a vote.
    */
   readonly failureTolerance: number | null;
+  /** When its certificate ends, or its authority if that is earlier; `null` without TLS. */
+  readonly certificateEnd: Date | null;
 }
 
 /**
@@ -115,9 +119,11 @@ export class Replica<
   readonly locks: LockManager;
   readonly #runner: ReplicaRunner;
   readonly #jobs: Jobs;
+  readonly #secrets: Secrets;
 
   /** @internal Use {@link startReplica}. */
-  constructor(runner: ReplicaRunner) {
+  constructor(runner: ReplicaRunner, secrets: Secrets) {
+    this.#secrets = secrets;
     this.#runner = runner;
     this.#jobs = new Jobs(runner.locks);
     this.id = runner.id;
@@ -295,6 +301,22 @@ export class Replica<
   }
 
   /**
+   * Replaces the option `tls` for new connections, as {@link TLSStreamLayer.setCredentials} does.
+   * Throws like that, `ERR_INVALID_CONFIG` without `tls`, or `ERR_INVALID_ARGUMENT`.
+   */
+  setTLS(tls: TLSOptions): void {
+    this.#secrets.setTLS(tls);
+  }
+
+  /**
+   * Replaces `discover.secretKeys`; the first one encrypts. Throws `ERR_INVALID_CONFIG` if there
+   * were none, `ERR_INVALID_ARGUMENT` or `ERR_GOSSIP_KEY`; then nothing changes.
+   */
+  setSecretKeys(keys: readonly (Uint8Array | string)[]): void {
+    this.#secrets.setSecretKeys(keys);
+  }
+
+  /**
    * For a readiness probe: true when this replica is a member, with its vote if it has one, has all
    * that was written before it started, and has announced its versions; until it closes. It stays
    * true while there is no leader. In a rolling update, go on to the next replica when this is true.
@@ -344,6 +366,7 @@ export class Replica<
       applied: raft?.appliedIndex() ?? 0,
       members: configuration.servers,
       failureTolerance: this.#runner.failureTolerance,
+      certificateEnd: this.#secrets.certificateEnd,
     };
   }
 

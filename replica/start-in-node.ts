@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
+import { named } from '../internal/log/logger.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
@@ -31,12 +32,16 @@ const node: Platform = {
       throw error;
     }
   },
-  openStream(address, { listen = address, tls, peers = {}, join: members = [] }) {
+  openStream(address, { listen = address, tls, logger, peers = {}, join: members = [] }) {
     // A malformed address of another replica would show only as one that never answers.
     for (const other of [...Object.values(peers), ...members]) splitHostPort(other);
     return tls === undefined
       ? newTCPStreamLayer(listen, address)
-      : newTLSStreamLayer(listen, address, tls);
+      : newTLSStreamLayer(
+          listen,
+          address,
+          logger ? { logger: named(logger, 'raft-net'), ...tls } : tls,
+        );
   },
   openDiscovery(id, address, discover, { cluster: label = '', tls, logger }) {
     if (tls === undefined) checkKeys(discover);

@@ -131,7 +131,8 @@ const readSecret: Reader<PEM> = (name, value) => {
 const readPEMs: Reader<PEM | PEM[]> = (name, value) =>
   Array.isArray(value) ? listOf(readSecret)(name, value) : readSecret(name, value);
 
-const readTLS = fieldsOf<TLSOptions>(
+/** Checks and copies the option `tls`. */
+export const readTLS = fieldsOf<TLSOptions>(
   {
     ca: readPEMs,
     cert: readSecret,
@@ -149,15 +150,18 @@ const readTLS = fieldsOf<TLSOptions>(
   ['ca', 'cert', 'key'],
 );
 
+/** Checks and copies keys of the gossip. */
+export const readSecretKeys: Reader<PEM[]> = (name, value) =>
+  Array.isArray(value)
+    ? listOf(readSecret)(name, value)
+    : throwInvalidSecret(name, 'an array', value);
+
 const readDiscover = fieldsOf<DiscoverOptions>({
   expect: readNumber,
   bind: readText,
   advertise: readText,
   seeds: listOf(readText),
-  secretKeys: (name, value) =>
-    Array.isArray(value)
-      ? listOf(readSecret)(name, value)
-      : throwInvalidSecret(name, 'an array', value),
+  secretKeys: readSecretKeys,
   compress: readFlag,
   profile: oneOf('lan', 'wan', 'local'),
   config: fieldsOf<Record<string, number>>(

@@ -109,6 +109,15 @@ export class GossipDiscovery implements Discovery {
     this.#gossip.setTags({ ...this.#tags, [TAGS.cluster]: clusterID });
   }
 
+  /** See `Replica.setSecretKeys`. */
+  setSecretKeys(keys: readonly (Uint8Array | string)[]): void {
+    if (this.#gossip.keys === null) {
+      const text = 'expected a replica with discover.secretKeys, got one without';
+      throw new RaftError('ERR_INVALID_CONFIG', text);
+    }
+    this.#gossip.keys.set(keys);
+  }
+
   /**
    * Announces that this replica leaves, then stops. Without the announcement, the others would
    * refuse a restart at another address until they have declared the old one dead.

@@ -1,4 +1,4 @@
-import { afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestAuthority } from '../../dev/fixtures/certificates.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import {
@@ -61,6 +61,47 @@ describe('credentials', () => {
     const { key } = await ours.member();
     expect(() => a.setCredentials({ ...member, key })).toThrow(/belong together/);
     await meet(a, b);
+  });
+
+  it('that members would refuse replace none', async () => {
+    const named = { names: ['raft.internal'] };
+    const layer = await newLayer({ ...(await ours.member(named)), serverName: 'raft.internal' });
+    const { certificateEnd } = layer;
+    for (const [credentials, expected] of [
+      [await ours.member({ ...named, validDays: -1 }), 'that has not expired'],
+      [{ ...(await theirs.member(named)), ca: ours.pem }, 'that an authority in ca has signed'],
+      [member, 'for raft.internal'],
+    ] as const) {
+      expect(() => layer.setCredentials(credentials)).toThrow(`a certificate ${expected}, got`);
+    }
+    expect(layer.certificateEnd).toEqual(certificateEnd);
+    await meet(layer, layer);
+  });
+
+  it('are in the log daily from 14 days before their end, until they are renewed', async () => {
+    const [ending, brief] = [
+      await ours.member({ validDays: 20 }),
+      await TestAuthority.create('brief', 30),
+    ];
+    const renewal = await brief.member();
+    const levels: string[] = [];
+    const note = (level: string) => () => void levels.push(level);
+    vi.useFakeTimers({ toFake: ['Date', 'setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const logger = { ...silentLogger, warn: note('warn'), error: note('error') };
+    const layer = await newLayer({ ...ending, logger });
+    const loggedIn = (days: number) =>
+      vi.advanceTimersByTime(days * 86_400_000) && levels.splice(0);
+    expect(loggedIn(5.5)).toEqual([]);
+    expect(loggedIn(14)).toEqual(Array(14).fill('warn'));
+    expect(loggedIn(2)).toEqual(['error', 'error']);
+    // The new certificate is good for months, but its authority is not.
+    layer.setCredentials(renewal);
+    layer.setCredentials(renewal);
+    expect(loggedIn(0.5)).toEqual(['warn']);
+    await layer.close();
+    layer.setCredentials(member);
+    expect(vi.getTimerCount()).toBe(0);
   });
 
   it.each<[string, Partial<TLSOptions>, RegExp]>([

@@ -189,12 +189,12 @@ describe('a peer gets nowhere', () => {
     [
       'with one of another authority',
       () => theirs.member(),
-      'expected a valid certificate of the peer: UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+      expect.stringMatching(/^expected a valid .*: UNABLE_TO_VERIFY_LEAF_SIGNATURE .*by CN=theirs/),
     ],
     [
       'with one that is out of date',
       () => ours.member({ validDays: -1 }),
-      'expected a valid certificate of the peer: CERT_HAS_EXPIRED',
+      expect.stringMatching(/: CERT_HAS_EXPIRED \(CN=member .* valid from .* GMT to .* GMT\)$/),
     ],
     [
       'with one made out to another name',
@@ -305,7 +305,12 @@ describe('a peer gets nowhere', () => {
 describe('a server is not believed', () => {
   it.each([
     ['of another authority', () => theirs.member(), {}, /self.signed certificate/],
-    ['that is out of date', () => ours.member({ validDays: -1 }), {}, /certificate has expired/],
+    [
+      'that is out of date',
+      () => ours.member({ validDays: -1 }),
+      {},
+      /has expired \(CN=member .* GMT\)/,
+    ],
     [
       'made out to another name',
       () => ours.member(),

@@ -1,10 +1,11 @@
-import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
 import { checkObject } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { PartLogger } from '../../internal/log/part-logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { systemClock, type TimerHandle } from '../../internal/time/clock.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import { newNetLogger } from '../loggers.ts';
@@ -13,99 +14,17 @@ import type { NetworkTransportConfig } from '../network/network-transport-config
 import { newTransportOver } from '../network/new-network-transport.ts';
 import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
+import { describeCertificate, endMs, watchCertificate } from './certificates.ts';
 import { hostLookup } from './host-lookup.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import { openSocket, readableError, SocketConnection, socketOptions } from './socket-connection.ts';
 import type { StreamConnection, StreamLayer } from './stream-layer.ts';
+import { type CheckedOptions, checked, renewed, type TLSOptions } from './tls-options.ts';
 
-/** Default time limit for a handshake. */
-const DEFAULT_HANDSHAKE_TIMEOUT_MS = 10_000;
+export type { PEM, TLSCredentials, TLSOptions } from './tls-options.ts';
 
 /** Maximum number of handshakes in progress; a new one ends the oldest. */
 export const MAX_HANDSHAKES = 256;
-
-type MinVersion = 'TLSv1.2' | 'TLSv1.3';
-
-/** PEM text, as a string or as the bytes of a file. */
-export type PEM = string | Buffer;
-
-/** The certificate of this member, and the authorities it trusts. */
-export interface TLSCredentials {
-  /** The authorities that sign the members' certificates. Those of the system are not used. */
-  readonly ca: PEM | PEM[];
-  /** This member's certificate, followed by the intermediate ones. */
-  readonly cert: PEM;
-  /** The private key of the certificate. */
-  readonly key: PEM;
-  /** The passphrase of the private key, if it is encrypted. */
-  readonly passphrase?: string;
-  /** Revoked certificates, as lists signed by the authorities. */
-  readonly crl?: PEM | PEM[];
-}
-
-/** Options of a {@link TLSStreamLayer}. */
-export interface TLSOptions extends TLSCredentials {
-  /**
-   * A name that the certificate of every member must contain, in both directions, such as
-   * `server.raft.internal`. Without it, a client checks the host that it dialled, and a server
-   * accepts every certificate that the authorities signed.
-   */
-  readonly serverName?: string;
-  /**
-   * Restricts which certificates are accepted, in both directions: names, one of which a
-   * certificate must contain, or a function that checks a certificate. Default: every certificate
-   * that `serverName` and `ca` allow.
-   */
-  readonly allowedNames?: readonly string[] | ((certificate: tls.PeerCertificate) => boolean);
-  /** The oldest TLS version to accept. Default `TLSv1.3`. */
-  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** Limit for a handshake, in milliseconds, more than 0. Default 10,000. */
-  readonly handshakeTimeout?: number;
-  /** Logs every rejected peer. Default: the logger of the node. */
-  readonly logger?: Logger;
-}
-
-function invalid(text: string, cause?: Error): RaftError {
-  return new RaftError('ERR_INVALID_CONFIG', text, cause === undefined ? {} : { cause });
-}
-
-/** Without `ca`, Node would trust the system's authorities, and so almost every certificate. */
-function checkAuthorities(ca: PEM | PEM[]): void {
-  const authorities = Array.isArray(ca) ? ca : [ca];
-  if (authorities.length === 0) throw invalid('ca must name an authority, got an empty list');
-  for (const authority of authorities) {
-    try {
-      new X509Certificate(authority);
-    } catch (error) {
-      throw invalid('ca must be a certificate in PEM, got something else', asError(error));
-    }
-  }
-}
-
-/** The TLS context for both directions; throws if the credentials cannot be used. */
-function contextOf(credentials: TLSCredentials, minVersion: MinVersion): tls.SecureContextOptions {
-  const { ca, cert, key, passphrase, crl } = credentials;
-  checkAuthorities(ca);
-  const options = {
-    ca,
-    cert,
-    key,
-    ...(passphrase === undefined ? {} : { passphrase }),
-    ...(crl === undefined ? {} : { crl }),
-    minVersion,
-    // No session resumption: every connection must present its certificate again.
-    secureOptions: constants.SSL_OP_NO_TICKET,
-  };
-  try {
-    new X509Certificate(cert);
-    createPrivateKey(passphrase === undefined ? key : { key, passphrase });
-    tls.createSecureContext(options);
-  } catch (error) {
-    const cause = readableError(asError(error));
-    throw invalid(`cert and key must be PEM and belong together: ${cause.message}`, cause);
-  }
-  return options;
-}
 
 /**
  * The remote address of a socket. A failed TLS socket has forgotten it, but the socket beneath has
@@ -120,19 +39,34 @@ function remoteAddressOf(socket: net.Socket): ServerAddress {
   return 'unknown';
 }
 
-/** Why a peer was rejected: its certificate, if that was checked, or else the error. */
-function rejectionOf(socket: tls.TLSSocket, error: Error): Error {
+/** Why OpenSSL rejects the certificate of a client, and whose it is. */
+function rejectionOf(socket: tls.TLSSocket): Error | undefined {
+  const { raw } = socket.getPeerCertificate();
+  if (raw === undefined) return new RaftError('ERR_TLS', 'tls: peer did not return a certificate');
+  if (socket.authorized) return undefined;
+  const shown = new X509Certificate(raw);
   // Declared as an error, but it is the code of OpenSSL.
-  const problem: unknown = socket.authorizationError;
-  if (problem === null || problem === undefined) return readableError(error);
-  const text = `expected a valid certificate of the peer: ${String(problem)}`;
-  return new RaftError('ERR_TLS', text, { cause: error });
+  const problem = `${String(socket.authorizationError)} (${describeCertificate(shown)})`;
+  return new RaftError('ERR_TLS', `expected a valid certificate of the peer: ${problem}`);
+}
+
+/** Adds to the error for a rejected server whose certificate it has shown. */
+function namingCertificate(socket: tls.TLSSocket): tls.TLSSocket {
+  // Before Node's own listener, which destroys the socket and with it the certificate.
+  return socket.prependOnceListener('secure', () => {
+    const { raw } = socket.getPeerCertificate();
+    socket.prependOnceListener('error', (error) => {
+      if (socket.authorized || raw === undefined) return;
+      error.message += ` (${describeCertificate(new X509Certificate(raw))})`;
+    });
+  });
 }
 
 /**
  * TCP with TLS, in which both sides present a certificate. If the peer's certificate is missing,
  * expired, signed by another authority or issued for another name, the connection is closed before
- * any data is read, and the reason is logged. Made by {@link newTLSStreamLayer}. Beyond Go.
+ * any data is read, and the reason is logged. The end of its own certificate is logged daily, from
+ * 14 days before. Made by {@link newTLSStreamLayer}. Beyond Go.
  */
 export class TLSStreamLayer implements StreamLayer {
   /** Follows from how many files this process may open. */
@@ -143,30 +77,29 @@ export class TLSStreamLayer implements StreamLayer {
   readonly #address: ServerAddress;
   readonly #accepted = new AcceptQueue();
   readonly #logger: PartLogger;
-  readonly #handshakeTimeoutMs: number;
-  readonly #serverName: string | undefined;
-  readonly #allowedNames: TLSOptions['allowedNames'];
-  readonly #minVersion: MinVersion;
   /** Connections during their handshake, by remote address. */
   readonly #handshakes = new Map<ServerAddress, net.Socket>();
+  #options: CheckedOptions;
   #context: tls.SecureContext;
+  #watch: TimerHandle | null = null;
 
   /** @internal */
   constructor(server: tls.Server, address: ServerAddress, options: CheckedOptions) {
     this.#server = server;
     this.#address = address;
     this.#logger = newNetLogger(options.logger);
-    this.#handshakeTimeoutMs = options.handshakeTimeout;
-    this.#serverName = options.serverName;
-    this.#allowedNames = options.allowedNames;
-    this.#minVersion = options.minVersion;
+    this.#options = options;
     this.#context = tls.createSecureContext(options.context);
     server.on('connection', (socket: net.Socket) => this.#connected(socket));
     server.on('secureConnection', (socket) => this.#secured(socket));
-    server.on('tlsClientError', (error, socket) =>
-      this.#refuse(socket, rejectionOf(socket, error)),
-    );
+    server.on('tlsClientError', (error, socket) => this.#refuse(socket, readableError(error)));
     server.on('error', (error) => this.#accepted.fail(error));
+    this.#watchCertificate();
+  }
+
+  /** When this member's certificate ends, or its authority if that is earlier. */
+  get certificateEnd(): Date {
+    return new Date(endMs(this.#options.chain.firstToEnd));
   }
 
   /** The next connection with a valid certificate. */
@@ -182,6 +115,7 @@ export class TLSStreamLayer implements StreamLayer {
   /** Stops listening and ends handshakes; connections that were accepted stay. */
   async close(): Promise<void> {
     this.#server.close();
+    this.#watch?.cancel();
     for (const socket of this.#handshakes.values()) socket.destroy();
     this.#accepted.close();
   }
@@ -201,7 +135,7 @@ export class TLSStreamLayer implements StreamLayer {
     timeout: number,
     signal?: AbortSignal,
   ): Promise<StreamConnection> {
-    const name = this.#serverName ?? splitHostPort(address).host;
+    const name = this.#options.serverName ?? splitHostPort(address).host;
     const settings = {
       ...(net.isIP(name) === 0 ? { servername: name } : {}),
       checkServerIdentity: (_host: string, certificate: tls.PeerCertificate) =>
@@ -211,26 +145,41 @@ export class TLSStreamLayer implements StreamLayer {
       rejectUnauthorized: true,
       // No ALPN: a Go program that offers h2 or http/1.1 would reject any other protocol.
     };
-    const timeoutMs = timeout > 0 ? timeout : this.#handshakeTimeoutMs;
+    const timeoutMs = timeout > 0 ? timeout : this.#options.handshakeTimeout;
     const how = { address, event: 'secureConnect', timeoutMs, signal, names: hostLookup } as const;
-    return openSocket((options) => tls.connect({ ...options, ...settings }), how);
+    return openSocket(
+      (options) => namingCertificate(tls.connect({ ...options, ...settings })),
+      how,
+    );
   }
 
   /**
    * Replaces the credentials for new connections, so that a certificate can be renewed while the
-   * node runs. Existing connections continue.
+   * node runs. Existing connections continue. `serverName`, `allowedNames` and `minVersion` change
+   * if they are given; `handshakeTimeout` and `logger` stay.
    *
-   * Throws a `RaftError` (`ERR_INVALID_CONFIG`) if they cannot be used; then nothing changes.
+   * Throws a `RaftError` (`ERR_INVALID_CONFIG`) if they cannot be used, or if the certificate is
+   * not valid now, not signed by `ca` or not for `serverName`; then nothing changes.
    */
-  setCredentials(credentials: TLSCredentials): void {
-    const context = contextOf(credentials, this.#minVersion);
-    this.#context = tls.createSecureContext(context);
-    this.#server.setSecureContext(context);
+  setCredentials(credentials: TLSOptions): void {
+    const options = renewed(this.#options, credentials);
+    const isSame = options.chain.firstToEnd.raw.equals(this.#options.chain.firstToEnd.raw);
+    this.#context = tls.createSecureContext(options.context);
+    this.#server.setSecureContext(options.context);
+    this.#options = options;
+    if (!isSame) this.#watchCertificate();
   }
 
   /** Logs to `logger`, unless the options had one. A node calls this when it starts. */
   useLogger(logger: Logger): void {
     this.#logger.useLogger(logger);
+    if (this.#options.logger === undefined) this.#watchCertificate();
+  }
+
+  #watchCertificate(): void {
+    this.#watch?.cancel();
+    if (!this.#server.listening) return;
+    this.#watch = watchCertificate(this.#options.chain.firstToEnd, this.#logger, systemClock);
   }
 
   #connected(socket: net.Socket): void {
@@ -250,8 +199,10 @@ export class TLSStreamLayer implements StreamLayer {
   #secured(socket: tls.TLSSocket): void {
     this.#handshakes.delete(remoteAddressOf(socket));
     const connection = new SocketConnection(socket);
+    const invalid = rejectionOf(socket);
+    if (invalid !== undefined) return this.#refuse(socket, invalid);
     const certificate = socket.getPeerCertificate();
-    const name = this.#serverName;
+    const name = this.#options.serverName;
     const wrongName = name === undefined ? undefined : tls.checkServerIdentity(name, certificate);
     const rejection = wrongName ?? this.#checkMember(certificate);
     if (rejection === undefined) this.#accepted.push(connection);
@@ -260,7 +211,7 @@ export class TLSStreamLayer implements StreamLayer {
 
   /** Why a valid certificate is not that of a member. */
   #checkMember(certificate: tls.PeerCertificate): Error | undefined {
-    const allowed = this.#allowedNames;
+    const allowed = this.#options.allowedNames;
     if (allowed === undefined) return undefined;
     try {
       const isMember =
@@ -282,30 +233,6 @@ export class TLSStreamLayer implements StreamLayer {
     this.#logger.warn(fields, 'refused connection');
     socket.destroy();
   }
-}
-
-/** Validated options with defaults. */
-interface CheckedOptions {
-  readonly context: tls.SecureContextOptions;
-  readonly minVersion: MinVersion;
-  readonly handshakeTimeout: number;
-  readonly serverName: string | undefined;
-  readonly allowedNames: TLSOptions['allowedNames'];
-  readonly logger: Logger | undefined;
-}
-
-function checked(options: TLSOptions): CheckedOptions {
-  checkObject('options', 'TLSOptions', options);
-  const { minVersion = 'TLSv1.3', handshakeTimeout = DEFAULT_HANDSHAKE_TIMEOUT_MS } = options;
-  if (!(Number.isFinite(handshakeTimeout) && handshakeTimeout > 0)) {
-    throw invalid(`handshakeTimeout must be more than 0, got ${handshakeTimeout}`);
-  }
-  const context = contextOf(options, minVersion);
-  const { serverName, allowedNames, logger } = options;
-  if (Array.isArray(allowedNames) && allowedNames.length === 0) {
-    throw invalid('allowedNames must have a name, got an empty list: nobody could be a member');
-  }
-  return { context, minVersion, handshakeTimeout, serverName, allowedNames, logger };
 }
 
 /**
@@ -330,7 +257,8 @@ export async function newTLSStreamLayer(
     ...socketOptions,
     ...settings.context,
     requestCert: true,
-    rejectUnauthorized: true,
+    // The layer rejects them itself: Node would drop the certificate before it can be logged.
+    rejectUnauthorized: false,
     handshakeTimeout: settings.handshakeTimeout,
   });
   const address = await listenOn(server, bindAddr, advertise);
