@@ -1,8 +1,15 @@
+import { bytesToBase64 } from '../internal/base64.ts';
 import { bytesEqual } from '../internal/bytes.ts';
 import { checkArray } from '../internal/checks.ts';
+import type { Logger } from '../internal/log/logger.ts';
+import type { GossipEffect } from './core/effect.ts';
 import { keyBytes } from './options.ts';
+import type { KeyResult } from './serf-queries.ts';
 import { GossipError } from './wire/errors.ts';
 import { nodeCipher } from './wire/node-cipher.ts';
+
+/** So many fit in an answer to serf. Each is tried on every packet of a stranger. */
+const MAX_SERF_KEYS = 16;
 
 /**
  * The keys of a node, which can be changed while it runs. To replace a key without losing a
@@ -59,4 +66,35 @@ export class GossipKeys {
   #without(key: Uint8Array): readonly Uint8Array[] {
     return this.#keys.filter((known) => !bytesEqual(known, key));
   }
+}
+
+/** Does what `serf keys` asks for. Only a member with a key can ask: its query was encrypted. */
+export function performKeyAction(
+  ring: GossipKeys | null,
+  { action, key, query }: Extract<GossipEffect, { readonly kind: 'keyQuery' }>,
+  logger: Logger,
+): KeyResult {
+  const failed = (message: string) => ({ isDone: false, message, keys: [] });
+  if (ring === null) {
+    const problem = action === 'list' ? 'Keyring is empty' : 'No keyring to modify';
+    return failed(`${problem} (encryption not enabled)`);
+  }
+  const { length } = ring.keys;
+  if (action === 'list') {
+    const cut = `truncated key list response, showing first ${MAX_SERF_KEYS} of ${length} keys`;
+    const keys = ring.keys.slice(0, MAX_SERF_KEYS).map(bytesToBase64);
+    return { isDone: true, message: length > MAX_SERF_KEYS ? cut : '', keys };
+  }
+  if (action === 'add' && length >= MAX_SERF_KEYS) {
+    return failed(`expected fewer than ${MAX_SERF_KEYS} keys before one is added, got ${length}`);
+  }
+  try {
+    ring[action](key);
+  } catch (error) {
+    if (error instanceof GossipError) return failed(error.message);
+    throw error;
+  }
+  const fields = { query: query.name, from: query.source };
+  logger.warn(fields, 'serf has changed the keys: change secretKeys before the next start');
+  return { isDone: true, message: '', keys: [] };
 }

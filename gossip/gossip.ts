@@ -11,7 +11,7 @@ import {
   GossipEventHub,
   type GossipListener,
 } from './events.ts';
-import type { GossipKeys } from './gossip-keys.ts';
+import { type GossipKeys, performKeyAction } from './gossip-keys.ts';
 import type { GossipNetwork } from './network.ts';
 import { type Peer, peerOf } from './peer.ts';
 import { GossipRunner } from './runner.ts';
@@ -284,6 +284,10 @@ export class Gossip implements AsyncIterable<GossipEvent> {
           name: effect.name,
           payload: effect.payload,
         });
+      case 'keyQuery': {
+        const result = performKeyAction(this.keys, effect, this.#logger);
+        return this.input({ kind: 'keyResult', query: effect.query, result });
+      }
       case 'log':
         return this.#logger[effect.level](effect.fields, effect.message);
     }

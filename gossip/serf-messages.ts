@@ -4,6 +4,13 @@ import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
 import { Scanner } from '../internal/msgpack/scan.ts';
 import { bool, bytes, type Field, name, Struct, uint } from '../internal/msgpack/struct.ts';
+import {
+  decodeRelay,
+  QUERY_TYPES,
+  type Query,
+  type RelayedAnswer,
+  readQuery,
+} from './serf-queries.ts';
 import { MAX_NAME_BYTES, MAX_VALUES } from './wire/wire-limits.ts';
 
 /** A member announces that it leaves; without it, serf would take its end for a failure. */
@@ -30,14 +37,6 @@ export interface UserEventMessage {
   readonly payload: Uint8Array;
   /** True if receivers may replace several events of this name by the last one. */
   readonly coalesce: boolean;
-}
-
-/** A question to all members. What it asks, and where the answers go, matters to serf only. */
-export interface Query {
-  readonly kind: 'query';
-  readonly time: number;
-  readonly id: number;
-  readonly flags: number;
 }
 
 /** The state of one member in a {@link SerfExchange} or in a packet. */
@@ -73,7 +72,7 @@ export type SerfMessage =
   | ({ readonly kind: 'state' } & StateRecord);
 
 /** What {@link decodeSerf} reads: queries are never written here, only passed on. */
-export type ReceivedSerfMessage = SerfMessage | Query;
+export type ReceivedSerfMessage = SerfMessage | Query | RelayedAnswer;
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 /** First bytes; serf numbers its messages from 0, and has none near the last one. */
@@ -146,12 +145,6 @@ const leaveStruct = new Struct<Mutable<LeaveIntent>>([
 ]);
 
 const joinStruct = new Struct<Mutable<JoinIntent>>([uint('LTime', 'time'), name('Node', 'node')]);
-
-const queryStruct = new Struct<Mutable<Query>>([
-  uint('LTime', 'time'),
-  uint('ID', 'id'),
-  uint('Flags', 'flags'),
-]);
 
 interface EventOnWire {
   time: number;
@@ -270,6 +263,7 @@ export function encodeSerf(message: SerfMessage): Uint8Array {
 /** Reads a message; `null` for a type that is not used here. Throws `ERR_MSGPACK` for garbage. */
 export function decodeSerf(payload: Uint8Array): ReceivedSerfMessage | null {
   const type = payload[0];
+  if (type === QUERY_TYPES.relay) return decodeRelay(payload);
   if (!Object.values<number | undefined>(TYPES).includes(type)) return null;
   const from = MsgpackDecoder.ofWhole(payload.subarray(1), 1, new Scanner(MAX_VALUES));
   if (type === TYPES.leave) {
@@ -279,9 +273,7 @@ export function decodeSerf(payload: Uint8Array): ReceivedSerfMessage | null {
   if (type === TYPES.userEvent) {
     return eventOf(eventStruct.read(from, { time: 0, name: '', payload: null, coalesce: false }));
   }
-  if (type === TYPES.query) {
-    return queryStruct.read(from, { kind: 'query', time: 0, id: 0, flags: 0 });
-  }
+  if (type === TYPES.query) return readQuery(from);
   if (type === TYPES.state) return { kind: 'state', ...readState(from) };
   return exchangeStruct.read(from, {
     kind: 'exchange',

@@ -35,7 +35,7 @@ export function encodeTags(tags: Tags): Uint8Array {
 }
 
 /** Every tag of a member; none if it says something else of itself than serf's tags. */
-function decodeAll(meta: Uint8Array): Map<string, string> {
+export function decodeAllTags(meta: Uint8Array): Map<string, string> {
   const tags = new Map<string, string>();
   if (meta[0] !== TAGS_HEADER) return tags;
   try {
@@ -50,12 +50,12 @@ function decodeAll(meta: Uint8Array): Map<string, string> {
 
 /** The tags of a member as its application gave them. */
 export function decodeTags(meta: Uint8Array): Tags {
-  const tags = decodeAll(meta);
+  const tags = decodeAllTags(meta);
   tags.delete(STATE_TAG);
   return Object.fromEntries(tags);
 }
 
 /** True for a member that keeps the state of others. */
 export function keepsState(meta: Uint8Array): boolean {
-  return decodeAll(meta).get(STATE_TAG) === STATE_TAG_VALUE;
+  return decodeAllTags(meta).get(STATE_TAG) === STATE_TAG_VALUE;
 }

@@ -1,10 +1,14 @@
 import type { LogFields } from '../../internal/log/logger.ts';
+import type { Query } from '../serf-queries.ts';
 import type { PacketMessage } from '../wire/packet.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
 import type { Endpoint } from './address.ts';
 
 /** What happened to a member. */
 export type MemberChange = 'new_peer' | 'update' | 'peer_failed' | 'peer_alive' | 'peer_left';
+
+/** What `serf keys` asks of the keys of a member. */
+export type KeyAction = 'add' | 'use' | 'remove' | 'list';
 
 /** What the runtime must do, in this order. Nothing is awaited. */
 export type GossipEffect =
@@ -36,6 +40,13 @@ export type GossipEffect =
       readonly change: MemberChange;
       readonly name: string;
       readonly keys: readonly string[];
+    }
+  /** Changes or lists the keys; a `keyResult` input must follow. */
+  | {
+      readonly kind: 'keyQuery';
+      readonly query: Query;
+      readonly action: KeyAction;
+      readonly key: Uint8Array;
     }
   /** The application is told of an event. */
   | { readonly kind: 'userEvent'; readonly name: string; readonly payload: Uint8Array }

@@ -1,3 +1,4 @@
+import type { KeyResult, Query } from '../serf-queries.ts';
 import type { StateEntries } from '../state-codec.ts';
 import type { PacketMessage } from '../wire/packet.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
@@ -37,6 +38,8 @@ export type GossipInput =
   | { readonly kind: 'join'; readonly joinID: number; readonly to: Endpoint }
   /** Tell all members that this one leaves; `left` follows when they have been told. */
   | { readonly kind: 'leave' }
+  /** The result of a `keyQuery` effect. */
+  | { readonly kind: 'keyResult'; readonly query: Query; readonly result: KeyResult }
   /** The tags have changed. */
   | { readonly kind: 'setMeta'; readonly meta: Uint8Array }
   /** The state of this member has changed. */

@@ -1,5 +1,5 @@
 import { type Random, randomInteger } from '../../internal/random.ts';
-import type { Query, UserEventMessage } from '../serf-messages.ts';
+import type { UserEventMessage } from '../serf-messages.ts';
 import type { StateEntries } from '../state-codec.ts';
 import type { StreamMessage } from '../wire/stream-body.ts';
 import type { Endpoint } from './address.ts';
@@ -9,6 +9,7 @@ import type { Now } from './input.ts';
 import { fitIncarnation, type Member, newMember } from './members/member.ts';
 import { MemberList } from './members/member-list.ts';
 import { Health } from './probing/health.ts';
+import { newQueryQuotas } from './queries/quota.ts';
 import { BroadcastQueue } from './spreading/broadcast-queue.ts';
 import { RecentMessages } from './spreading/recent-messages.ts';
 import { type Timer, Timers } from './timers.ts';
@@ -88,7 +89,8 @@ export interface GossipNode {
   /** The next unused Lamport time of serf's messages about members. */
   intentClock: number;
   readonly events: RecentMessages<UserEventMessage>;
-  readonly queries: RecentMessages<Query>;
+  readonly queries: RecentMessages<{ readonly time: number }>;
+  readonly queryQuotas: ReturnType<typeof newQueryQuotas>;
 }
 
 /** What a node says of itself when it starts. */
@@ -138,6 +140,7 @@ export function newGossipNode(
     intentClock: 1,
     events: new RecentMessages(),
     queries: new RecentMessages(),
+    queryQuotas: newQueryQuotas(),
   };
 }
 

@@ -1,3 +1,4 @@
+import { encodeKeyResult } from '../serf-queries.ts';
 import type { PacketMessage } from '../wire/packet.ts';
 import type { Endpoint } from './address.ts';
 import type { Effects } from './effect.ts';
@@ -14,6 +15,7 @@ import { publishState } from './members/shared-state.ts';
 import type { GossipNode } from './node.ts';
 import { onIndirectPing, onPing, onStreamPing } from './probing/ping.ts';
 import { onAck, onNack, probeNext } from './probing/probe.ts';
+import { answer } from './queries/answer.ts';
 import { onJoin, onPushPull, pushPull } from './spreading/push-pull.ts';
 import { reconnect } from './spreading/reconnect.ts';
 import { onUserMessage, sendEvent } from './spreading/serf.ts';
@@ -39,6 +41,8 @@ const rules: { readonly [K in GossipInput['kind']]: Rule<K> } = {
   },
   join: (node, input, _now, out) => onJoin(node, input, out),
   leave: (node, _, now, out) => onLeave(node, now, out),
+  keyResult: (node, { query, result }, _now, out) =>
+    answer(node, query, encodeKeyResult(result), out),
   setMeta: (node, { meta }) => {
     node.self.meta = meta;
     raiseIncarnation(node);

@@ -92,9 +92,9 @@ describe('three serf agents and three of ours', () => {
       expect(peer.events.filter(({ event }) => event === 'user')).toHaveLength(2);
     }
 
-    // Ours pass it on, and do not answer.
-    await waitFor('three agents to acknowledge a query', async () =>
-      (await agents[2].command('query', 'uptime')).includes('Total Acks: 3'),
+    // Ours acknowledge it, and have no answer.
+    await waitFor('all members to acknowledge a query', async () =>
+      (await agents[2].command('query', 'uptime')).includes('Total Acks: 6'),
     );
 
     await ours[2].peer.ask('leave');

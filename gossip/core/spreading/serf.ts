@@ -5,7 +5,6 @@ import {
   encodeSerf,
   type JoinIntent,
   type LeaveIntent,
-  type Query,
   type SerfExchange,
   type UserEventMessage,
 } from '../../serf-messages.ts';
@@ -13,12 +12,11 @@ import type { Effects } from '../effect.ts';
 import type { Now } from '../input.ts';
 import { listStates, onState } from '../members/shared-state.ts';
 import type { GossipNode } from '../node.ts';
+import { onQuery, onRelay } from '../queries/answer.ts';
 import { latestTime } from './recent-messages.ts';
 
 /** Most bytes of an event with its name. Go: serf's `UserEventSizeLimit`. */
 const MAX_EVENT_BYTES = 9 * 1024;
-/** The sender of a query reaches all members itself. Go: `queryFlagNoBroadcast`. */
-const NO_BROADCAST = 2;
 
 /** Where a message about a member joining or leaving is in the queue of news. */
 export function intentKey(member: string): string {
@@ -98,16 +96,6 @@ function onUserEvent(node: GossipNode, event: UserEventMessage, out: Effects): b
 }
 
 /**
- * A question of a serf agent to all others. It is only passed on: those who answer do so directly,
- * and this node has nothing to say.
- */
-function onQuery(node: GossipNode, query: Query, payload: Uint8Array): void {
-  const key = `query ${query.time} ${query.id}`;
-  const isNew = node.queries.add(key, query);
-  if (isNew && (query.flags & NO_BROADCAST) === 0) node.news.add(key, { kind: 'user', payload });
-}
-
-/**
  * A message of the application in a packet: serf's, or the state of a member. False if it cannot
  * be read.
  */
@@ -121,7 +109,8 @@ export function onUserMessage(
   if (message === 'unreadable') return false;
   if (message === null) return true;
   if (message.kind === 'state') return onState(node, message, now, out);
-  if (message.kind === 'query') onQuery(node, message, payload);
+  if (message.kind === 'query') onQuery(node, message, payload, now, out);
+  else if (message.kind === 'relay') onRelay(node, message, now, out);
   else if (message.kind === 'userEvent') {
     if (onUserEvent(node, message, out)) passOnEvent(node, message);
   } else if (message.kind !== 'exchange') {
@@ -174,7 +163,11 @@ export function onExchange(
   node.intentClock = Math.max(intentClock, Math.min(time, latestTime(intentClock)));
   node.events.learn(eventTime);
   node.queries.learn(queryTime);
-  if (isFirst) node.events.beginNow();
+  if (isFirst) {
+    node.events.beginNow();
+    // Else a recorded query could bring back a key that was removed before this node started.
+    node.queries.beginNow();
+  }
   const leavers = new Set(left);
   for (const [name, intentTime] of intentTimes) {
     const kind = leavers.has(name) ? 'leave' : 'join';

@@ -1,0 +1,138 @@
+import { Packr } from 'msgpackr';
+import { expect, it } from 'vitest';
+import { type Endpoint, formatEndpoint } from '../../../gossip/core/address.ts';
+import type { Effects } from '../../../gossip/core/effect.ts';
+import { newMember } from '../../../gossip/core/members/member.ts';
+import { newGossipNode } from '../../../gossip/core/node.ts';
+import {
+  exchangeBytes,
+  onExchange,
+  onUserMessage,
+  readExchange,
+} from '../../../gossip/core/spreading/serf.ts';
+import { SERF_VERSIONS } from '../../../gossip/core/versions.ts';
+import { GossipKeys, performKeyAction } from '../../../gossip/gossip-keys.ts';
+import { encodeConflictVote, encodeRelay } from '../../../gossip/serf-queries.ts';
+import { encodeTags } from '../../../gossip/tags.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { SIMULATED_CONFIG } from './sim-member.ts';
+
+const at = (host: number): Endpoint => ({ addr: Uint8Array.of(10, 0, 0, host), port: 7946 });
+const [ASKER, STRANGER] = [formatEndpoint(at(1)), formatEndpoint(at(200))];
+const packr = new Packr({ useRecords: false });
+const packed = (type: number, value: unknown) => Uint8Array.from([type, ...packr.pack(value)]);
+const conflict = { Name: '_serf_conflict', Payload: utf8('m1'), Flags: 0 };
+
+/** The member m0, which knows m1 to m9. Queries are those of m1, unless their fields differ. */
+function member() {
+  const common = {
+    meta: encodeTags({ role: `${'a'.repeat(40)}!` }),
+    vsn: SERF_VERSIONS,
+    incarnation: 1,
+  };
+  const node = newGossipNode(SIMULATED_CONFIG, seededRandom(1), {
+    name: 'm0',
+    ...at(0),
+    ...common,
+  });
+  for (let i = 1; i < 10; i += 1)
+    node.members.add(newMember({ node: `m${i}`, ...at(i), ...common }, 0));
+  const receive = (payload: Uint8Array, ms = 0): Effects => {
+    const out: Effects = [];
+    onUserMessage(node, payload, { ms, wallMs: 0 }, out);
+    return out;
+  };
+  let id = 0;
+  const ask = (fields: object, ms = 0): Effects => {
+    id += 1;
+    const from = { SourceNode: 'm1', Addr: at(1).addr, Port: 7946 };
+    return receive(packed(4, { LTime: 1, ID: id, Flags: 1, Name: 'q', ...from, ...fields }), ms);
+  };
+  return { node, receive, ask };
+}
+
+function receivers(out: Effects): string[] {
+  return out.map((effect) => (effect.kind === 'send' ? formatEndpoint(effect.to) : effect.kind));
+}
+
+it('a query is acknowledged once, through at most five others', () => {
+  const { ask } = member();
+  expect(receivers(ask({ ID: 77 }))).toEqual([ASKER]);
+  expect(ask({ ID: 77 })).toEqual([]);
+  expect(ask({ Flags: 0 })).toEqual([]);
+  expect(new Set(receivers(ask({ RelayFactor: 255 }))).size).toBe(6);
+});
+
+it('an address that is no member gets only a vote on a name, which names the member', () => {
+  const { ask } = member();
+  const Addr = at(200).addr;
+  expect(ask({ Addr, Name: '_serf_list-keys' })).toEqual([]);
+  expect(ask({ Addr, ...conflict, SourceNode: 'nobody' })).toEqual([]);
+  const out = ask({ Addr, ...conflict, Flags: 1, RelayFactor: 3 });
+  expect(receivers(out)).toEqual([STRANGER]);
+  const [message] = out.flatMap((effect) => (effect.kind === 'send' ? effect.messages : []));
+  const bytes = Buffer.from(message?.kind === 'user' ? message.payload : []);
+  expect(bytes.includes(Buffer.from(encodeConflictVote(at(1))))).toBe(true);
+  expect(ask({ ...conflict, Payload: utf8('m0') })).toEqual([]);
+});
+
+it('a flood gets a limited number of answers in each second', () => {
+  const { ask, receive } = member();
+  const count = (one: () => Effects) => Array.from({ length: 210 }, one).flat().length;
+  expect(count(() => ask({ ...conflict, Addr: at(200).addr }))).toBe(2);
+  expect(count(() => ask({}))).toBe(100);
+  const relay = encodeRelay({ source: 'm1', replyTo: at(1), answer: Uint8Array.of(5) });
+  expect(count(() => receive(relay))).toBe(200);
+  expect(ask({}, 1000)).toHaveLength(1);
+});
+
+it('only answers are relayed, and only to members', () => {
+  const { receive } = member();
+  const relay = (replyTo: Endpoint, answer: Uint8Array) =>
+    receive(encodeRelay({ source: 'm1', replyTo, answer }));
+  const answer = Uint8Array.of(5, 0xc0);
+  expect(relay(at(1), answer)).toMatchObject([{ to: at(1), messages: [{ payload: answer }] }]);
+  expect(relay(at(200), answer)).toEqual([]);
+  expect(relay(at(1), Uint8Array.of(9, 0xc0))).toEqual([]);
+  expect(relay(at(1), new Uint8Array(1025).fill(5))).toEqual([]);
+});
+
+it('filters choose the members, and an expression that could run for long matches none', () => {
+  const { ask } = member();
+  const matches = (...Filters: Uint8Array[]) => ask({ Filters }).length > 0;
+  const role = (Expr: string) => packed(1, { Tag: 'role', Expr });
+  expect(matches(packed(0, ['m0', 'm2']), role('^(a|b).*!$'))).toBe(true);
+  expect(matches(packed(0, ['m2']), role('a'))).toBe(false);
+  for (const other of ['b', '(', '^(a+)+!', '.*.*.*.*.*', '(a)\\1', 'a?'.repeat(30)]) {
+    expect(matches(role(other)), other).toBe(false);
+  }
+  for (const garbage of [[], [0], [1, 0xc1], [2, 0xc0]]) {
+    expect(matches(Uint8Array.from(garbage))).toBe(false);
+  }
+  expect(matches(...Array(9).fill(role('a')))).toBe(false);
+});
+
+it('a query from before a member has joined changes no key', () => {
+  const [old, fresh] = [member(), member()];
+  const install = { LTime: 5, Flags: 0, Name: '_serf_install-key' };
+  expect(receivers(old.ask(install))).toEqual(['keyQuery']);
+  const exchange = readExchange(exchangeBytes(old.node, false), []) ?? expect.fail('unreadable');
+  onExchange(fresh.node, exchange, true, { ms: 0, wallMs: 0 }, []);
+  expect(fresh.ask(install)).toEqual([]);
+});
+
+it('serf adds only good keys, up to 16, and none to a member without encryption', () => {
+  const { ask } = member();
+  const install = (ring: GossipKeys | null, Key: Uint8Array) => {
+    const [effect] = ask({ Flags: 0, Name: '_serf_install-key', Payload: packed(7, { Key }) });
+    if (effect?.kind !== 'keyQuery') return expect.fail('no query');
+    return performKeyAction(ring, effect, silentLogger);
+  };
+  const key = (byte: number) => new Uint8Array(16).fill(byte);
+  const ring = new GossipKeys([key(0)]);
+  expect(install(null, key(1)).message).toBe('No keyring to modify (encryption not enabled)');
+  expect(install(ring, new Uint8Array(3)).isDone).toBe(false);
+  for (let i = 1; i < 20; i += 1) expect(install(ring, key(i)).isDone).toBe(i < 16);
+});
