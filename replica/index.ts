@@ -70,9 +70,9 @@ export {
   type ApplyOptions,
   type CommandOf,
   Replica,
-  type ReplicaStatus,
   type ResponseOf,
   type TransactionOf,
   type TransactionResultOf,
 } from './replica.ts';
+export type { ReplicaStatus } from './replica-status.ts';
 export { startReplica } from './start-in-node.ts';

@@ -2,7 +2,6 @@ import { checkIndex } from '../raft/arguments.ts';
 import {
   Configuration,
   hasVote,
-  type Server,
   type ServerAddress,
   type ServerID,
 } from '../raft/configuration.ts';
@@ -25,6 +24,7 @@ import {
 } from './locks/lock-options.ts';
 import type { MapCommand, MapTransaction, TransactionResult } from './map/map-command.ts';
 import type { Machine, ReplicatedMap } from './map/replicated-map.ts';
+import type { ReplicaStatus } from './replica-status.ts';
 import type { ReplicaRunner } from './runner.ts';
 import type { Secrets } from './secrets.ts';
 
@@ -67,39 +67,6 @@ export interface Applier<M extends Machine> {
     command: TransactionOf<M>,
     options?: Timeout | ApplyOptions,
   ): Promise<TransactionResultOf<M>>;
-}
-
-/** What {@link Replica.status} shows. */
-export interface ReplicaStatus {
-  /** Its name. */
-  readonly id: ServerID;
-  /** See {@link Replica.ready}. */
-  readonly ready: boolean;
-  /** See {@link Replica.live}. */
-  readonly live: boolean;
-  /** What it does: "Starting", or a state of Raft, such as "Follower". */
-  readonly role: string;
-  /** Whether it counts for a majority. False until it is a member, and for one without a vote. */
-  readonly voter: boolean;
-  /** Why it has not started yet, and what it waits for; `null` when it has. */
-  readonly waitsFor: string | null;
-  /** The name of the leader; empty if this replica knows none. */
-  readonly leader: ServerID;
-  /** The term of Raft: it rises with each election. */
-  readonly term: number;
-  /** The newest entry of the log that is committed. */
-  readonly committed: number;
-  /** The newest entry that was given to the state machines. */
-  readonly applied: number;
-  /** The members, as this replica knows them. */
-  readonly members: readonly Server[];
-  /**
-   * How many more voters may fail before writes stop, as the leader counts each second; `null`
-   * without a leader, until a new one has told it, and on a replica without a vote.
-   */
-  readonly failureTolerance: number | null;
-  /** When its certificate ends, or its authority if that is earlier; `null` without TLS. */
-  readonly certificateEnd: Date | null;
 }
 
 /**
@@ -301,7 +268,7 @@ export class Replica<
   }
 
   /**
-   * Replaces the option `tls` for new connections, as {@link TLSStreamLayer.setCredentials} does.
+   * Replaces the option `tls` for new connections, as `TLSStreamLayer.setCredentials` does.
    * Throws like that, `ERR_INVALID_CONFIG` without `tls`, or `ERR_INVALID_ARGUMENT`.
    */
   setTLS(tls: TLSOptions): void {
