@@ -35,6 +35,7 @@ import type { Discovery } from './membership/gossip-founders.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';
+import { type DamagedData, openData } from './repair/open-data.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
 import { ReplicaRunner } from './runner.ts';
@@ -49,6 +50,8 @@ export interface Platform {
   readonly config: (store: ReplicaStore) => Partial<Config>;
   /** Opens the store, if none is given. */
   openStore(options: PlatformOptions): Promise<ReplicaStore>;
+  /** Moves the data that `openStore` opens. Without it, damaged data fails the start. */
+  damagedData?(options: PlatformOptions): DamagedData | null;
   /** Opens the port at `address`, if no stream layer is given. */
   openStream(address: ServerAddress, options: PlatformOptions): Promise<StreamLayer>;
   /** Starts to look for the other replicas. */
@@ -153,6 +156,27 @@ function loggerOf({ logger, config }: AnyOptions): PartLogger {
   return new PartLogger('replica', own ?? newLineLogger('replica', config?.logOutput));
 }
 
+/** Opens the store, unless one is given, and checks that it belongs to this cluster. */
+function openDataOf(options: AnyOptions, platform: Platform, config: Config, logger: PartLogger) {
+  const { store: given, cluster = '', peers = {}, join, discover } = options;
+  return openData({
+    damagedData: (given === undefined && platform.damagedData?.(options)) || null,
+    async open() {
+      const store = given ?? (await platform.openStore(options));
+      try {
+        await keepClusterName(store, cluster);
+        return store;
+      } catch (error) {
+        if (store !== given) await store.close?.();
+        throw error;
+      }
+    },
+    isAlone: Object.keys(peers).length <= 1 && join === undefined && discover === undefined,
+    config,
+    logger,
+  });
+}
+
 /**
  * Starts a replica; see `startReplica`. Opens what the options do not give with what the platform
  * has, and closes everything when a step fails.
@@ -185,8 +209,9 @@ export async function assembleReplica<
     const { discover } = options;
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
-    store ??= await platform.openStore(options);
-    await keepClusterName(store, options.cluster ?? '');
+    const log = loggerOf(options);
+    const opened = await openDataOf(options, platform, settings, log);
+    store = opened.store;
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
     const { snapshots } = store;
@@ -194,12 +219,12 @@ export async function assembleReplica<
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
     const config = { ...platform.config(store), ...settings };
-    const log = loggerOf(options);
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
     Object.values(machines).forEach(markUsed);
     const node = await openRunner({
       ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots },
-      ...{ logs: store, stable: store, closeStores },
+      ...{ logs: store, stable: store, closeStores, ...opened.repair },
+      cluster: options.cluster ?? '',
       limits: REPLICA_LIMITS,
       join: options.join ?? null,
       priority: options.priority ?? 0,

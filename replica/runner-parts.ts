@@ -12,11 +12,14 @@ import type { ReplicaListeners } from './events/listeners.ts';
 import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
+import type { Repair } from './repair/open-data.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
 /** What a replica is made of. Tests and the simulator bring their own. */
-export interface RunnerParts {
+export interface RunnerParts extends Repair {
   readonly id: ServerID;
+  /** The name of its cluster. Default: none. */
+  readonly cluster?: string;
   /** False if it must count for no majority. */
   readonly isVoter: boolean;
   /** The addresses of all replicas, with this one. */

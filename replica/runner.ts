@@ -113,7 +113,7 @@ export class ReplicaRunner {
    */
   static async open(parts: RunnerParts): Promise<ReplicaRunner> {
     const { logs, stable, snapshots } = parts;
-    const hasData = await hasExistingState(logs, stable, snapshots);
+    const hasData = !parts.damage && (await hasExistingState(logs, stable, snapshots));
     const node = new ReplicaRunner(parts, hasData);
     if (!hasData) return node;
     try {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
+import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { named } from '../internal/log/logger.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../store/wal/index.ts';
@@ -11,6 +12,7 @@ import { assembleReplica, type Platform } from './assemble.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { ReplicaOptions } from './options.ts';
+import { DamagedDirectory } from './repair/damaged-directory.ts';
 import type { Replica } from './replica.ts';
 
 const RETAINED_SNAPSHOTS = 2;
@@ -32,6 +34,8 @@ const node: Platform = {
       throw error;
     }
   },
+  damagedData: ({ data }) =>
+    data === undefined ? null : new DamagedDirectory(nodeFileSystem, data),
   openStream(address, { listen = address, tls, logger, peers = {}, join: members = [] }) {
     // A malformed address of another replica would show only as one that never answers.
     for (const other of [...Object.values(peers), ...members]) splitHostPort(other);
@@ -52,7 +56,7 @@ const node: Platform = {
 /**
  * Starts one replica of your state machine; start it in at least three processes. The first time,
  * they found a cluster once all of them are there. Later, each goes on with its data; one that has
- * lost its disk gets everything from the others.
+ * lost its disk, or whose `data` is damaged, gets everything from the others.
  *
  * Resolves before the others are there, so that your service can answer probes: see
  * {@link Replica.ready}. Until then, `apply()` and `sync()` wait.

@@ -24,7 +24,10 @@ export interface Parts {
 }
 
 /** The identity of a node, from its config and its transport. */
-export function selfOf(config: Config, trans: Transport): Self {
+export function selfOf(
+  config: Config,
+  trans: Pick<Transport, 'localAddr' | 'encodePeer' | 'decodePeer'>,
+): Self {
   const address = trans.localAddr();
   if (config.protocolVersion < 3 && config.localID !== address) {
     throw new RaftError(

@@ -18,6 +18,16 @@ async function running(ids = ['a', 'b', 'c']) {
 }
 
 describe('join', () => {
+  it('on a founder that is not ready yet waits for the other one, too', async () => {
+    const replicas = new SimulatedReplicas({ seed: 1, ids: ['a'], machine: () => new Register() });
+    const a = replicas.get('a');
+    replicas.start();
+    await replicas.until('its node', () => (a.node?.raft ?? null) !== null);
+    expect(a.isReady).toBe(false);
+    const joining = replicas.call(a, (node) => node.membership.join('sim:b', 5000));
+    await expect(joining).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  });
+
   it('on a member brings in a replica that waits for it', async () => {
     const { replicas, a, members } = await running();
     const d = replicas.add('d', []);

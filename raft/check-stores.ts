@@ -1,0 +1,92 @@
+import { utf8, utf8ToString } from '../internal/bytes.ts';
+import { silentLogger } from '../internal/log/logger.ts';
+import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
+import type { Config } from './config.ts';
+import type { Configuration } from './configuration.ts';
+import { asError } from './errors.ts';
+import type { FSM } from './ports/fsm.ts';
+import type { LogStore } from './ports/log.ts';
+import type { SnapshotStore } from './ports/snapshot.ts';
+import type { StableStore } from './ports/stable.ts';
+import type { ReadableSnapshots } from './runtime/fsm/restore-fsm.ts';
+import { selfOf } from './runtime/parts.ts';
+import { readInitialState, type Sources } from './runtime/startup.ts';
+
+const DAMAGE = new Set<RaftErrorCode>([
+  'ERR_STORE_CORRUPT',
+  'ERR_STATE_DAMAGED',
+  'ERR_SNAPSHOT_CORRUPT',
+]);
+
+/** Damage for which a node would not start, or would stop right after its start. */
+export interface Damage {
+  readonly error: Error;
+  /** The latest configuration; `null` if it cannot be read. */
+  readonly configuration: Configuration | null;
+}
+
+/** True if an error, or its cause, says that stored data is not what was written. */
+export function saysDamaged(error: unknown): boolean {
+  if (error instanceof RaftError && DAMAGE.has(error.code)) return true;
+  return error instanceof Error && saysDamaged(error.cause);
+}
+
+/**
+ * Reads the stores as the start of a node does, and the entries after the snapshot. Writes nothing,
+ * and uses no state machine. Resolves with `null` also after a failure that is no damage, such as a
+ * missing permission: the start then reports that.
+ */
+export async function findDamage(
+  config: Config,
+  store: LogStore & StableStore,
+  snapshots: SnapshotStore,
+): Promise<Damage | null> {
+  let configuration: Configuration | null = null;
+  let isUnreadable = false;
+  const snaps: ReadableSnapshots = {
+    list: () => snapshots.list(),
+    async open(id) {
+      try {
+        return await snapshots.open(id);
+      } catch (error) {
+        // The start skips such a snapshot, and then takes the gap before the log for damage.
+        isUnreadable ||= !saysDamaged(error);
+        throw error;
+      }
+    },
+  };
+  try {
+    const state = await readInitialState({ ...withoutWrites(config, store), snaps });
+    configuration = state.configurations.latest;
+    for (let index = state.snapshotIndex + 1; index <= state.terms.lastIndex; index += 1) {
+      await store.getLog(index);
+    }
+    return null;
+  } catch (error) {
+    return saysDamaged(error) && !isUnreadable ? { error: asError(error), configuration } : null;
+  }
+}
+
+function withoutWrites(config: Config, store: LogStore & StableStore): Omit<Sources, 'snaps'> {
+  const ignore = (): void => {};
+  const readOnly: LogStore & StableStore = {
+    firstIndex: () => store.firstIndex(),
+    lastIndex: () => store.lastIndex(),
+    getLog: (index) => store.getLog(index),
+    get: (key) => store.get(key),
+    getUint64: (key) => store.getUint64(key),
+    ...{ storeLog: ignore, storeLogs: ignore, deleteRange: ignore, set: ignore, setUint64: ignore },
+  };
+  const fsm: FSM = {
+    apply: ignore,
+    restore: ignore,
+    snapshot: () => ({ persist: ignore, release: ignore }),
+  };
+  const self = selfOf(config, {
+    localAddr: () => config.localID,
+    encodePeer: (_, address) => utf8(address),
+    decodePeer: utf8ToString,
+  });
+  const settings = { noSnapshotRestoreOnStart: false, restoreCommittedLogs: false };
+  return { logs: readOnly, stable: readOnly, fsm, self, log: silentLogger, config: settings };
+}

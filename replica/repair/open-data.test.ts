@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { defaultConfig } from '../../raft/config.ts';
+import { Configuration } from '../../raft/configuration.ts';
+import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
+import { newInmemStore } from '../../store/inmem-store.ts';
+import type { ReplicaStore } from '../options.ts';
+import { openData } from './open-data.ts';
+
+function openWith(open: () => Promise<ReplicaStore>) {
+  const damagedData = { finishMove: async () => false, moveAside: async () => '' };
+  const config = { ...defaultConfig(), localID: 'a' };
+  return openData({ damagedData, open, config, isAlone: false, logger: silentLogger });
+}
+
+it('a store of another version is not damaged', async () => {
+  const error = new RaftError('ERR_STORE_VERSION', 'too new');
+  await expect(openWith(() => Promise.reject(error))).rejects.toBe(error);
+});
+
+it.each([
+  [false, new Error('EACCES')],
+  [true, new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch')],
+])('is damaged: %s, if the newer of two snapshots fails with %s', async (isDamaged, error) => {
+  const snapshots = newInmemSnapshotStore();
+  const configuration = new Configuration();
+  const meta = { version: 1, term: 1, peers: new Uint8Array(), configuration, size: 0 } as const;
+  const [newer, older] = [9, 5].map((index) => ({
+    ...meta,
+    id: `${index}`,
+    index,
+    configurationIndex: 1,
+  }));
+  Object.assign(snapshots, {
+    list: async () => [newer, older],
+    async open(id: string) {
+      if (id === newer?.id) throw error;
+      return { meta: older, reader: (async function* () {})() };
+    },
+  });
+  const { repair } = await openWith(async () => Object.assign(newInmemStore(), { snapshots }));
+  expect(repair.damage !== undefined).toBe(isDamaged);
+});
