@@ -35,9 +35,9 @@ const replica = await startReplica({
   data: '/data/cfg',
   machine: settings,
 });
-watchFile('/tls/tls.crt', async () => {
+watchFile('/tls/tls.crt', () => {
   try {
-    await replica.setTLS(certificates());
+    replica.setTLS(certificates());
   } catch (error) {
     console.error(error); // the old certificate stays in use
   }
