@@ -3,28 +3,33 @@
  * `npx quorate verify DIR` says whether the data directory of a node that does not run is whole;
  * `npx quorate backup DIR TARGET` copies the newest snapshot of a node that may run;
  * `npx quorate recover DIR` makes a new cluster of a server whose majority is lost;
+ * `npx quorate restore FILE DIR` prepares a new cluster of replicas from a backup;
  * `npx quorate import FROM TO` converts the directory of a Go server. Ends with 0 when all is well,
  * with 1 when data are damaged, with 2 when it could not do what it was asked.
  */
 import process from 'node:process';
 import { RaftError } from '../internal/raft-error.ts';
-import { asError } from '../raft/errors.ts';
+import { asError, hasCode } from '../raft/errors.ts';
 import { backUp } from './backup.ts';
 import { isSystemError } from './findings.ts';
 import { importDirectory } from './import/import.ts';
 import { DamagedSource } from './import/source-file.ts';
 import { NotADataDirectory } from './places.ts';
 import { recover } from './recover.ts';
+import { requestRestore } from './restore.ts';
 import { verify } from './verify.ts';
 
 const USAGE =
-  'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO | quorate recover DIR';
+  'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO | ' +
+  'quorate restore FILE DIR | quorate recover DIR';
 const HELP = `${USAGE}
 
 verify   Says whether the data directory of a node that does not run is whole, and what to do if it
          is not. It changes nothing.
 backup   Copies the newest snapshot of a node into TARGET. The node may run. To have all that was
          written so far, let it take a snapshot first: raft.snapshot().
+restore  Checks a backup of replicas (a file, or the TARGET of backup), and leaves it in the empty
+         directory DIR. The replica that starts there makes a new cluster of it.
 import   Converts the data directory of a stopped Go server (raft-boltdb or raft-wal) into the new
          directory TO: entries, term, vote and snapshots. It changes nothing in FROM.
 recover  For a cluster that has lost more than half of its servers for good. Asks the other members,
@@ -54,6 +59,17 @@ async function runImport(from: string, to: string): Promise<number> {
   return 0;
 }
 
+async function runRestore(backup: string, directory: string): Promise<number> {
+  try {
+    for (const line of await requestRestore(backup, directory)) console.log(line);
+    return 0;
+  } catch (error) {
+    if (!hasCode(error, 'ERR_BAD_BACKUP') && !hasCode(error, 'ERR_MALFORMED_SNAPSHOT')) throw error;
+    console.error(`${backup}: ${asError(error).message}\nNothing was changed.`);
+    return 1;
+  }
+}
+
 async function run(args: readonly string[]): Promise<number | null> {
   const [command, directory, target] = args;
   if (command === 'recover') return recover(args.slice(1));
@@ -64,6 +80,7 @@ async function run(args: readonly string[]): Promise<number | null> {
   }
   if (directory === undefined || target === undefined || args.length !== 3) return null;
   if (command === 'import') return runImport(directory, target);
+  if (command === 'restore') return runRestore(directory, target);
   if (command !== 'backup') return null;
   console.log(await backUp(directory, target));
   return 0;

@@ -378,7 +378,8 @@ describe('npx quorate', () => {
     expect(bad).toMatchObject({ code: 1, stderr: '' });
     expect(bad.stdout).toMatch(/index 6: missing/);
     const usage =
-      'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO | quorate recover DIR, got ';
+      'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO | ' +
+      'quorate restore FILE DIR | quorate recover DIR, got ';
     expect(await run()).toMatchObject({ code: 2, stdout: '', stderr: `${usage}nothing\n` });
     expect(await run('dance', 'x')).toMatchObject({ code: 2, stderr: `${usage}dance x\n` });
     for (const args of [['--help'], ['-h'], ['verify', '--help']]) {

@@ -61,6 +61,9 @@ export interface Platform {
     discover: DiscoverOptions,
     options: PlatformOptions,
   ): Promise<Discovery & { close(): Promise<void> }>;
+  /** Looks for a backup to found a cluster from. */
+  findBackup(options: PlatformOptions): Promise<RunnerParts['backup']>;
+  readonly writeArchive: RunnerParts['writeArchive'];
   /** The simulator makes a transport whose messages it sees. */
   readonly newTransport?: (config: NetworkTransportConfig) => Transport;
   /** The simulator changes the limits among the parts. */
@@ -70,7 +73,7 @@ export interface Platform {
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
   ReplicaOptions<StateMachine>,
-  'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
+  'cluster' | 'data' | 'restore' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
 >;
 
 const MAX_POOL = 3;
@@ -224,8 +227,10 @@ export async function assembleReplica<
     const node = await openRunner({
       ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots },
       ...{ logs: store, stable: store, closeStores, ...opened.repair },
-      cluster: options.cluster ?? '',
       limits: REPLICA_LIMITS,
+      cluster: options.cluster ?? '',
+      backup: await platform.findBackup(options),
+      writeArchive: platform.writeArchive,
       join: options.join ?? null,
       priority: options.priority ?? 0,
       removal: { ...DEFAULT_REMOVAL, ...options.removal },

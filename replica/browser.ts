@@ -23,6 +23,11 @@ const browser: Platform = {
   async openStream() {
     throw invalid('a browser cannot listen: expected a stream layer as stream, got none');
   },
+  async findBackup({ restore }) {
+    if (restore === undefined) return null;
+    throw invalid('a browser has no files: expected no restore, got one');
+  },
+  writeArchive: null,
   async openDiscovery() {
     throw invalid('a browser cannot gossip: expected join, got discover');
   },

@@ -1,29 +1,31 @@
 import { RaftError } from '../internal/raft-error.ts';
-import { bootstrapCluster } from '../raft/bootstrap.ts';
+import { bootstrapCluster, hasExistingState } from '../raft/bootstrap.ts';
 import {
   Configuration,
   type ServerAddress,
   type ServerID,
   serverOf,
 } from '../raft/configuration.ts';
-import type { FSM } from '../raft/ports/fsm.ts';
 import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
+import { foundFromBackup, refuseRestore } from './backup/restore.ts';
+import type { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import type { NodeEvents } from './events/node-events.ts';
 import type { RunnerParts } from './runner-parts.ts';
 
 /**
  * Opens the transport and starts the Raft node of a replica. Closes the transport if that fails.
  *
- * @param founders the members of a new cluster; `null` if the cluster exists
+ * @param founders the members of a new cluster; `null` if the cluster exists. A replica with a
+ *   backup founds it alone
  */
 export async function openRaft(
   parts: RunnerParts,
-  fsm: FSM,
+  fsm: ReplicatedFSM,
   founders: ReadonlyMap<ServerID, ServerAddress> | null,
   events: NodeEvents,
 ): Promise<Raft> {
-  const { config, logs, stable, snapshots, openTransport, newRaft } = parts;
+  const { config, logs, stable, snapshots, openTransport, newRaft, backup } = parts;
   let raft: Raft | null = null;
   const { handler } = events.newSnapshotRequests((rpc) => {
     const sending = transport.consumer().send(rpc);
@@ -32,11 +34,16 @@ export async function openRaft(
   const provider = { serverAddr: (id: ServerID) => addressOf(id, parts, raft) };
   const transport: Transport = openTransport(provider, handler);
   try {
-    if (founders !== null) {
+    const restores = founders !== null && backup !== null;
+    if (restores) await foundFromBackup(backup, parts, fsm, transport);
+    else if (founders !== null) {
       const members = new Configuration(Array.from(founders, ([id, address]) => ({ id, address })));
       await bootstrapCluster(config, logs, stable, snapshots, transport, members);
     }
-    raft = await newRaft(config, fsm, logs, stable, snapshots, transport);
+    if (backup !== null && (await hasExistingState(logs, stable, snapshots))) await backup.drop();
+    const settings = restores ? { ...config, noSnapshotRestoreOnStart: true } : config;
+    raft = await newRaft(settings, fsm, logs, stable, snapshots, transport);
+    raft.restore = refuseRestore;
     return raft;
   } catch (error) {
     if (supportsClose(transport)) await transport.close();

@@ -268,6 +268,17 @@ export class Replica<
   }
 
   /**
+   * A backup with all that was written before this call, as the bytes of a tar.gz file. The option
+   * `restore` makes a new cluster of it; see `docs/backup.md`.
+   *
+   * @param timeout for the answer of the leader, as for {@link Replica.sync}
+   * @returns rejects as `sync()` and `raft.snapshot()` do; in a browser with `ERR_INVALID_CONFIG`
+   */
+  async backup(timeout?: Timeout): Promise<AsyncIterable<Uint8Array>> {
+    return await this.#runner.backup(readTimeout(timeout));
+  }
+
+  /**
    * Replaces the option `tls` for new connections, as `TLSStreamLayer.setCredentials` does.
    * Throws like that, `ERR_INVALID_CONFIG` without `tls`, or `ERR_INVALID_ARGUMENT`.
    */

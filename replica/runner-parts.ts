@@ -6,6 +6,7 @@ import type { SnapshotStore } from '../raft/ports/snapshot.ts';
 import type { StableStore } from '../raft/ports/stable.ts';
 import type { ServerAddressProvider, Transport } from '../raft/ports/transport.ts';
 import type { newRaft } from '../raft/raft.ts';
+import type { Backup } from '../snapshot/archive/backup.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { StateMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
@@ -14,6 +15,14 @@ import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { Repair } from './repair/open-data.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
+
+/** The backup from which a replica founds its cluster, if there is none yet. */
+export interface RestoreRequest {
+  /** Opens the backup for as long as `use` runs. */
+  read<T>(use: (backup: Backup) => Promise<T>): Promise<T>;
+  /** The replica has a cluster, and needs the backup no more. */
+  drop(): Promise<void>;
+}
 
 /** What a replica is made of. Tests and the simulator bring their own. */
 export interface RunnerParts extends Repair {
@@ -42,6 +51,10 @@ export interface RunnerParts extends Repair {
   readonly logs: LogStore;
   readonly stable: StableStore;
   readonly snapshots: SnapshotStore;
+  /** The backup to found a cluster from, or `null`. */
+  readonly backup: RestoreRequest | null;
+  /** Gives the bytes of the archive of a backup; `null` in a browser. */
+  readonly writeArchive: ((backup: Backup) => AsyncIterable<Uint8Array>) | null;
   /** Carries the protocol of the replicas. */
   readonly layer: StreamLayer;
   /** Opens the transport of Raft, when this replica may take part. */

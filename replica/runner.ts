@@ -14,6 +14,7 @@ import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Timeout } from '../raft/timeout.ts';
+import { takeBackup } from './backup/take-backup.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
@@ -26,7 +27,7 @@ import { LOCKS, type LockCommand } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
 import { MapMachine } from './map/map-machine.ts';
 import { Joining } from './membership/joining.ts';
-import { endFormerSessions, LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
+import { LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
 import { VoterWatch } from './membership/voter-watch.ts';
 import { openRaft } from './open-raft.ts';
@@ -199,6 +200,11 @@ export class ReplicaRunner {
     return snapshotUpTo(index, this.#raft, this.#parts.snapshots);
   }
 
+  /** See `Replica.backup`. */
+  backup(timeout: Timeout): Promise<AsyncIterable<Uint8Array>> {
+    return takeBackup(this, this.#parts, timeout);
+  }
+
   /** Ends the membership of this replica, and closes it in any case. */
   async leave(timeout: Timeout): Promise<void> {
     await this.locks.close(closed(), timeout);
@@ -228,6 +234,7 @@ export class ReplicaRunner {
       code: this.#fsm.code,
       process,
       hasData,
+      hasBackup: this.#parts.backup !== null,
       clock: this.#clock,
       closing: this.#closing.signal,
       raft: () => this.#raft,
@@ -264,10 +271,9 @@ export class ReplicaRunner {
       tellClient: (input) => this.#session.tell(input),
       applied: (name, command, version) => this.events.applied(name, command, version),
       configured: (configuration) => this.#configured(configuration),
-      restored: (servers) => {
+      restored: () => {
         this.events.restored();
         this.locks.tell({ kind: 'restored' });
-        endFormerSessions(this.#raft, servers);
       },
       versionsChanged: (inForce) => this.#record.save(inForce).catch(fail),
       outdated: fail,

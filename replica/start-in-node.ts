@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { named } from '../internal/log/logger.ts';
+import { writeArchive } from '../snapshot/archive/archive.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
@@ -9,6 +10,7 @@ import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
+import { findRestoreRequest } from './backup/restore-request.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { ReplicaOptions } from './options.ts';
@@ -47,6 +49,8 @@ const node: Platform = {
           logger ? { logger: named(logger, 'raft-net'), ...tls } : tls,
         );
   },
+  findBackup: findRestoreRequest,
+  writeArchive,
   openDiscovery(id, address, discover, { cluster: label = '', tls, logger }) {
     if (tls === undefined) checkKeys(discover);
     return GossipDiscovery.open(id, address, { ...discover, label, ...(logger && { logger }) });

@@ -207,19 +207,6 @@ describe('a session', () => {
     expect(numbersOf(process.take())).toEqual(['open ']);
   });
 
-  it('that a restored backup has set back is given up', () => {
-    const { process } = sending('1', '2');
-    for (const entry of process.take()) process.commit(entry);
-    const session = process.table.get('a');
-    if (session === undefined) throw new Error('expected a session');
-    const command = commandOf('3');
-    process.step({ kind: 'submit', command });
-    process.table.replace([['a', { ...session, next: 2 }]]);
-    process.tellSession(null);
-    expect(process.outcomes.get(command)).toEqual({ kind: 'unknown' });
-    expect(numbersOf(process.take())).toEqual(['command 3', 'open ']);
-  });
-
   it('that a copy of the process also uses gives nobody the answer of the other', () => {
     const { process: original } = sending();
     const copy = new Process(original.table, 1);

@@ -342,9 +342,8 @@ export class ClientSession {
       this.#send([]);
       return;
     }
-    if (next < this.#oldest() || next > this.#next) {
-      // The replicated session expects a number that is confirmed already, or was never sent. That
-      // happens only after a backup has replaced the state.
+    if (next > this.#next) {
+      // The snapshot has commands that this process never sent: a copy of the process sent them.
       this.#abandonSession();
       return;
     }

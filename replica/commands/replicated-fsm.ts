@@ -33,8 +33,8 @@ export interface ReplicatedFSMOptions {
   readonly tellClient: (input: SessionInput) => void;
   /** Receives every committed configuration. */
   readonly configured: (configuration: Configuration) => void;
-  /** Learns which servers have a session in a state that was restored. */
-  readonly restored: (servers: readonly ServerID[]) => void;
+  /** A snapshot has replaced the state. */
+  readonly restored: () => void;
   /** The versions in force have changed; the list has the machines that have had a command. */
   readonly versionsChanged: (inForce: VersionList) => void;
   /** The code of this process is too old for the state: the replica must stop. */
@@ -184,7 +184,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     this.#tellSession(null);
     // An entry that was to open a session may be among those that the snapshot replaces.
     this.#options.tellClient({ kind: 'resend' });
-    this.#options.restored(sessions.map(([server]) => server));
+    this.#options.restored();
   }
 
   #tick(tick: Tick, log: Log): void {

@@ -200,7 +200,7 @@ function responseOf({ outcome, reason }: Ending): unknown {
 
 const lostSession = new RaftError(
   'ERR_SESSION_LOST',
-  'this replica received the state from a snapshot or a backup meanwhile',
+  'this replica received the state from a snapshot meanwhile',
 );
 
 function notApplied(cause: Error): RaftError {

@@ -59,12 +59,8 @@ export class SnapshotReader {
   }
 
   /** The first step. */
-  async header(): Promise<SnapshotHeader> {
-    const items = this.#frames.list();
-    const { value } = await items.next();
-    if (isHeader(value) && (await items.next()).done === true) return value;
-    const text = 'expected a snapshot of a replica, got one of another state machine';
-    throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
+  header(): Promise<SnapshotHeader> {
+    return readHeader(this.#frames.list(), (item) => item);
   }
 
   /** Gives the next list of items to its state machine. */
@@ -81,6 +77,18 @@ export class SnapshotReader {
   expectEnd(): Promise<void> {
     return this.#frames.expectEnd();
   }
+}
+
+/** Reads the first list of a snapshot. */
+export async function readHeader(
+  items: AsyncIterator<unknown>,
+  decode: (item: unknown) => unknown,
+): Promise<SnapshotHeader> {
+  const { done, value } = await items.next();
+  const header = done === true ? null : decode(value);
+  if (isHeader(header) && (await items.next()).done === true) return header;
+  const text = 'expected a snapshot of a replica, got one of another state machine';
+  throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
 }
 
 /** Replaces the state of a machine by decoded items. */

@@ -43,6 +43,12 @@ type LockItem =
   | ({ readonly kind: 'request' } & TableRequest)
   | { readonly kind: 'job'; readonly name: string; readonly endsMs: number };
 
+/** True for the items of a snapshot that a backup keeps: the last token and the finished jobs. */
+export function outlivesCluster(item: unknown): boolean {
+  const { kind }: Partial<LockItem> = Object(item);
+  return kind === 'table' || kind === 'job';
+}
+
 /**
  * The replicated state of the locks: a queue for each name, and the leases that keep the requests
  * alive. The entry that frees a lock also grants it to the next request.

@@ -212,19 +212,6 @@ export class LeaderDuties {
   }
 }
 
-/**
- * Ends the sessions of servers that are no members, after a leader has restored a backup that has
- * such sessions. They would block the commands of each state machine that they do not name. Every
- * replica drops them when it applies a configuration entry, so the leader writes one: it removes a
- * server that is no member, which changes nothing else.
- */
-export function endFormerSessions(raft: Raft | null, servers: readonly ServerID[]): void {
-  if (raft?.state() !== RaftState.Leader) return;
-  const members = raft.getConfiguration();
-  const former = servers.find((id) => serverOf(members.configuration(), id) === undefined);
-  if (former !== undefined) void raft.removeServer(former, members.index()).error();
-}
-
 /** Lets another replica lead, so that nobody has to wait for an election; returns any error. */
 export async function transferIfLeader(
   raft: Raft | null,

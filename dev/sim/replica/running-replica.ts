@@ -115,6 +115,10 @@ class SimulatedPlatform implements Platform {
 
   config: Platform['config'] = () => ({});
 
+  findBackup: Platform['findBackup'] = async () => null;
+
+  readonly writeArchive: Platform['writeArchive'] = ({ state }) => state;
+
   openStore: Platform['openStore'] = async () => {
     const store = await this.#node.openStore(this.#process);
     return Object.assign(store, { snapshots: await this.#node.openSnapshots(this.#process) });

@@ -1,0 +1,83 @@
+import { createReadStream } from 'node:fs';
+import { mkdir, readdir, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { backupState } from '../replica/backup/backup-state.ts';
+import { REQUEST_FILE } from '../replica/backup/restore-request.ts';
+import { archiveOfNewest } from '../replica/backup/take-backup.ts';
+import { writeArchive } from '../snapshot/archive/archive.ts';
+import {
+  checkBackup,
+  readArchiveFile,
+  writeArchiveFile,
+} from '../snapshot/archive/archive-file.ts';
+import type { BackupInfo } from '../snapshot/archive/backup.ts';
+import { badArchive } from '../snapshot/archive/tar.ts';
+import { ageOf } from '../snapshot/snapshot-name.ts';
+import { nullIfMissing, syncDirectory } from '../store/data-files.ts';
+import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from './places.ts';
+import { readSnapshots } from './read-snapshots.ts';
+
+/** A backup that was checked, and how to get its archive. */
+interface Source {
+  readonly info: BackupInfo;
+  readonly archive: () => AsyncIterable<Uint8Array>;
+}
+
+/** An earlier request is replaced, so the command can be repeated. */
+const ALLOWED_NAMES = [LOST_AND_FOUND, REQUEST_FILE, `${REQUEST_FILE}.tmp`];
+
+async function checkFile(path: string): Promise<Source> {
+  await readArchiveFile(path, checkBackup);
+  const info = await readArchiveFile(path, async ({ state, ...info }) => {
+    await checkBackup({ state: backupState(state) });
+    return info;
+  });
+  return { info, archive: () => createReadStream(path) };
+}
+
+/** The newest snapshot in a directory that `quorate backup` has filled. */
+async function checkDirectory(path: string): Promise<Source> {
+  const { snapshots, store } = await findPlaces(path);
+  if (snapshots === null || store !== null) {
+    const got = store === null ? 'no snapshot' : 'the data of a server: see "quorate recover"';
+    throw new NotADataDirectory(`expected a backup in ${path}, got ${got}`);
+  }
+  const { good, bad } = await readSnapshots(snapshots);
+  const [[meta], [damaged]] = [good, bad];
+  if (damaged !== undefined) throw badArchive(`${damaged.path}: ${damaged.error.message}`);
+  if (meta === undefined) throw badArchive(`no snapshot in ${snapshots}`);
+  const read = (): AsyncIterable<Uint8Array> =>
+    createReadStream(join(snapshots, meta.id, 'state.bin'));
+  await checkBackup({ state: backupState(read()) });
+  const info = { meta, cluster: '', time: new Date(ageOf(meta.id)?.wallMs ?? 0) };
+  const only = { list: () => [meta], open: () => ({ meta, reader: read() }) };
+  return { info, archive: () => archiveOfNewest(only, (one) => writeArchive({ ...info, ...one })) };
+}
+
+/**
+ * Checks a backup of replicas, and leaves it in the empty `directory` for the next start.
+ *
+ * @param backup an archive, or a directory that `quorate backup` has filled
+ * @returns the lines to print
+ * @throws NotADataDirectory if `directory` is not empty; `ERR_BAD_BACKUP` or
+ *   `ERR_MALFORMED_SNAPSHOT` for anything but a whole backup of replicas. Nothing is changed then
+ */
+export async function requestRestore(backup: string, directory: string): Promise<string[]> {
+  const names = (await readdir(directory).catch(nullIfMissing)) ?? [];
+  const other = names.find((name) => !ALLOWED_NAMES.includes(name));
+  if (other !== undefined) {
+    throw new NotADataDirectory(`expected an empty directory, got ${directory} with ${other}`);
+  }
+  const check = (await stat(backup)).isDirectory() ? checkDirectory : checkFile;
+  const { info, archive } = await check(backup);
+  await mkdir(directory, { recursive: true, mode: 0o700 });
+  await syncDirectory(dirname(directory));
+  await writeArchiveFile(join(directory, REQUEST_FILE), archive());
+  const { index, clusterID = 'unknown' } = info.meta;
+  const cluster = info.cluster === '' ? clusterID : `${info.cluster} (${clusterID})`;
+  return [
+    `the backup is whole: cluster ${cluster}, up to entry ${index}`,
+    `writes after ${info.time.toISOString()} are lost; jobs of once since then may run again`,
+    `ok: start the replica on ${directory}, and all others on empty directories`,
+  ];
+}

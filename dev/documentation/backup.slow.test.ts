@@ -1,0 +1,52 @@
+import { execFile } from 'node:child_process';
+import { readdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { readText } from '../lint/source-tree.ts';
+import { buildFirst } from '../processes/cluster/program.ts';
+import { userDirectory } from '../processes/service/user-directory.ts';
+import { codeBlocks } from './code-blocks.ts';
+import { elsewhere } from './terminals.ts';
+
+const PAGE = 'docs/backup.md';
+const NPX = 'npx() { shift; node node_modules/quorate/dist/cli/main.js "$@"; }';
+const blocks = codeBlocks(PAGE, readText(PAGE));
+const textsOf = (wanted: string): string[] =>
+  blocks.filter(({ language }) => language === wanted).map(({ text }) => text);
+/** Without the cluster's ID, the index and the time. */
+const formOf = (text = ''): string => text.replace(/\w{16}|entry \d+|\S+Z/g, '_');
+
+let cwd = '';
+let printed = '';
+async function run(script: string): Promise<string> {
+  return (await promisify(execFile)('sh', ['-ec', `${NPX}\n${script}`], { cwd })).stdout;
+}
+
+beforeAll(buildFirst);
+beforeAll(async () => {
+  cwd = userDirectory();
+  for (const text of await elsewhere(textsOf('js'), cwd)) {
+    await writeFile(join(cwd, /^\/\/ (\S+)/.exec(text)?.[1] ?? ''), text);
+  }
+  printed = await run(textsOf('sh').join(''));
+});
+afterAll(() => rm(cwd, { recursive: true, force: true }));
+
+it('the walks print what the page says, and the start deletes the request', async () => {
+  expect(formOf(printed)).toBe(formOf(textsOf('text')[0]));
+  expect(await readdir(join(cwd, 'new/a'))).not.toContain('restore.tar.gz');
+});
+
+it('restore takes the directory that backup has filled', async () => {
+  await run('rm -r new; npx quorate backup old/b copy; npx quorate restore copy new/c');
+  expect(await run('node start.mjs')).toBe('limit: 10 10 10\n');
+});
+
+it('restore changes nothing for half a backup, or in a directory with data', async () => {
+  const half = run('head -c -9 monday.tar.gz > half; npx quorate restore half other');
+  await expect(half).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('whole') });
+  expect(await readdir(cwd)).not.toContain('other');
+  await expect(run('npx quorate restore monday.tar.gz old/a')).rejects.toMatchObject({ code: 2 });
+  expect(await readdir(join(cwd, 'old/a'))).not.toContain('restore.tar.gz');
+});

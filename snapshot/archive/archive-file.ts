@@ -1,0 +1,41 @@
+import { createReadStream } from 'node:fs';
+import { open, rename, rm, writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { readArchive } from './archive.ts';
+import type { Backup } from './backup.ts';
+
+async function* chunksOf(path: string): AsyncGenerator<Uint8Array, void> {
+  yield* createReadStream(path);
+}
+
+/** {@link readArchive} for a file. */
+export function readArchiveFile<T>(path: string, use: (backup: Backup) => Promise<T>): Promise<T> {
+  return readArchive(chunksOf(path), use);
+}
+
+/** Reads the state to its end, and so compares the checksums. */
+export async function checkBackup({ state }: Pick<Backup, 'state'>): Promise<void> {
+  for await (const _ of state);
+}
+
+/** Writes an archive that only its owner may read. It gets its name when it is whole and synced. */
+export async function writeArchiveFile(
+  path: string,
+  archive: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  const temporary = `${path}.tmp`;
+  try {
+    await rm(temporary, { force: true });
+    const file = await open(temporary, 'wx', 0o600);
+    await writeFile(file, archive)
+      .then(() => file.sync())
+      .finally(() => file.close());
+    await readArchiveFile(temporary, checkBackup);
+    await rename(temporary, path);
+  } catch (error) {
+    await rm(temporary, { force: true });
+    throw error;
+  }
+  await nodeFileSystem.syncDirectory(dirname(path));
+}
