@@ -4,7 +4,14 @@ import { diskSnapshots } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Configuration } from '../../configuration.ts';
-import { KEY_RESTORING, readRecoveryRequest, writeRecoveryRequest } from '../../ports/stable.ts';
+import {
+  KEY_CAMPAIGN_INDEX,
+  KEY_FORMER_MEMBERS,
+  KEY_RESTORING,
+  readBytes,
+  readRecoveryRequest,
+  writeRecoveryRequest,
+} from '../../ports/stable.ts';
 
 const NEW_ID = '0123456789abcdef';
 const ALL = ['in the snapshot', 'in the log', 'not committed'];
@@ -86,6 +93,17 @@ describe('a start that finds a request for a recovery', () => {
     await restart(nodes, survivor, fsm);
     await nodes.leader([survivor]);
     expect(fsm).toMatchObject({ applied: all, restores: mark });
+    await nodes.close();
+  });
+
+  it('campaigns although it was catching up, and forgets former members', async () => {
+    const { nodes, survivor, store } = await afterRequest();
+    await store.setUint64(KEY_CAMPAIGN_INDEX, 1000);
+    await store.set(KEY_FORMER_MEMBERS, utf8('former-members=[["x","x:1",2,0]]'));
+    await restart(nodes, survivor);
+    expect(store.getUint64(KEY_CAMPAIGN_INDEX)).toBe(0);
+    expect(await readBytes(store, KEY_FORMER_MEMBERS)).toBeNull();
+    await nodes.leader([survivor]);
     await nodes.close();
   });
 
