@@ -9,15 +9,7 @@ import { GossipKeys } from './gossip-keys.ts';
 import { limitLines } from './log.ts';
 import type { WireOptions } from './messages.ts';
 import { GossipNetwork } from './network.ts';
-import {
-  checkNames,
-  DEFAULT_PORT,
-  type GossipOptions,
-  profileOf,
-  reachableHost,
-  splitAddress,
-  splitIPAddress,
-} from './options.ts';
+import { addressesOf, checkNames, type GossipOptions, profileOf, splitAddress } from './options.ts';
 import { lookupHost } from './seeds.ts';
 import { encodeTags } from './tags.ts';
 import { packetRoomBytes } from './wire/packet.ts';
@@ -61,10 +53,7 @@ export async function createGossip(options: GossipOptions): Promise<Gossip> {
     checksum: true,
     maxPacketBytes: MAX_PACKET_BYTES,
   };
-  const bind = splitIPAddress('bind', options.bind ?? `0.0.0.0:${DEFAULT_PORT}`);
-  const advertise =
-    options.advertise === undefined ? null : splitIPAddress('advertise', options.advertise);
-  const host = advertise?.host ?? reachableHost(bind.host);
+  const { bind, advertise } = addressesOf(options);
   seeds.forEach(splitAddress);
   const logger = limitLines(new PartLogger('memberlist', options.logger), systemClock);
   const speaksSerf = options.protocol !== 'memberlist';
@@ -82,8 +71,8 @@ export async function createGossip(options: GossipOptions): Promise<Gossip> {
     systemRandom,
     {
       name,
-      addr: parseAddress(host),
-      port: advertise?.port ?? network.port,
+      addr: parseAddress(advertise.host),
+      port: advertise.port || network.port,
       meta,
       vsn: speaksSerf ? SERF_VERSIONS : MEMBERLIST_VERSIONS,
       incarnation: Math.floor(Date.now() / 1000),

@@ -1,5 +1,5 @@
 import { isIP } from 'node:net';
-import { networkInterfaces } from 'node:os';
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { base64ToBytes } from '../internal/base64.ts';
 import { copyBytes } from '../internal/bytes.ts';
 import { checkObject } from '../internal/checks.ts';
@@ -21,7 +21,7 @@ export interface GossipOptions {
   readonly bind?: string;
   /**
    * The IP address and port that others reach this node at. Default: `bind`, or if that is every
-   * address of the machine, the first one that other machines can reach.
+   * address of the machine, the first one that it listens on and that is not link-local.
    */
   readonly advertise?: string;
   /**
@@ -83,20 +83,56 @@ export function splitIPAddress(option: string, address: string): HostPort {
 }
 
 /** True for `0.0.0.0` and `::`. */
-function isEveryAddress(host: string): boolean {
-  return /^[0.:]+$/.test(host);
+export function isEveryAddress(host: string): boolean {
+  return /^(::ffff:(?=0\.))?[0.:]+$/i.test(host);
 }
 
-/** The address of `host` that other machines can reach. */
-export function reachableHost(host: string): string {
-  if (!isEveryAddress(host)) return host;
-  const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  const family = addresses.some((a) => !a.internal && a.family === 'IPv4') ? 'IPv4' : 'IPv6';
-  const found = addresses.find(
-    (a) => !a.internal && a.family === family && !a.address.startsWith('fe80:'),
-  );
-  if (found !== undefined) return found.address;
-  throw invalid('expected a network that other machines can reach; set advertise');
+/** True if a socket that is bound to `bound` gets what is sent to `host`. */
+function listensOn(bound: string, host: string): boolean {
+  if (!isEveryAddress(bound)) return bound === host;
+  return isIP(bound) === 6 || isIP(host) === 4;
+}
+
+/** An address of a network interface. */
+type Interface = Pick<NetworkInterfaceInfo, 'address' | 'internal'>;
+
+/** The first address that `bound` listens on and other machines can reach; IPv4 comes first. */
+function reachableHost(bound: string, interfaces: readonly Interface[]): string {
+  const reachable = interfaces
+    .filter(({ address, internal }) => !internal && !/^(169\.254\.|fe[89ab].:)/i.test(address))
+    .map(({ address }) => address)
+    .sort((one, other) => isIP(one) - isIP(other));
+  const found = reachable.find((host) => listensOn(bound, host));
+  if (found !== undefined) return found;
+  const advice = reachable.length === 0 ? 'set advertise' : `for IPv6, bind [::]:${DEFAULT_PORT}`;
+  throw invalid(`expected a network that other machines can reach at ${bound}; ${advice}`);
+}
+
+/**
+ * Where a node listens, and what it advertises; a port of 0 stands for the one that it gets. Throws
+ * `ERR_GOSSIP_CONFIG` if others could not reach it there. An address that this machine does not
+ * have, or another port, is taken to be forwarded.
+ */
+export function addressesOf(
+  options: Pick<GossipOptions, 'bind' | 'advertise'>,
+  interfaces?: readonly Interface[],
+): { readonly bind: HostPort; readonly advertise: HostPort } {
+  const bind = splitIPAddress('bind', options.bind ?? `0.0.0.0:${DEFAULT_PORT}`);
+  if (options.advertise === undefined && !isEveryAddress(bind.host)) {
+    return { bind, advertise: bind };
+  }
+  const own = interfaces ?? Object.values(networkInterfaces()).flatMap((list) => list ?? []);
+  if (options.advertise === undefined) {
+    return { bind, advertise: { host: reachableHost(bind.host, own), port: bind.port } };
+  }
+  const advertise = splitIPAddress('advertise', options.advertise);
+  if (isEveryAddress(advertise.host)) {
+    throw invalid(`advertise must be an address that others can reach, got ${options.advertise}`);
+  }
+  const isDirect =
+    [0, bind.port].includes(advertise.port) && own.some((one) => one.address === advertise.host);
+  if (!isDirect || listensOn(bind.host, advertise.host)) return { bind, advertise };
+  throw invalid(`advertise must be listened on, got ${options.advertise} with bind ${bind.host}`);
 }
 
 /** The settings of a profile with those that differ from it. */

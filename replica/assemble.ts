@@ -3,6 +3,7 @@ import { checkObject } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import type { Transport } from '../raft/ports/transport.ts';
@@ -34,6 +35,8 @@ import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
+import { greetedLayer } from './peers/greeted-layer.ts';
+import { Greetings } from './peers/greetings.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';
 import { type DamagedData, openData } from './repair/open-data.ts';
 import { Replica } from './replica.ts';
@@ -54,6 +57,8 @@ export interface Platform {
   damagedData?(options: PlatformOptions): DamagedData | null;
   /** Opens the port at `address`, if no stream layer is given. */
   openStream(address: ServerAddress, options: PlatformOptions): Promise<StreamLayer>;
+  /** The defaults of `address` and `listen` with `discover`. */
+  addressesBeside?(discover: DiscoverOptions, listen?: string): { address: string; listen: string };
   /** Starts to look for the other replicas. */
   openDiscovery(
     id: ServerID,
@@ -106,6 +111,13 @@ function placeOf({
     return { id, address, peers: new Map([[id, address]]) };
   }
   throw invalid(`expected an id with its address and no peers; got ${id}, ${address} and ${names}`);
+}
+
+/** Gives a replica with `discover` an address, if nothing else does. */
+function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
+  const { discover, address, stream, peers, listen } = options;
+  if (discover === undefined || (address ?? stream ?? peers) !== undefined) return options;
+  return { ...options, ...platform.addressesBeside?.(discover, listen) };
 }
 
 /** Whether a replica votes. Throws if one that does not would have to found a cluster. */
@@ -208,8 +220,8 @@ export async function assembleReplica<
     }
   };
   try {
-    const options = readReplicaOptions(given);
-    const { discover } = options;
+    const options = withAddress(readReplicaOptions(given), platform);
+    const { cluster = '', discover } = options;
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
     const log = loggerOf(options);
@@ -222,6 +234,8 @@ export async function assembleReplica<
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
     const config = { ...platform.config(store), ...settings };
+    const { clock = systemClock } = config;
+    const greetings = new Greetings({ id, cluster, clock, logger: log });
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
     Object.values(machines).forEach(markUsed);
     const node = await openRunner({
@@ -236,11 +250,12 @@ export async function assembleReplica<
       removal: { ...DEFAULT_REMOVAL, ...options.removal },
       listeners: options.on ?? {},
       layer,
+      greetings,
       machines,
       logger: log,
       openTransport: (provider, snapshotHandler) =>
         newTransport({
-          stream: mux.layer(RAFT_HEADER),
+          stream: greetedLayer(mux.layer(RAFT_HEADER), greetings),
           maxPool: MAX_POOL,
           timeout: TRANSPORT_TIMEOUT_MS,
           snapshotHandler,

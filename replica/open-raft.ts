@@ -51,16 +51,21 @@ export async function openRaft(
   }
 }
 
+interface KnownAddresses extends Pick<RunnerParts, 'peers'> {
+  readonly discovery: Pick<NonNullable<RunnerParts['discovery']>, 'others' | 'isAlive'> | null;
+}
+
 /**
- * Where a member is. Gossip knows it even if all members have moved at once. An old address does no
- * harm, as Raft checks who answers; keys or TLS keep strangers out.
+ * Where a member is. Gossip knows it even if all members have moved at once. But of a member that
+ * it does not hear, gossip only remembers an address, and that member may have told the leader a
+ * newer one. An old address does no harm, as Raft checks who answers.
  */
-function addressOf(
+export function addressOf(
   id: ServerID,
-  { peers, discovery }: RunnerParts,
+  { peers, discovery }: KnownAddresses,
   raft: Raft | null,
 ): ServerAddress {
-  const found = peers.get(id) ?? discovery?.others().get(id);
+  const found = peers.get(id) ?? (discovery?.isAlive(id) ? discovery.others().get(id) : undefined);
   if (found !== undefined) return found;
   const configuration = raft?.getConfiguration().configuration();
   const server = configuration && serverOf(configuration, id);

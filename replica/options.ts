@@ -41,7 +41,8 @@ export interface ReplicaOptions<
   readonly peers?: Readonly<Record<string, string>>;
   /**
    * Where the others reach this replica, `host:port`, if it has no `peers`, but finds them by
-   * `discover` or `join`. Default: the address of `stream`.
+   * `discover` or `join`. Default: the address of `stream`; or with `discover`, the IP address that
+   * gossip advertises, with the port of `listen` or 7000.
    */
   readonly address?: string;
   /**

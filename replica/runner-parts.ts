@@ -13,6 +13,7 @@ import type { ReplicaListeners } from './events/listeners.ts';
 import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
+import type { Greetings } from './peers/greetings.ts';
 import type { Repair } from './repair/open-data.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
@@ -55,6 +56,8 @@ export interface RunnerParts extends Repair {
   readonly backup: RestoreRequest | null;
   /** Gives the bytes of the archive of a backup; `null` in a browser. */
   readonly writeArchive: ((backup: Backup) => AsyncIterable<Uint8Array>) | null;
+  /** Checks who is at the other end of each connection. */
+  readonly greetings: Greetings;
   /** Carries the protocol of the replicas. */
   readonly layer: StreamLayer;
   /** Opens the transport of Raft, when this replica may take part. */

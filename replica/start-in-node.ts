@@ -12,7 +12,7 @@ import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import { findRestoreRequest } from './backup/restore-request.ts';
 import type { Machine } from './map/replicated-map.ts';
-import { checkKeys, GossipDiscovery } from './membership/discovery.ts';
+import { addressesBeside, checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { ReplicaOptions } from './options.ts';
 import { DamagedDirectory } from './repair/damaged-directory.ts';
 import type { Replica } from './replica.ts';
@@ -51,6 +51,7 @@ const node: Platform = {
   },
   findBackup: findRestoreRequest,
   writeArchive,
+  addressesBeside,
   openDiscovery(id, address, discover, { cluster: label = '', tls, logger }) {
     if (tls === undefined) checkKeys(discover);
     return GossipDiscovery.open(id, address, { ...discover, label, ...(logger && { logger }) });

@@ -3,7 +3,7 @@ import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { createGossip } from '../../gossip/index.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { type DiscoverOptions, replicatedMap, startReplica } from '../index.ts';
-import { GossipDiscovery } from './discovery.ts';
+import { addressesBeside, GossipDiscovery } from './discovery.ts';
 
 it('needs keys or TLS, as strangers could have the data sent to them', async () => {
   const data = await temporaryDirectory(onTestFinished);
@@ -14,6 +14,29 @@ it('needs keys or TLS, as strangers could have the data sent to them', async () 
     const starting = startReplica({ ...place, discover, data, machine });
     await expect(starting).rejects.toThrow('expected discover.secretKeys or tls');
   }
+});
+
+it('needs the name of its cluster, and keeps its gossip from those of other names', async () => {
+  const start = async (id: string, more: object, discover: DiscoverOptions) => {
+    const data = await temporaryDirectory(onTestFinished);
+    const place = { id, address: '127.0.0.1:0', data, logger: silentLogger };
+    return await startReplica({ ...place, ...more, discover, machine: replicatedMap() });
+  };
+  const bind = '127.0.0.1:0';
+  await expect(start('a', {}, { bind })).rejects.toThrow('expected cluster with discover');
+  const gossip = await createGossip({ name: 'x', bind, label: 'orders', logger: silentLogger });
+  onTestFinished(() => gossip.close());
+  const replica = await start('a', { cluster: 'orders' }, { bind, seeds: [gossip.address] });
+  onTestFinished(() => replica.close());
+  await expect.poll(() => gossip.peer('a')?.status, { timeout: 30_000 }).toBe('alive');
+});
+
+it.each([
+  [undefined, '192.0.2.1:7000', '0.0.0.0:7000'],
+  ['[::]:8000', '192.0.2.1:8000', '[::]:8000'],
+  ['192.0.2.2:8000', '192.0.2.2:8000', '192.0.2.2:8000'],
+])('publishes the host of its gossip with listen %s', (given, address, listen) => {
+  expect(addressesBeside({ advertise: '192.0.2.1:7946' }, given)).toEqual({ address, listen });
 });
 
 it('lets a member speak for no replica but itself', async () => {

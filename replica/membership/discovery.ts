@@ -1,6 +1,8 @@
 import { createGossip, type Gossip, type GossipOptions, type Tags } from '../../gossip/index.ts';
+import { addressesOf, isEveryAddress } from '../../gossip/options.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import { joinHostPort, splitHostPort } from '../../transport/stream/socket-address.ts';
 import type { Discovery } from './gossip-founders.ts';
 
 /**
@@ -32,6 +34,28 @@ export function checkKeys({ bind = '', secretKeys = [] }: DiscoverOptions): void
   const need = 'expected discover.secretKeys or tls, got neither';
   const why = 'everyone who reaches the gossip port could read and change all data';
   throw new RaftError('ERR_INVALID_CONFIG', `${need}: ${why}`);
+}
+
+/** The port of a replica that has neither `address` nor `listen`. */
+const DEFAULT_PORT = 7000;
+
+/**
+ * Where a replica without `address` listens, and what it publishes: the hosts of its gossip, with
+ * a port of its own. A host name would not do: Debian resolves it to 127.0.1.1, and in Kubernetes
+ * other pods do not resolve it.
+ */
+export function addressesBeside(
+  { bind, advertise }: DiscoverOptions,
+  listen?: string,
+): { readonly address: ServerAddress; readonly listen: string } {
+  const gossip = addressesOf({ ...(bind && { bind }), ...(advertise && { advertise }) });
+  const own = listen ?? joinHostPort(gossip.bind.host, DEFAULT_PORT);
+  const { host, port } = splitHostPort(own);
+  if (port === 0) {
+    throw new RaftError('ERR_INVALID_CONFIG', `expected listen with a port to publish, got ${own}`);
+  }
+  const isOfGossip = host === '' || host === gossip.bind.host || isEveryAddress(host);
+  return { address: isOfGossip ? joinHostPort(gossip.advertise.host, port) : own, listen: own };
 }
 
 /** What a replica says of itself before it is a member of a cluster. */

@@ -79,7 +79,10 @@ export class MembershipChanges {
   /** Asks the replica at an address to join. Rejects until it is a member. */
   async #invite(address: ServerAddress): Promise<void> {
     const { peerRequests, raft } = this.#options;
-    const other = await peerRequests.invite(address);
+    const other = await peerRequests.invite(address).catch((error: unknown) => {
+      if (!(error instanceof RaftError) || error.code !== 'ERR_OTHER_CLUSTER') throw error;
+      throw new RaftError('ERR_INVALID_CONFIG', error.message, { cause: error });
+    });
     const node = raft();
     const members = node?.getConfiguration().configuration();
     const own = node?.clusterID();
@@ -87,10 +90,6 @@ export class MembershipChanges {
     // replica has joined only when it also reports the ID of this cluster.
     const isSame = other.clusterID === own;
     if (isSame && members !== undefined && inConfiguration(members, other.id)) return;
-    if (other.hasData && other.clusterID !== '' && other.clusterID !== own) {
-      const text = `${other.id} at ${address} has data of another cluster`;
-      throw new RaftError('ERR_INVALID_CONFIG', `${text}: start it without data`);
-    }
     throw new RaftError('ERR_NOT_STARTED', `${other.id} has not joined yet`);
   }
 

@@ -17,6 +17,7 @@ import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
+import type { Greetings } from './greetings.ts';
 import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
 /** Limits for an answer, in milliseconds. */
@@ -42,6 +43,7 @@ interface Removal {
 /** What {@link PeerRequests} need. */
 export interface PeerRequestsOptions {
   readonly layer: StreamLayer;
+  readonly greetings: Greetings;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: ReplicaLimits;
@@ -73,7 +75,11 @@ export class PeerRequests {
 
   constructor(options: PeerRequestsOptions) {
     this.#options = options;
-    this.#client = new RequestClient({ ...options, introductionKind: RequestKind.Hello });
+    this.#client = new RequestClient({
+      ...options,
+      greeter: options.greetings,
+      introductionKind: RequestKind.Hello,
+    });
     this.#server = new RequestServer({
       ...options,
       maxRequestBytes,
@@ -90,19 +96,20 @@ export class PeerRequests {
   use(duties: LeaderDuties, raft: Raft): void {
     this.#duties = duties;
     this.#raft = raft;
+    this.#options.greetings.use(() => this.#ownCluster());
   }
 
-  /** Asks the replica at an address who it is. */
-  async identify(address: ServerAddress): Promise<Introduction> {
+  /** Asks the replica at an address who it is. Rejects if it is not `id`, unless that is ''. */
+  async identify(address: ServerAddress, id: ServerID = ''): Promise<Introduction> {
     const asker: Asker = { process: this.#options.process };
-    const answer = await this.#client.call(address, RequestKind.Hello, asker, IDENTIFY_TIMEOUT_MS);
+    const answer = await this.#ask({ id, address }, RequestKind.Hello, asker);
     return introductionOf(answer);
   }
 
   /** Asks the replica at an address for its report, and tells it how many voters may fail. */
-  async reportOf(address: ServerAddress, tolerance: Tolerance): Promise<VoterReport> {
+  async reportOf(id: ServerID, address: ServerAddress, tolerance: Tolerance): Promise<VoterReport> {
     const body = { clusterID: this.#ownCluster(), ...tolerance };
-    const answer = await this.#client.call(address, RequestKind.Stats, body, IDENTIFY_TIMEOUT_MS);
+    const answer = await this.#ask({ id, address }, RequestKind.Stats, body);
     const numbers = { founders: 0, priority: 0, lastIndex: 0 };
     if (hasShape(answer, { id: '', process: '', isReady: true, ...numbers })) return answer;
     throw malformed('a report', answer);
@@ -127,16 +134,13 @@ export class PeerRequests {
 
   /** Asks the replica at an address to join this cluster, and who it is. */
   async invite(address: ServerAddress): Promise<Introduction> {
-    const { Invite } = RequestKind;
-    return introductionOf(
-      await this.#client.call(address, Invite, this.address, IDENTIFY_TIMEOUT_MS),
-    );
+    return introductionOf(await this.#ask({ id: '', address }, RequestKind.Invite, this.address));
   }
 
   /** Tells a replica that it was removed for good. */
   async tellToLeave({ id, address }: Server): Promise<boolean> {
     const removal: Removal = { clusterID: this.#ownCluster(), id, address };
-    await this.#client.call(address, RequestKind.Leave, removal, IDENTIFY_TIMEOUT_MS);
+    await this.#ask({ id, address }, RequestKind.Leave, removal);
     return true;
   }
 
@@ -155,7 +159,8 @@ export class PeerRequests {
     const duties = this.#dutiesAt(leader);
     if (duties !== null) return duties.propose(entries);
     const body = [this.#ownCluster(), ...entries];
-    const answer = this.#client.call(leader, RequestKind.Propose, body, PROPOSE_TIMEOUT_MS);
+    const id = this.#idOfLeaderAt(leader);
+    const answer = this.#client.call(leader, RequestKind.Propose, body, PROPOSE_TIMEOUT_MS, id);
     return decodeRejection(await answer);
   }
 
@@ -174,6 +179,11 @@ export class PeerRequests {
     await this.#client.close();
   }
 
+  /** Sends a request that is answered at once. */
+  #ask(to: Pick<Server, 'id' | 'address'>, kind: RequestKind, body: unknown): Promise<unknown> {
+    return this.#client.call(to.address, kind, body, IDENTIFY_TIMEOUT_MS, to.id);
+  }
+
   /**
    * Sends a request that may take long, and checks every second that the leader is alive.
    *
@@ -188,14 +198,15 @@ export class PeerRequests {
     body: unknown,
     timeoutMs: number,
   ): Promise<unknown> {
+    const id = this.#idOfLeaderAt(leader);
     let isAnswered = false;
-    const ask = (): void => void this.identify(leader).then(wait, wait);
+    const ask = (): void => void this.identify(leader, id).then(wait, wait);
     const wait = (): void => {
       if (!isAnswered) timer = this.#options.clock.setTimer(LIFE_INTERVAL_MS, ask);
     };
     let timer = this.#options.clock.setTimer(LIFE_INTERVAL_MS, ask);
     try {
-      return await this.#client.call(leader, kind, body, timeoutMs);
+      return await this.#client.call(leader, kind, body, timeoutMs, id);
     } finally {
       isAnswered = true;
       timer.cancel();
@@ -221,6 +232,12 @@ export class PeerRequests {
     throw new RaftError('ERR_NO_LEADER', reason);
   }
 
+  /** Who must answer at the address of a leader; '' if only other replicas have named it. */
+  #idOfLeaderAt(address: ServerAddress): ServerID {
+    const leader = this.#raft?.leaderWithID();
+    return leader?.address === address ? leader.id : '';
+  }
+
   /** The duties of this process, if it leads; `null` when somebody else must be asked. */
   #dutiesAt(leader: ServerAddress): LeaderDuties | null {
     const isHere = leader === this.address || this.#raft?.state() === RaftState.Leader;
@@ -229,6 +246,7 @@ export class PeerRequests {
 
   async #handle(kind: number, body: unknown): Promise<unknown> {
     if (kind === STATUS_KIND) return encodeStatus(this.#status());
+    if (kind === RequestKind.Greet) return this.#options.greetings.answer(body);
     if (kind === RequestKind.Hello) return this.#options.introduce(askerOf(body));
     if (kind === RequestKind.Invite) {
       this.#options.invited(textOf(body));

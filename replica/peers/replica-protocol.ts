@@ -27,6 +27,8 @@ export const RequestKind = Object.freeze({
   Remove: 8,
   /** Is the member that I replace removed? */
   Seat: 12,
+  /** This is who I am; who are you? The first request of a replica on each connection. */
+  Greet: 16,
 } as const);
 /** One of the numbers of {@link RequestKind}. */
 export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];

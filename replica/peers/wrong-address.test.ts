@@ -1,10 +1,45 @@
 import { describe, expect, it } from 'vitest';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { openPort } from '../../testing/sim/network/sim-stream-layer.ts';
+import { SimProcess } from '../../testing/sim/world/scheduler.ts';
+import { PROTOCOL_HEADER } from '../../transport/requests/frames.ts';
+import { RequestClient } from '../../transport/requests/request-client.ts';
+import { newMux } from '../../transport/stream/mux.ts';
+import { addressOf } from '../open-raft.ts';
+import { Greetings } from './greetings.ts';
+import { RequestKind } from './replica-protocol.ts';
 
 function newReplicas(): SimulatedReplicas<Register> {
   return new SimulatedReplicas({ seed: 1, ids: ['a', 'b', 'c'], machine: () => new Register() });
 }
+
+/** The client of a replica x. */
+function clientOf({ scheduler, network, random }: SimulatedReplicas<Register>) {
+  const process = new SimProcess(scheduler, 'x');
+  const port = openPort(network, { process, address: 'sim:x', random, isSmooth: true });
+  const greeter = new Greetings({ id: 'x', cluster: '', clock: process, logger: silentLogger });
+  const layer = newMux(port).layer(PROTOCOL_HEADER);
+  return { process, client: new RequestClient({ layer, clock: process, greeter }) };
+}
+
+it('takes the address of gossip only for a member that gossip hears', async () => {
+  const replicas = newReplicas();
+  replicas.start();
+  await replicas.allReady();
+  const raft = replicas.get('a').node?.raft ?? null;
+  const heard = {
+    others: () =>
+      new Map([
+        ['b', 'gossip:b'],
+        ['c', 'gossip:c'],
+      ]),
+    isAlive: (id: string) => id === 'b',
+  };
+  const parts = { peers: new Map(), discovery: heard };
+  expect(['b', 'c'].map((id) => addressOf(id, parts, raft))).toEqual(['gossip:b', 'sim:c']);
+});
 
 describe('an address that has led to another replica for a moment', () => {
   it('does not keep a follower from its leader', async () => {
@@ -21,6 +56,30 @@ describe('an address that has led to another replica for a moment', () => {
     expect(misled.isReady).toBe(false);
     replicas.network.heal();
     await replicas.until('the follower', () => misled.isReady, 3000);
+  });
+
+  it('gets no request that is meant for another replica', async () => {
+    const replicas = newReplicas();
+    replicas.start();
+    await replicas.allReady();
+    const { client, process } = clientOf(replicas);
+    const errors: unknown[] = [];
+    const answers: unknown[] = [];
+    const ask = async (): Promise<void> => {
+      process.deliver(0, () => {
+        client.call('sim:b', RequestKind.Hello, { process: '' }, 1000, 'b').then(
+          (answer) => answers.push(answer),
+          (error) => errors.push(error),
+        );
+      });
+      await replicas.run(200);
+    };
+    replicas.network.lead('sim:x', 'sim:b', 'sim:c');
+    await ask();
+    expect(errors).toMatchObject([{ message: 'sim:b should be b, but is c' }]);
+    replicas.network.heal();
+    await ask();
+    expect(answers).toMatchObject([{ id: 'b' }]);
   });
 
   it('does not keep replicas from founding their cluster', async () => {

@@ -249,6 +249,9 @@ export class NetworkTransport
         send: (args, done) => {
           const parts = encodeParts(args, this.#timeFormat);
           connection.send(parts, this.#timeoutMs, readAppendEntriesResponse, (answer) => {
+            if (answer.error === null && !isAnswerOf(id, answer.response)) {
+              connection.destroy(new RaftError('ERR_WRONG_SERVER', `${target} is not ${id}`));
+            }
             if (connection.failure !== null) pipeline.fail(connection.failure);
             done(answer.error, answer.error === null ? answer.response : null);
           });

@@ -2,7 +2,7 @@ import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
-import type { ServerAddress } from '../../raft/configuration.ts';
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../stream/stream-layer.ts';
 import {
@@ -29,6 +29,8 @@ interface PendingAnswer {
 
 /** Requests to one address; the first error ends the connection and all its requests. */
 class AskingConnection implements StreamHandler {
+  /** What the server has answered to the greeting. */
+  greeted: unknown = null;
   readonly #address: ServerAddress;
   readonly #stream: StreamConnection;
   readonly #clock: Clock;
@@ -166,6 +168,14 @@ function textOr(otherwise: string, value: unknown): string {
   return typeof value === 'string' ? shortened(value) : otherwise;
 }
 
+/** The first request on each connection, by which a client learns who answers. */
+export interface Greeter {
+  readonly kind: number;
+  body(): unknown;
+  /** The error if `answer` is not of the server `id`, or `null`. Called before each request. */
+  validate(answer: unknown, address: ServerAddress, id: ServerID): Error | null;
+}
+
 /** What a {@link RequestClient} needs. */
 export interface RequestClientOptions {
   /** Connections that begin with the header of the protocol. */
@@ -173,6 +183,8 @@ export interface RequestClientOptions {
   readonly clock: Clock;
   /** The request that asks a server who it is. Its answer closes an old idle connection. */
   readonly introductionKind?: number;
+  /** Default: requests go to whoever answers. */
+  readonly greeter?: Greeter;
 }
 
 /** Limit for opening a connection, in milliseconds. */
@@ -183,7 +195,8 @@ export const MAX_IDLE_CONNECTIONS = 64;
 /** Sends requests to servers, over one connection to each. */
 export class RequestClient {
   readonly #options: RequestClientOptions;
-  readonly #connections = new Map<ServerAddress, Promise<AskingConnection>>();
+  /** By address and expected id: closing one to a wrong server ends no requests for the right one. */
+  readonly #connections = new Map<string, Promise<AskingConnection>>();
   /** Those of them that are open, the oldest first. */
   readonly #established = new Set<AskingConnection>();
   readonly #dialling = new Set<AbortController>();
@@ -199,14 +212,19 @@ export class RequestClient {
    * the request was handled.
    *
    * @param timeoutMs limit for the answer, in milliseconds above 0
+   * @param id who must answer, for the greeter. If another does, the request is not sent, and the
+   *   connection is closed, so that the next request looks the address up again
    */
   async call(
     address: ServerAddress,
     kind: number,
     body: unknown,
     timeoutMs: number,
+    id: ServerID = '',
   ): Promise<unknown> {
-    const connection = await this.#connect(address);
+    const connection = await this.#connect(address, id, timeoutMs);
+    const refusal = this.#options.greeter?.validate(connection.greeted, address, id) ?? null;
+    if (refusal !== null) connection.destroy(refusal);
     return connection.call(kind, body, timeoutMs);
   }
 
@@ -214,24 +232,35 @@ export class RequestClient {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const dial of this.#dialling) dial.abort();
-    const closing = await Promise.allSettled(this.#connections.values());
-    for (const result of closing) {
-      if (result.status === 'rejected') continue;
-      result.value.destroy(closed());
-      await result.value.closed;
-    }
+    for (const connection of this.#established) connection.destroy(closed());
+    await Promise.allSettled(this.#connections.values());
+    await Promise.all(Array.from(this.#established, (connection) => connection.closed));
   }
 
-  #connect(address: ServerAddress): Promise<AskingConnection> {
-    const known = this.#connections.get(address);
+  #connect(address: ServerAddress, id: ServerID, timeoutMs: number): Promise<AskingConnection> {
+    const key = `${address}\n${id}`;
+    const known = this.#connections.get(key);
     if (known !== undefined) return known;
     const forget = (): void => {
-      if (this.#connections.get(address) === opening) this.#connections.delete(address);
+      if (this.#connections.get(key) === opening) this.#connections.delete(key);
     };
-    const opening = this.#open(address, forget);
-    this.#connections.set(address, opening);
+    const opening = this.#open(address, forget).then((open) => this.#greet(open, timeoutMs));
+    this.#connections.set(key, opening);
     opening.catch(forget);
     return opening;
+  }
+
+  async #greet(connection: AskingConnection, timeoutMs: number): Promise<AskingConnection> {
+    const { greeter } = this.#options;
+    if (greeter === undefined) return connection;
+    try {
+      const limitMs = Math.min(timeoutMs, DIAL_TIMEOUT_MS);
+      connection.greeted = await connection.call(greeter.kind, greeter.body(), limitMs);
+      return connection;
+    } catch (error) {
+      connection.destroy(asError(error));
+      throw error;
+    }
   }
 
   async #open(address: ServerAddress, ended: () => void): Promise<AskingConnection> {

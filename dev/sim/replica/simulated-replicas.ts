@@ -58,6 +58,8 @@ export class SimulatedReplica<M extends StateMachine> {
   readonly join: readonly ServerAddress[] | null;
   /** Called at each start: what gossip tells it; `null` for a replica that does not gossip. */
   discover: (() => OpenDiscovery) | null = null;
+  /** The option `cluster` at its next start; `null` for none. */
+  clusterName: string | null = null;
   isVoter = true;
   priority = 0;
   listeners: ReplicaListeners = {};
@@ -265,6 +267,7 @@ export class SimulatedReplicas<M extends StateMachine> {
     const options = {
       ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
       ...(join !== null && { join }),
+      ...(replica.clusterName !== null && { cluster: replica.clusterName }),
       voter: replica.isVoter,
       priority: replica.priority,
       machine: replica.newestMachine,

@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { addressesOf } from './options.ts';
+
+const machineWith = (addresses: readonly string[]) => [
+  { address: '127.0.0.1', internal: true },
+  ...addresses.map((address) => ({ address, internal: false })),
+];
+
+it.each([
+  [{}, ['169.254.1.2', 'fd00::1', '10.0.0.1'], '10.0.0.1'],
+  [{ bind: '[::]:7946' }, ['fd00::1', '10.0.0.1'], '10.0.0.1'],
+  [{ bind: '[::]:7946' }, ['169.254.1.2', 'fe80::1', 'fd00::1'], 'fd00::1'],
+  [{ bind: '127.0.0.1:7946', advertise: '192.0.2.1:7946' }, ['10.0.0.1'], '192.0.2.1'],
+])('with %j on a machine with %j, advertises %s', (options, addresses, host) => {
+  expect(addressesOf(options, machineWith(addresses)).advertise).toEqual({ host, port: 7946 });
+});
+
+it.each([
+  [{}, ['fd00::1'], 'for IPv6, bind [::]:7946'],
+  [{}, ['169.254.1.2'], 'set advertise'],
+  [{ advertise: '0.0.0.0:7946' }, ['10.0.0.1'], 'that others can reach'],
+  [{ advertise: '[::]:7946' }, ['10.0.0.1'], 'that others can reach'],
+  [{ advertise: '[fd00::1]:7946' }, ['fd00::1'], 'must be listened on'],
+  [{ bind: '127.0.0.1:7946', advertise: '10.0.0.1:7946' }, ['10.0.0.1'], 'must be listened on'],
+])('refuses %j on a machine with %j', (options, addresses, text) => {
+  expect(() => addressesOf(options, machineWith(addresses))).toThrow(text);
+});

@@ -1,0 +1,76 @@
+import { describe, expect, it, vi } from 'vitest';
+import { Register } from '../../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { Greetings } from './greetings.ts';
+
+async function running(ids: readonly string[], name: string | null) {
+  const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });
+  for (const replica of replicas.replicas) replica.clusterName = name;
+  replicas.start();
+  await replicas.allReady();
+  return replicas;
+}
+
+describe('the name of a cluster', () => {
+  it.each(['pay', null])('is stored, so a start under %s is refused', async (name) => {
+    const replicas = await running(['a'], 'orders');
+    const a = replicas.get('a');
+    replicas.crash(a);
+    a.clusterName = name;
+    replicas.start();
+    await replicas.until('a refusal', () => a.failure !== null);
+    expect(a.failure?.message).toContain("start it with cluster: 'orders'");
+  });
+
+  it('can be given to a running cluster, one replica after the other', async () => {
+    const replicas = await running(['a', 'b', 'c'], null);
+    for (const replica of replicas.replicas) {
+      replicas.crash(replica);
+      replica.clusterName = 'orders';
+      replicas.start();
+      await replicas.allReady();
+    }
+  });
+
+  it.each(['pay', null])('keeps an empty replica of %s from joining', async (name) => {
+    const replicas = await running(['a'], 'orders');
+    const other = replicas.add('x', ['sim:a']);
+    other.clusterName = name;
+    replicas.start();
+    await replicas.run(2000);
+    expect(other.replica?.status().waitsFor).toContain('got a of cluster "orders"');
+    expect(replicas.get('a').replica?.status().members).toHaveLength(1);
+  });
+
+  it('keeps a leader of another name from giving a term or entries to an empty node', async () => {
+    const replicas = await running(['a'], 'orders');
+    const founder = replicas.add('p', null);
+    const empty = replicas.add('x', ['sim:p']);
+    for (const replica of [founder, empty]) replica.clusterName = 'pay';
+    replicas.start();
+    await replicas.until('the node of x', () => Boolean(empty.node?.raft));
+    replicas.crash(founder);
+    await replicas.call(replicas.get('a'), async ({ raft }) => {
+      await raft?.addNonvoter('x', 'sim:x', 0, { timeout: 2000, unchecked: true }).error();
+    });
+    await replicas.run(1000);
+    expect(replicas.get('a').replica?.status().members).toHaveLength(2);
+    expect([empty.node?.raft?.currentTerm(), empty.node?.raft?.lastIndex()]).toEqual([0, 0]);
+  });
+});
+
+it('says once that two clusters have one name, and lets them exchange nothing', () => {
+  const error = vi.fn();
+  const [one, other] = ['1111', '2222'].map((clusterID) => {
+    const logger = { ...silentLogger, error };
+    const greetings = new Greetings({ id: 'a', cluster: 'orders', clock: systemClock, logger });
+    greetings.use(() => clusterID);
+    return greetings;
+  });
+  for (let round = 0; round < 3; round += 1) {
+    expect(one?.validate(other?.body(), 'a:1', 'a')?.code).toBe('ERR_OTHER_CLUSTER');
+  }
+  expect(error.mock.calls).toEqual([[expect.anything(), 'there are two clusters of one name']]);
+});
