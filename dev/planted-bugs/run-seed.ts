@@ -4,7 +4,7 @@
  */
 import { gossipSearch } from '../sim/gossip/search.ts';
 import { runSimulation } from '../sim/raft/simulator.ts';
-import { replaceMachines } from '../sim/replica/replacements.ts';
+import { runPlatform } from '../sim/replica/platform/run.ts';
 import { runReplicas } from '../sim/replica/run.ts';
 import type { RunResult } from '../sim/replica/run-result.ts';
 
@@ -23,6 +23,6 @@ function brokenIn({ violation }: RunResult): string | null {
 
 export const replicas = (seed: number): Promise<string | null> =>
   runReplicas({ seed }).then(brokenIn);
-export const discovery = (seed: number): Promise<string | null> =>
-  replaceMachines({ seed }).then(brokenIn);
+export const platform = (seed: number): Promise<string | null> =>
+  runPlatform({ seed }).then(brokenIn);
 export const gossip = (seed: number): Promise<string | null> => gossipSearch().run(seed);

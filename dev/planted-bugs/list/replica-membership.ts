@@ -17,7 +17,7 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
     file: 'autopilot/removal.ts',
     find: ' && silentFor > config.lastContactThreshold',
     replace: '',
-    search: 'discovery',
+    search: 'platform',
     test: 'autopilot/plans.test.ts',
   },
   {
@@ -26,7 +26,7 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
     file: 'replica/membership/dead-replicas.ts',
     find: 'ms >= after && missed >= MISSED_ROUNDS',
     replace: 'ms >= after && missed < 0',
-    search: 'discovery',
+    search: 'platform',
     test: 'replica/membership/gossip-founders.test.ts',
   },
 ];

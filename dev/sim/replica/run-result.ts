@@ -28,6 +28,8 @@ export interface RunResult {
   readonly faults: ReadonlyMap<string, number>;
   /** What has happened how often. */
   readonly counts: Readonly<Record<string, number>>;
+  /** The longest wait of a client in milliseconds, by what an operator did meanwhile. */
+  readonly longestWaitsMs?: ReadonlyMap<string, number>;
 }
 
 /** The result of a run that is over. */

@@ -29,6 +29,8 @@ export interface ReplicaStart {
   readonly limits: ReplicaLimits;
   /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
   readonly discovery: OpenDiscovery | null;
+  /** What its platform has beyond a disk and a network. Default: nothing. */
+  readonly platform?: Partial<Pick<Platform, 'damagedData' | 'findBackup' | 'writeArchive'>>;
 }
 
 /** The program of a node that is a replica: the one of `startReplica`, on a simulated platform. */
@@ -79,7 +81,7 @@ export class RunningReplica implements Running, StartedReplica {
       ...(discovery && { discover: discovery.expect > 0 ? { expect: discovery.expect } : {} }),
     };
     const platform = new SimulatedPlatform(node, process, start);
-    const replica = await assembleReplica(all, platform);
+    const replica = await assembleReplica(all, Object.assign(platform, start.platform));
     if (platform.runner === null) throw new Error('expected a replica to open its runner');
     return new RunningReplica(process, replica, platform.runner, start);
   }

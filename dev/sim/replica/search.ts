@@ -2,7 +2,7 @@ import { faultKinds } from '../../../testing/sim/faults/fault-kinds.ts';
 import type { Search } from '../search.ts';
 import { shrink } from '../shrink.ts';
 import { NOT_FOR_REPLICAS } from './faults.ts';
-import { replaceMachines } from './replacements.ts';
+import { runPlatform } from './platform/run.ts';
 import { replicaRules } from './rules.ts';
 import { runReplicas } from './run.ts';
 import type { RunOptions, RunResult } from './run-result.ts';
@@ -27,6 +27,7 @@ class ReplicaSearch implements Search {
   readonly #run: (options: RunOptions) => Promise<RunResult>;
   readonly #printing: Printing;
   readonly #totals = new Map<string, number>();
+  readonly #longestWaitsMs = new Map<string, number>();
   readonly #struck = new Set<string>(NOT_FOR_REPLICAS);
 
   constructor(run: (options: RunOptions) => Promise<RunResult>, printing: Printing) {
@@ -41,13 +42,21 @@ class ReplicaSearch implements Search {
     for (const [name, count] of Object.entries(result.counts)) {
       this.#totals.set(name, (this.#totals.get(name) ?? 0) + count);
     }
+    for (const [walk, ms] of result.longestWaitsMs ?? []) {
+      this.#longestWaitsMs.set(walk, Math.max(this.#longestWaitsMs.get(walk) ?? 0, ms));
+    }
     for (const kind of result.faults.keys()) this.#struck.add(kind);
     printTrace?.([...this.#lines(result), `seed ${seed}: trace ${result.traceHash}`].join('\n'));
     return null;
   }
 
   describe(): string {
-    return Array.from(this.#totals, ([name, total]) => `${total} ${name}`).join(', ');
+    const totals = Array.from(this.#totals, ([name, total]) => `${total} ${name}`).join(', ');
+    const waits = Array.from(
+      this.#longestWaitsMs,
+      ([walk, ms]) => `${walk}: a client waited up to ${(ms / 1000).toFixed(1)} s`,
+    );
+    return [totals, ...waits.sort()].join('\n  ');
   }
 
   gaps(): string[] {
@@ -81,7 +90,7 @@ export function replicaSearch(printing: Printing): Search {
   return Object.assign(new ReplicaSearch(runReplicas, printing), { wholly });
 }
 
-/** Replicas that find each other by gossip, while machines are lost for good and replaced. */
-export function discoverySearch(printing: Printing): Search {
-  return new ReplicaSearch(replaceMachines, printing);
+/** Replicas whose operator updates, replaces and restores them, on a platform that fails. */
+export function platformSearch(printing: Printing): Search {
+  return new ReplicaSearch(runPlatform, printing);
 }

@@ -235,7 +235,8 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     const request = new TimeoutNowRequest(this.#named(args));
     const answer = super.timeoutNow(id, target, request, () => {
       const isSent = isWanted();
-      if (isSent) this.#sent(target, request);
+      // With a provider, another server may have the address that the node names.
+      if (isSent) this.#sent(this.#knowsTargets ? target : id, request);
       return isSent;
     });
     return this.#answer(target, request, answer);

@@ -59,6 +59,8 @@ export class SimNode<R extends Running = Running> implements NodeView {
   readonly random: Random;
   /** The state machine that the rules read, if the program has put one here; `null` while down. */
   fsm: SimFSM | null = null;
+  /** True if its program starts on a damaged disk, so that no operator has to replace that. */
+  repairsItself = false;
   readonly #program: Program<R>;
   #process: SimProcess | null = null;
   #running: R | null = null;
@@ -161,7 +163,7 @@ export class SimNode<R extends Running = Running> implements NodeView {
 
   /** Checks whether the damage has stopped the node. */
   lookForDamage(): void {
-    if (this.hasStopped && this.isDamaged) this.#isLost = true;
+    if (this.hasStopped && this.isDamaged && !this.repairsItself) this.#isLost = true;
   }
 
   /** Starts a new process, unless one lives. It runs the node's own program, or another one. */
@@ -203,6 +205,11 @@ export class SimNode<R extends Running = Running> implements NodeView {
   /** Crashes the process, and replaces the disks by empty ones. */
   wipe(kind: CrashKind): void {
     this.crash(kind);
+    this.emptyDisks();
+  }
+
+  /** Replaces the disks by empty ones. A process must have closed all that it had on them. */
+  emptyDisks(): void {
     this.world.write?.(this.id, 'gets an empty disk');
     [this.disk, this.stableDisk] = this.#newDisks();
     // The rules forget what a node has promised only when its disk was put back.

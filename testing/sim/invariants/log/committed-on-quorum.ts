@@ -28,10 +28,9 @@ export const committedOnQuorum: Invariant = {
         const { node, entry } = newest;
         newest = null;
         const { index, term } = entry;
-        const isHeldBy = (id: ServerID): boolean => {
-          const holder = facts.node(id);
-          return holder !== undefined && holds(holder, entry);
-        };
+        // A machine may be lost, and another take its id, while its answer is on the way.
+        const isHeldBy = (id: ServerID): boolean =>
+          facts.nodes.some((holder) => holder.id === id && holds(holder, entry));
         facts.requireMajority(node, isHeldBy, () =>
           violated(`${node.id} commits ${index} of term ${term}, which is not on a quorum's disks`),
         );

@@ -1,0 +1,195 @@
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
+import { asError } from '../../../../raft/errors.ts';
+import type { Replica } from '../../../../replica/replica.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { serves } from '../faults.ts';
+import { describeReplica } from '../run-result.ts';
+import type { Judge } from './judge.ts';
+import { type NetworkWithNames, NOWHERE } from './names.ts';
+import type { Host, Manifest, Service } from './service.ts';
+
+/** Every wait of the operator ends within this time. */
+const PATIENCE_MS = 90_000;
+/** A process that was told to stop is killed after this time. */
+const GRACE_MS = 5000;
+const MAX_STALE_MS = 3000;
+
+/** What an {@link Operator} works with. */
+export interface Site {
+  readonly service: Service;
+  readonly judge: Judge;
+  readonly network: NetworkWithNames;
+  /** The other service, if there is one. */
+  readonly neighbour: Service | null;
+  /** True if replicas find each other by gossip, and get an address at each start. */
+  readonly discovers: boolean;
+  /** The share of the starts after which names are out of date for a while. */
+  readonly staleShare: number;
+  /** Lets time pass until `isDone` (true), at most `ms`. Throws when a rule is broken. */
+  readonly until: (isDone: () => boolean, ms: number) => Promise<boolean>;
+}
+
+/** The steps of which walks are made. The operator knows of a replica only whether it is ready. */
+export class Operator {
+  readonly site: Site;
+  readonly random: Random;
+  /** Replicas that were told to leave, and so may stop by themselves. */
+  readonly dismissed = new Set<ServerID>();
+  /** False once a cluster was made from what is left of another one. */
+  hasFirstCluster = true;
+  #addresses = 0;
+  #ids = 0;
+  /** Addresses that machines have had, and none has now. */
+  readonly #free: ServerAddress[] = [];
+
+  constructor(site: Site) {
+    this.site = site;
+    this.random = site.service.cluster.world.randomFor('operator');
+  }
+
+  get hosts(): readonly Host[] {
+    return this.site.service.hosts;
+  }
+
+  /** True with this probability. */
+  chance(share: number): boolean {
+    return this.random.next() < share;
+  }
+
+  anyOf(hosts: readonly Host[]): Host {
+    const host = oneOf(this.random, hosts);
+    if (host === undefined) throw new Error('expected a replica to choose from');
+    return host;
+  }
+
+  /** The hosts, in an order by chance. */
+  shuffled(): Host[] {
+    const ranked = this.hosts.map((host) => ({ host, rank: this.random.next() }));
+    return ranked.sort((a, b) => a.rank - b.rank).map(({ host }) => host);
+  }
+
+  /** An id that no replica has had. */
+  newID(): ServerID {
+    this.#ids += 1;
+    return `r${this.#ids}`;
+  }
+
+  /** Starts a replica on a new machine. */
+  add(id: ServerID, manifest: Manifest): Host {
+    const host = this.site.service.cluster.add(id);
+    if (this.site.discovers) host.address = this.#takeAddress();
+    // So the rules of Raft forget what a former machine with this id has promised.
+    host.wipe('kill');
+    this.start(host, manifest);
+    return host;
+  }
+
+  /** Starts a new process, in place of one that the platform may have started meanwhile. */
+  start(host: Host, manifest = this.site.service.manifestOf(host)): void {
+    host.crash('kill');
+    if (this.chance(this.site.staleShare)) this.#outdateNames(host);
+    this.site.service.start(host, manifest);
+  }
+
+  /** Ends the processes of these hosts, and gives them addresses anew, often each other's. */
+  move(hosts: readonly Host[]): void {
+    if (!this.site.discovers) return;
+    for (const host of hosts) {
+      host.crash('kill');
+      this.#free.push(host.address);
+    }
+    for (const host of hosts) host.address = this.#takeAddress();
+  }
+
+  /** Stops a replica in order. */
+  async stop(host: Host): Promise<void> {
+    const { running } = host;
+    if (running !== null) {
+      let isClosed = false;
+      running.process.deliver(0, () => void running.close().then(() => (isClosed = true)));
+      await this.site.until(() => isClosed || !running.process.isAlive, GRACE_MS);
+    }
+    host.crash('kill');
+  }
+
+  /** A machine is gone for good, with its disk. */
+  lose(host: Host): void {
+    const { cluster } = this.site.service;
+    cluster.world.write?.(host.id, 'is lost for good');
+    cluster.lose(host);
+    if (this.site.discovers) this.#free.push(host.address);
+  }
+
+  /** Lets up to so many milliseconds pass. */
+  async pause(maxMs: number): Promise<void> {
+    await this.site.until(() => false, randomInteger(this.random, 0, maxMs));
+  }
+
+  /** Waits for something that must happen. */
+  async expect(what: string, isDone: () => boolean): Promise<void> {
+    if (await this.site.until(isDone, PATIENCE_MS)) return;
+    throw new Error([`expected ${what}`, ...this.hosts.map(describeReplica)].join('\n  '));
+  }
+
+  untilReady(hosts = this.hosts): Promise<void> {
+    return this.expect(`${hosts.map(({ id }) => id)} to be ready`, () => hosts.every(serves));
+  }
+
+  /** Calls a replica once it is ready. Gives an error if the call fails, or the process ends. */
+  async call<T>(host: Host, act: (replica: Replica) => Promise<T>): Promise<T | Error> {
+    await this.untilReady([host]);
+    const { running } = host;
+    const results: (T | Error)[] = [];
+    running?.process.deliver(0, () => {
+      const result = act(running.replica).catch(asError);
+      void result.then((value) => results.push(value));
+    });
+    await this.expect('an answer', () => results.length > 0 || !running?.process.isAlive);
+    const [result = new Error(`the process of ${host.id} has ended`)] = results;
+    return result;
+  }
+
+  /** Repeats a call on any of these replicas, until it succeeds. */
+  async insist<T>(hosts: readonly Host[], act: (replica: Replica) => Promise<T>): Promise<T> {
+    const { scheduler } = this.site.network;
+    const untilMs = scheduler.nowMs + PATIENCE_MS;
+    for (;;) {
+      const result = await this.call(this.anyOf(hosts), act);
+      if (!(result instanceof Error)) return result;
+      if (scheduler.nowMs > untilMs) throw result;
+      await this.pause(1000);
+    }
+  }
+
+  #takeAddress(): ServerAddress {
+    const at = randomInteger(this.random, 0, this.#free.length);
+    this.#addresses += 1;
+    return this.#free.splice(at, 1)[0] ?? this.site.service.nameOf(`ip${this.#addresses}`);
+  }
+
+  /**
+   * For a while, some reach nobody or the wrong replica by the name of a host that starts, and so
+   * does the host by theirs. The other service may take the host for a member that it has lost.
+   */
+  #outdateNames(host: Host): void {
+    const { network, neighbour, service, discovers } = this.site;
+    const strangers = neighbour?.hosts.map(({ address }) => address) ?? [];
+    const forMs = (): number => randomInteger(this.random, 0, MAX_STALE_MS);
+    for (const from of strangers) {
+      network.mislead(from, neighbour?.nameOf(host.id) ?? NOWHERE, host.address, 2 * forMs());
+    }
+    if (discovers) service.sockets.listLate(host.address, MAX_STALE_MS);
+    const others = this.hosts.filter((other) => other !== host);
+    const own = others.map(({ address }) => address);
+    const wrong = (meant: Host): ServerAddress => {
+      const twin = neighbour?.hosts.find(({ id }) => id === meant.id)?.address;
+      if (twin !== undefined && this.chance(0.6)) return twin;
+      return oneOf(this.random, [NOWHERE, NOWHERE, ...own, ...strangers]) ?? NOWHERE;
+    };
+    for (const other of others) {
+      if (this.chance(0.7)) network.mislead(other.address, host.address, wrong(host), forMs());
+      if (this.chance(0.7)) network.mislead(host.address, other.address, wrong(other), forMs());
+    }
+  }
+}

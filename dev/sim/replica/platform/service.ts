@@ -1,0 +1,152 @@
+import type { Random } from '../../../../internal/random.ts';
+import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
+import { writeRecoveryRequest } from '../../../../raft/ports/stable.ts';
+import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
+import { randomName } from '../../../../replica/random-name.ts';
+import type { DamagedData } from '../../../../replica/repair/open-data.ts';
+import type { Replica } from '../../../../replica/replica.ts';
+import type { ReplicaLimits } from '../../../../replica/replica-limits.ts';
+import type { RestoreRequest } from '../../../../replica/runner-parts.ts';
+import type { BackupInfo } from '../../../../snapshot/archive/backup.ts';
+import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
+import { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
+import type { World } from '../../../../testing/sim/world/world.ts';
+import { openMember } from '../../gossip/sim-member.ts';
+import { Register } from '../register.ts';
+import { type OpenDiscovery, RunningReplica } from '../running-replica.ts';
+import { SocketsWithLateName } from './names.ts';
+
+/** Short, since time costs; but longer than faults keep a replica from answering. */
+const REMOVAL = { after: 8000 };
+
+/** A machine with its disk, on which one process of a replica runs after the other. */
+export type Host = SimNode<RunningReplica>;
+
+/** How a replica finds the others: what the operator has written into its manifest. */
+export type Manifest =
+  | { readonly peers: readonly ServerID[] }
+  | { readonly join: readonly ServerAddress[] }
+  /** With gossip; 0 for a replica that only joins. */
+  | { readonly expect: number };
+
+/** The commands that the process of a host has applied. */
+export function commandsOf({ running }: Host): readonly string[] {
+  const machine = running?.machines[''];
+  return machine instanceof Register ? machine.commands : [];
+}
+
+/** The machines that run replicas under one name of a cluster. */
+export class Service {
+  readonly name: string;
+  readonly cluster: SupervisedCluster<RunningReplica>;
+  /** Each service has its own: the codec of gossip drops what has the label of another one. */
+  readonly sockets: SocketsWithLateName;
+  readonly random: Random;
+  /** The option `restore` of all replicas. */
+  restore: RestoreRequest | null = null;
+  readonly #limits: ReplicaLimits;
+  readonly #manifests = new Map<SimNode, Manifest>();
+  readonly #repaired = new Set<SimNode>();
+  readonly #survivors = new Set<SimNode>();
+  /** What the newest backup says of itself. */
+  #written: BackupInfo | null = null;
+
+  constructor(name: string, world: World, limits: ReplicaLimits) {
+    this.name = name;
+    this.#limits = limits;
+    this.random = world.randomFor('service');
+    this.sockets = new SocketsWithLateName(world.network, world.randomFor('sockets'));
+    this.cluster = new SupervisedCluster(world, (node, process) => this.#boot(node, process));
+  }
+
+  get hosts(): readonly Host[] {
+    return this.cluster.nodes;
+  }
+
+  /** The name in DNS of a replica that is in a list of peers. */
+  nameOf(id: ServerID): ServerAddress {
+    return `${this.cluster.world.site ?? 'sim'}:${id}`;
+  }
+
+  manifestOf(host: SimNode): Manifest {
+    const manifest = this.#manifests.get(host);
+    if (manifest === undefined) throw new Error(`expected a manifest for ${host.id}`);
+    return manifest;
+  }
+
+  /** Starts a process on a host; so do all later starts, until there is a new manifest. */
+  start(host: Host, manifest: Manifest): void {
+    this.#manifests.set(host, manifest);
+    host.repairsItself = true;
+    host.start();
+  }
+
+  /** The next start of a host finds what `quorate recover` leaves. */
+  requestRecovery(host: Host): void {
+    this.#survivors.add(host);
+  }
+
+  /** Takes a backup, and keeps it in memory in place of an archive. */
+  async backUp(replica: Replica, timeoutMs: number): Promise<RestoreRequest> {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of await replica.backup(timeoutMs)) chunks.push(chunk.slice());
+    const info = this.#written;
+    if (info === null) throw new Error('expected a backup to be written');
+    async function* state(): AsyncGenerator<Uint8Array> {
+      yield* chunks;
+    }
+    return { read: (use) => use({ ...info, state: state() }), drop: async () => {} };
+  }
+
+  async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
+    if (this.#survivors.has(node)) {
+      const store = await node.openStore(process);
+      await writeRecoveryRequest(store, { clusterID: randomName(node.random), hasBegun: false });
+      this.#survivors.delete(node);
+      if ('close' in store) await store.close();
+    }
+    const { address } = node;
+    const manifest = this.manifestOf(node);
+    const place =
+      'peers' in manifest
+        ? { peers: Object.fromEntries(manifest.peers.map((id) => [id, this.nameOf(id)])) }
+        : { address, ...('join' in manifest && { join: manifest.join }) };
+    const options = { ...place, cluster: this.name, removal: REMOVAL, machine: new Register() };
+    const discovery = 'expect' in manifest ? this.#discover(node, process, manifest.expect) : null;
+    return RunningReplica.start(node, process, {
+      options,
+      limits: this.#limits,
+      discovery,
+      platform: {
+        damagedData: () => this.#damagedData(node),
+        findBackup: async () => this.restore,
+        writeArchive: ({ state, ...info }) => {
+          this.#written = info;
+          return state;
+        },
+      },
+    });
+  }
+
+  /** Damaged data is moved aside in one step, which no crash interrupts. */
+  #damagedData(node: SimNode): DamagedData {
+    return {
+      finishMove: async () => this.#repaired.has(node),
+      moveAside: async () => {
+        this.#repaired.add(node);
+        node.emptyDisks();
+        node.world.checker.started(node);
+        return 'damaged';
+      },
+    };
+  }
+
+  #discover(node: SimNode, process: SimProcess, expect: number): OpenDiscovery {
+    const { id, address } = node;
+    const tags = tagsOf(address, expect);
+    const random = node.newRandom();
+    const options = { name: id, address, process, random, tags, seeds: [this.name] };
+    return new GossipDiscovery(openMember(this.sockets, options).gossip, tags, expect);
+  }
+}
