@@ -44,6 +44,8 @@ export interface GossipParts {
 export class Gossip implements AsyncIterable<GossipEvent> {
   /** Replaces the keys while the node runs; `null` if it was started without encryption. */
   readonly keys: GossipKeys | null;
+  /** @internal Why seeds were not joined in the last round. */
+  seedFailures: readonly string[] = [];
   readonly #runner: GossipRunner;
   readonly #network: GossipParts['network'];
   readonly #clock: Clock;
@@ -76,7 +78,10 @@ export class Gossip implements AsyncIterable<GossipEvent> {
       isKnown: (endpoint) => this.#isKnown(endpoint),
       hasPeers: () =>
         [...node.members].some((member) => member !== node.self && member.status === 'alive'),
-      join: async (endpoint) => void (await this.#joinOne(endpoint)),
+      join: (endpoint) => this.#joinOne(endpoint),
+      report: (failures) => {
+        this.seedFailures = failures;
+      },
     });
   }
 

@@ -27,7 +27,9 @@ async function attempts(
       const address = formatEndpoint(endpoint);
       tried.push([clock.monotonicMs(), address]);
       if (joins(address, clock.monotonicMs())) known.add(address);
+      return known.has(address) ? null : 'refused';
     },
+    report() {},
   });
   return tried;
 }

@@ -40,8 +40,10 @@ export interface SeedOptions {
   isKnown(endpoint: Endpoint): boolean;
   /** Whether this node has found another member. */
   hasPeers(): boolean;
-  /** Resolves when the attempt to join has ended, well or not. */
-  join(endpoint: Endpoint): Promise<void>;
+  /** Resolves when the attempt to join has ended: with why it has failed, or with `null`. */
+  join(endpoint: Endpoint): Promise<string | null>;
+  /** Called after each round, with one text for each attempt that has failed. */
+  report(failures: readonly string[]): void;
 }
 
 /**
@@ -53,28 +55,37 @@ export async function tendSeeds(options: SeedOptions): Promise<void> {
   let pauseMs = Math.min(FIRST_PAUSE_MS, intervalMs);
   while (seeds.length > 0 && !signal.aborted) {
     const tried = new Set<string>();
-    await Promise.all(seeds.map((seed) => joinSeed(seed, tried, options)));
+    const failures = await Promise.all(seeds.map((seed) => joinSeed(seed, tried, options)));
+    options.report(failures.flat());
     if (hasPeers()) pauseMs = intervalMs;
     await pause(pauseMs, clock, signal);
     pauseMs = Math.min(2 * pauseMs, intervalMs);
   }
 }
 
-/** @param tried the endpoints that other seeds have led to in this round */
+/**
+ * Returns what has failed.
+ *
+ * @param tried the endpoints that other seeds have led to in this round
+ */
 async function joinSeed(
   seed: string,
   tried: Set<string>,
   { signal, lookup, isKnown, join }: SeedOptions,
-): Promise<void> {
+): Promise<string[]> {
   // A name that is not known may be in the next round: DNS is often told later than the members.
-  const endpoints = await resolveAddress(seed, signal, lookup).catch(() => []);
+  const endpoints = await resolveAddress(seed, signal, lookup).catch((error: unknown) =>
+    String(error),
+  );
+  if (typeof endpoints === 'string') return [`${seed}: ${endpoints}`];
   const missing = endpoints.filter((endpoint) => {
     const key = formatEndpoint(endpoint);
     if (signal.aborted || tried.has(key) || isKnown(endpoint)) return false;
     tried.add(key);
     return true;
   });
-  await Promise.all(missing.map(join));
+  const ends = await Promise.all(missing.map(join));
+  return ends.flatMap((failure) => (failure === null ? [] : [`${seed}: ${failure}`]));
 }
 
 /** Resolves after `pauseMs`, or at once when `signal` is aborted. */

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { createGossip } from '../../gossip/index.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { type DiscoverOptions, replicatedMap, startReplica } from '../index.ts';
@@ -48,6 +48,14 @@ it('lets a member speak for no replica but itself', async () => {
   const discovery = await GossipDiscovery.open('a', 'a:1', { ...options, seeds });
   onTestFinished(() => discovery.close());
   await expect.poll(() => [...discovery.others()]).toEqual([['x', 'stranger:1']]);
+});
+
+it('says why gossip has not reached a seed', async () => {
+  const options = { bind: '127.0.0.1:0', seeds: ['127.0.0.1:1'], logger: silentLogger };
+  const discovery = await GossipDiscovery.open('a', 'a:1', options);
+  onTestFinished(() => discovery.close());
+  const message = () => discovery.lastError()?.message ?? '';
+  await expect.poll(message, { timeout: GENEROUS_MS }).toMatch(/127.0.0.1:1: .*refused/i);
 });
 
 it('tells whether a member is alive without listing all, of which there may be thousands', async () => {

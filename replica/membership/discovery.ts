@@ -114,6 +114,12 @@ export class GossipDiscovery implements Discovery {
     return found;
   }
 
+  lastError(): Error | null {
+    const failures = this.#gossip.seedFailures;
+    if (failures.length === 0) return null;
+    return new Error(`gossip has not reached ${failures.join('; ')}`);
+  }
+
   isAlive(id: ServerID): boolean {
     const status = this.#gossip.peer(id)?.status;
     return status === 'alive' || status === 'suspect';

@@ -17,7 +17,7 @@ export interface Discovery {
   hasLeft?(id: ServerID): boolean;
   /** Whether one of the others has been a member of a cluster. */
   hasCluster(): boolean;
-  /** Why gossip has reached none of its seeds; `null` if it has, or has not tried. */
+  /** Why gossip has not reached some of its seeds at the last attempt; or `null`. */
   lastError?(): Error | null;
   /** Tells the others that this replica is a member. */
   entered(clusterID: string): void;

@@ -112,7 +112,15 @@ export class Joining {
   #view(): View {
     const { raft, discovery } = this.#options;
     const node = raft();
-    return { node: node && viewOf(node), rumours: discovery && rumoursOf(discovery) };
+    let rumours: View['rumours'] = null;
+    return {
+      node: node && viewOf(node),
+      // Gossip may have thousands of members, and a replica with a leader needs none of them.
+      get rumours() {
+        rumours ??= discovery && rumoursOf(discovery);
+        return rumours;
+      },
+    };
   }
 
   async #perform(effect: PhaseEffect): Promise<PhaseInput | undefined> {

@@ -94,13 +94,15 @@ export class Phases {
   }
 
   /** What this replica says of itself to the process `asker`. */
-  introduce(asker: string, { node, rumours }: View): Introduction {
+  introduce(asker: string, view: View): Introduction {
+    const { node } = view;
+    const rumours = this.#isFounder ? view.rumours : null;
     const { id, process, cluster, peers, hasBackup } = this.#settings;
     const isDamaged = this.#phase === 'damaged';
     const listed = [...peers].sort(([a], [b]) => (a < b ? -1 : 1)).map((peer) => peer.join('='));
     return {
       ...{ id, process, cluster, hasBackup, isDamaged },
-      peers: rumours && this.#isFounder ? foundersText(id, rumours.founders) : listed.join(' '),
+      peers: rumours ? foundersText(id, rumours.founders) : listed.join(' '),
       // A term alone is no data: a server of another cluster may have sent it to an empty node.
       hasData: node?.hasLog ?? (isDamaged || this.#startsWithData),
       clusterID: node?.clusterID ?? '',
