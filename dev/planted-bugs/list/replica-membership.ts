@@ -14,11 +14,11 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
   {
     name: 'dead-by-gossip-alone',
     title: 'a replica is removed when only gossip does not reach it',
-    file: 'autopilot/removal.ts',
-    find: ' && silentFor > config.lastContactThreshold',
-    replace: '',
+    file: 'replica/membership/dead-replicas.ts',
+    find: ' || round.answered === true ? 0 : ms + round.elapsedMs,\n    missed: round.answered === false ? missed + 1 : 0,',
+    replace: ' ? 0 : ms + round.elapsedMs,\nmissed: missed + 1,',
     search: 'platform',
-    test: 'autopilot/plans.test.ts',
+    test: 'replica/membership/voter-watch.test.ts',
   },
   {
     name: 'dead-replica-stays',
