@@ -192,6 +192,14 @@ function openDataOf(options: AnyOptions, platform: Platform, config: Config, log
   });
 }
 
+/** The options that the runner takes as they are. */
+function withDefaults(
+  options: AnyOptions,
+): Pick<RunnerParts, 'cluster' | 'join' | 'priority' | 'removal' | 'listeners'> {
+  const { cluster = '', join = null, priority = 0, removal, on: listeners = {} } = options;
+  return { cluster, join, priority, removal: { ...DEFAULT_REMOVAL, ...removal }, listeners };
+}
+
 /**
  * Starts a replica; see `startReplica`. Opens what the options do not give with what the platform
  * has, and closes everything when a step fails.
@@ -229,7 +237,6 @@ export async function assembleReplica<
     store = opened.store;
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
-    const { snapshots } = store;
     const hasDiscovery = discovery !== null;
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
@@ -239,16 +246,12 @@ export async function assembleReplica<
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
     Object.values(machines).forEach(markUsed);
     const node = await openRunner({
-      ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots },
+      ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots: store.snapshots },
       ...{ logs: store, stable: store, closeStores, ...opened.repair },
+      ...withDefaults(options),
       limits: REPLICA_LIMITS,
-      cluster: options.cluster ?? '',
       backup: await platform.findBackup(options),
       writeArchive: platform.writeArchive,
-      join: options.join ?? null,
-      priority: options.priority ?? 0,
-      removal: { ...DEFAULT_REMOVAL, ...options.removal },
-      listeners: options.on ?? {},
       layer,
       greetings,
       machines,
