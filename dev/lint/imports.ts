@@ -58,6 +58,7 @@ const FACE = new Set([
   'raft/raft.ts',
   'raft/read-configuration.ts',
   'raft/bootstrap.ts',
+  'raft/check-stores.ts',
   'raft/recover-cluster.ts',
 ]);
 
