@@ -25,18 +25,18 @@ export function printedWalks(): Map<string, string> {
 }
 
 const OF_THREE = [
-  'Update',
-  'Replace all machines',
   'Renew the certificates',
   'Back up',
   'Restore',
   'Recover',
+  'Update',
+  'Replace all machines',
 ];
 
 /** Each tour is the life of one service: these walks, one after the other. */
 export const TOURS: Readonly<Record<string, readonly string[]>> = {
   peers: ['Start with peers', ...OF_THREE],
-  discover: ['Start with discover', 'From three to five', 'From five to three', ...OF_THREE],
+  discover: ['Start with discover', ...OF_THREE, 'From three to five', 'From five to three'],
   growing: [
     'Start with one',
     'From one to three',
