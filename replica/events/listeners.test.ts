@@ -138,7 +138,8 @@ it('each listener gets its own copy of an event', async () => {
   a.node?.events.on('join', (server) => Object.assign(server, { id: 'changed' }));
   const events = record(a, 'apply', 'join');
   await replicas.call(a, (node) => node.apply('', { key: 'k' }, 1000));
-  replicas.start([replicas.add('b', [a.address])]);
+  replicas.add('b', [a.address]).isVoter = false;
+  replicas.start();
   await replicas.allReady();
   expect(events).toMatchObject([
     ['apply', { command: { key: 'k' } }],

@@ -32,7 +32,9 @@ class Discovering {
       others: () => this.#othersOf(id),
       founders: () =>
         new Map([...this.#expected].filter(([other]) => this.#othersOf(id).has(other))),
-      isAlive: (other) => this.all.get(other).process !== null && this.knows(id, other),
+      isAlive: (other) =>
+        this.all.replicas.some((one) => one.id === other && one.process !== null) &&
+        this.knows(id, other),
       hasCluster: () => [...this.#othersOf(id).keys()].some((other) => this.#members.has(other)),
       entered: () => void this.#members.add(id),
       close: async () => {},
@@ -85,14 +87,14 @@ describe('replicas without a list of peers', () => {
   });
 
   it('take in those that only join', async () => {
-    const discovering = new Discovering(2, ['a', 'b', 'c', 'd', 'e']);
+    const discovering = new Discovering(2, ['a', 'b', 'c', 'd']);
     const { all } = discovering;
     all.start();
     await all.allReady();
     const late = discovering.add('f', 0);
     all.start();
     await all.allReady();
-    expect(votersOf(late).sort()).toEqual(['a', 'b', 'c', 'd', 'e', 'f']);
+    expect(votersOf(late).sort()).toEqual(['a', 'b', 'c', 'd', 'f']);
     expect(discovering.clusters().size).toBe(1);
   });
 
@@ -220,8 +222,8 @@ describe('replicas without a list of peers', () => {
     const d = discovering.add('d', 0);
     d.peers = new Map([['d', c.address]]);
     all.start();
-    await all.allReady();
-    await all.until('c removed', () => votersOf(d).join('') === 'abd', 200_000);
+    await all.until('d ready', () => d.isReady, 200_000);
+    expect(votersOf(d).join('')).toBe('abd');
   });
 
   it.each([

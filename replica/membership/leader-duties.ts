@@ -9,7 +9,7 @@ import {
   serverOf,
 } from '../../raft/configuration.ts';
 import { ErrNotLeader } from '../../raft/errors.ts';
-import { type ApplyFuture, type IndexFuture, SettableFuture } from '../../raft/future.ts';
+import { type ApplyFuture, SettableFuture } from '../../raft/future.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { openedFor } from '../commands/entry.ts';
@@ -57,7 +57,7 @@ export class LeaderDuties {
   readonly #identify: (address: ServerAddress) => Promise<Introduction>;
   readonly #inForce: () => VersionList;
   /** Servers that are being added; a second request waits for the same. */
-  readonly #adding = new Map<ServerID, { added: IndexFuture; isVoter: boolean }>();
+  readonly #adding = new Map<ServerID, Promise<void>>();
 
   /**
    * @param identify asks the replica at an address who it is
@@ -112,8 +112,7 @@ export class LeaderDuties {
     if (known !== undefined) await this.#expectSilence(known, applicant);
     if (isRunning) await this.#freeAddress(applicant);
     if (isRunning && hasVote && !isVoter) await this.#raft.demoteVoter(id, 0, CHANGE_TIMEOUT_MS);
-    if (isRunning && isVoter && !hasVote) await this.voters.askBeforeGrowth(applicant);
-    if (isRunning) await (this.#adding.get(id)?.added ?? this.#add(applicant));
+    if (isRunning) await (this.#adding.get(id) ?? this.#add(applicant));
     else if (known !== undefined) await this.#raft.removeServer(id, 0, CHANGE_TIMEOUT_MS);
     // An earlier request may have removed it by an entry that is not committed yet. If this leader
     // failed now, the server would be a voter again. The barrier waits for that commit.
@@ -191,24 +190,19 @@ export class LeaderDuties {
       : this.#raft.addNonvoter(former.id, nowhere, members.index(), how));
   }
 
-  #add({ id, address, isVoter }: Applicant): IndexFuture {
+  #add(applicant: Applicant): Promise<void> {
     if (this.#adding.size >= MAX_ADDING) {
       const text = `expected at most ${MAX_ADDING} servers that join at the same time, got more`;
       throw new RaftError('ERR_TOO_MANY_SERVERS', text);
     }
-    if (isVoter) {
-      const joining = [...this.#adding].filter(([, other]) => other.isVoter);
-      this.voters.checkGrowth(
-        id,
-        joining.map(([other]) => other),
-      );
-    }
-    const added = isVoter
-      ? this.#raft.addVoter(id, address, 0, CHANGE_TIMEOUT_MS)
-      : this.#raft.addNonvoter(id, address, 0, CHANGE_TIMEOUT_MS);
-    this.#adding.set(id, { added, isVoter });
-    void added.error().then(() => this.#adding.delete(id));
-    return added;
+    const { id, address, isVoter } = applicant;
+    const add = async (): Promise<void> => {
+      if (isVoter) await this.voters.addVoter(applicant);
+      else await this.#raft.addNonvoter(id, address, 0, CHANGE_TIMEOUT_MS);
+    };
+    const adding = add().finally(() => this.#adding.delete(id));
+    this.#adding.set(id, adding);
+    return adding;
   }
 }
 

@@ -46,8 +46,10 @@ export interface VoterReport {
 /** What a leader tells its voters. */
 export interface Tolerance {
   readonly term: number;
-  /** How many more voters may fail; below 0 if that is not known. */
+  /** How many more voters may fail. */
   readonly failures: number;
+  /** The voters that have not answered, with spaces between: with `discover`, an id has none. */
+  readonly silent: string;
 }
 
 /** What a {@link VoterWatch} needs. */
@@ -81,8 +83,10 @@ export class VoterWatch {
   readonly #preferred: PreferredLeader;
   /** What each server said last of its founders, also if it is silent now. */
   readonly #founders = new Map<ServerID, number>();
-  #silences: ReadonlyMap<ServerID, Silence> = new Map();
-  #tolerance: Tolerance = { term: 0, failures: -1 };
+  /** Servers that are getting a vote. */
+  readonly #joining = new Set<ServerID>();
+  #silences = new Map<ServerID, Silence>();
+  #tolerance: Tolerance = { term: 0, failures: 0, silent: '' };
   /** When the last round began, and the commit index then. */
   #last: { readonly ms: number; readonly commitIndex: number };
 
@@ -102,13 +106,18 @@ export class VoterWatch {
   get failureTolerance(): number | null {
     const { raft, id } = this.#options;
     const { term, failures } = this.#tolerance;
-    const isCurrent = term === raft.currentTerm() && raft.leader() !== '' && failures >= 0;
+    const isCurrent = term === raft.currentTerm() && raft.leader() !== '';
     return isCurrent && hasVote(raft.getConfiguration().configuration(), id) ? failures : null;
   }
 
   /** Takes what the leader has counted. */
   learn(tolerance: Tolerance): void {
-    if (tolerance.term === this.#options.raft.currentTerm()) this.#tolerance = tolerance;
+    if (tolerance.term !== this.#options.raft.currentTerm()) return;
+    this.#tolerance = tolerance;
+    // Gossip may be blocked for a voter that the leader reaches.
+    for (const id of this.#silences.keys()) {
+      if (!tolerance.silent.split(' ').includes(id)) this.#silences.delete(id);
+    }
   }
 
   /** Why the leader does not confirm the seat of this replica; `null` when it does. */
@@ -129,26 +138,27 @@ export class VoterWatch {
     return { id, process, founders, priority, isReady: isReady(), lastIndex: raft.lastIndex() };
   }
 
-  /** Asks the voters and one that wants to become a voter, for {@link VoterWatch.checkGrowth}. */
-  async askBeforeGrowth(applicant: Pick<Server, 'id' | 'address'>): Promise<void> {
-    await this.#askVoters();
-    await this.#ask(applicant);
-  }
-
   /**
-   * Throws if `applicant` must get no vote. Voters that have left in order do not count: they lose
-   * their seats before the applicant is ready.
-   *
-   * @param joining others that are getting a vote
+   * Gives a server a vote, unless founders would then be no majority. Voters that have left in order
+   * do not count: they lose their seats before the new one is ready.
    */
-  checkGrowth(applicant: ServerID, joining: readonly ServerID[]): void {
+  async addVoter({ id, address }: Pick<Server, 'id' | 'address'>): Promise<void> {
     // A voter that only changes its address is no growth.
-    if (this.#voters().includes(applicant)) return;
-    const staying = this.#voters().filter((id) => !this.#hasLeft(id));
-    const voters = new Set([...staying, ...joining, applicant]);
-    const founders = new Map([...voters].map((id) => [id, this.#founders.get(id) ?? 0]));
-    const refusal = validateGrowth(applicant, voters.size, founders);
-    if (refusal !== null) throw refusal;
+    if (!this.#voters().includes(id)) {
+      await this.#askVoters();
+      await this.#ask({ id, address });
+      const staying = this.#voters().filter((voter) => !this.#hasLeft(voter));
+      const voters = [...new Set([...staying, ...this.#joining, id])];
+      const founders = new Map(voters.map((voter) => [voter, this.#founders.get(voter) ?? 0]));
+      const refusal = validateGrowth(id, voters.length, founders);
+      if (refusal !== null) throw refusal;
+    }
+    this.#joining.add(id);
+    try {
+      await this.#options.raft.addVoter(id, address, 0, CHANGE_TIMEOUT_MS);
+    } finally {
+      this.#joining.delete(id);
+    }
   }
 
   /**
@@ -217,11 +227,14 @@ export class VoterWatch {
     const term = raft.currentTerm();
     const members = raft.getConfiguration().configuration();
     for (const id of this.#founders.keys()) {
-      if (serverOf(members, id) === undefined) this.#founders.delete(id);
+      if (serverOf(members, id) === undefined && !this.#joining.has(id)) this.#founders.delete(id);
     }
-    const answers = await Promise.all(votersOf(members).map((voter) => this.#ask(voter)));
+    const voters = votersOf(members);
+    const answers = await Promise.all(voters.map((voter) => this.#ask(voter)));
     const reports = answers.filter((report) => report !== null);
-    this.learn({ term, failures: Math.max(0, failureTolerance(answers.length, reports.length)) });
+    const silent = voters.filter((_, place) => answers[place] === null).map(({ id }) => id);
+    const failures = Math.max(0, failureTolerance(voters.length, reports.length));
+    this.learn({ term, failures, silent: silent.join(' ') });
     return new Map(reports.map((report) => [report.id, report]));
   }
 

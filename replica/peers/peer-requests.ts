@@ -343,7 +343,9 @@ function removalOf(body: unknown): Removal {
 }
 
 function toleranceOf(body: unknown): Tolerance {
-  if (hasShape(body, { term: 0, failures: 0 })) return { term: body.term, failures: body.failures };
+  if (hasShape(body, { term: 0, failures: 0, silent: '' })) {
+    return { term: body.term, failures: body.failures, silent: body.silent };
+  }
   throw malformed('a failure tolerance', body);
 }
 

@@ -35,7 +35,7 @@ export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];
 
 /** The largest request without commands: it has an id and an address of 512 bytes at most. */
 const MAX_SMALL_REQUEST_BYTES = 4096;
-/** A request to join also lists state machines, as the entry that opens a session does. */
+/** A request to join also lists state machines, and one for a report the silent voters. */
 const MAX_JOIN_BYTES = MAX_SMALL_REQUEST_BYTES + 64 * 1024;
 /**
  * The largest command that any config allows, and room for others that are sent with it. So a
@@ -46,5 +46,6 @@ const MAX_PROPOSE_BYTES = MAX_RAW_BYTES + 5 * 1024 * 1024;
 /** The largest request of a kind that a replica accepts, in bytes. */
 export function maxRequestBytes(kind: number): number {
   if (kind === RequestKind.Propose) return MAX_PROPOSE_BYTES;
-  return kind === RequestKind.Join ? MAX_JOIN_BYTES : MAX_SMALL_REQUEST_BYTES;
+  const hasList = kind === RequestKind.Join || kind === RequestKind.Stats;
+  return hasList ? MAX_JOIN_BYTES : MAX_SMALL_REQUEST_BYTES;
 }

@@ -137,7 +137,8 @@ describe('a program that reaches the port of a replica', () => {
       Promise.allSettled(applicants.map((each) => ask(leader.id, RequestKind.Join, each))),
     );
     expect(results.at(-1)).toMatchObject({ reason: { code: 'ERR_TOO_MANY_SERVERS' } });
-    expect(results.at(-2)).toMatchObject({ reason: { code: 'ERR_SERVER_NOT_READY' } });
+    expect(results.at(-2)).toMatchObject({ reason: { code: 'ERR_INVALID_CONFIGURATION' } });
+    expect(results.at(0)).toMatchObject({ reason: { code: 'ERR_SERVER_NOT_READY' } });
   });
 });
 
