@@ -102,6 +102,7 @@ describe.each([
     ['got a:1 twice', { peers: { a: 'a:1', b: 'a:1' } }],
     ['config has no key "timeout"', { config: { timeout: 1 } }],
     ['noSnapshotRestoreOnStart must be false', { config: { noSnapshotRestoreOnStart: true } }],
+    ['preVoteDisabled must be false', { config: { preVoteDisabled: true } }],
     ['shutdownOnRemove must be true', { config: { shutdownOnRemove: false } }],
     ['protocolVersion must be 3', { config: { protocolVersion: 2 } }],
     ['localID must be the id, "a", got "b"', { config: { localID: 'b' } }],
