@@ -12,11 +12,16 @@ import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
+import { NotUnderstood } from './recovery-checks.ts';
 
 /** The limit for connecting and answering together. */
 const ANSWER_LIMIT_MS = 2000;
 /** A stream layer always listens. Nothing is accepted there. */
 const UNUSED_PORT = '127.0.0.1:0';
+
+/** The system's errors for an address at which nothing runs. */
+const NOBODY_THERE =
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|connection refused|i\/o timeout/;
 
 /** The flags that say how servers are reached, for `parseArgs`. */
 export const CONNECTION_FLAGS = {
@@ -68,7 +73,9 @@ export async function askStatus(
       const isMember = members.some((member) => member.id === status.id);
       return isMember ? status : new Error(`expected ${id}, but ${status.id} answers there`);
     } catch (error) {
-      return isLate ? new Error(`no answer within ${ANSWER_LIMIT_MS} ms`) : asError(error);
+      if (isLate) return new Error(`no answer within ${ANSWER_LIMIT_MS} ms`);
+      const { message } = asError(error);
+      return NOBODY_THERE.test(message) ? new Error(message) : new NotUnderstood(message);
     }
   };
   try {

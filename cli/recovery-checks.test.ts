@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { voters } from '../dev/fixtures/core.ts';
 import { EMPTY_STATUS, type NodeStatus } from '../raft/node-status.ts';
 import { printable } from './ask-status.ts';
-import { validateRecovery } from './recovery-checks.ts';
+import { NotUnderstood, validateRecovery } from './recovery-checks.ts';
 
 const { servers: members } = voters('a', 'b', 'c', 'd', 'e');
 const LOG = { clusterID: 'old', lastIndex: 10, lastTerm: 3 };
@@ -19,6 +19,11 @@ it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
   ['one knows a leader', { b: { ...WITH_DATA, leader: 'c' } }, 'c leads it'],
   ['one was recovered', { b: { ...WITH_DATA, clusterID: 'new' } }, 'another cluster'],
   ['one has not read its data', { b: { hasData: true } }, 'b has not read its data'],
+  [
+    'a majority needs one that is damaged',
+    { b: WITH_DATA, c: { hasData: true } },
+    'c has not read',
+  ],
   ['the server itself answers', { a: WITH_DATA }, 'a runs'],
 ])('judges a recovery of a if %s', (_, heard, reason) => {
   const answers = members.map((member) => {
@@ -27,6 +32,11 @@ it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
   });
   const found = validateRecovery({ id: 'a', ...LOG, members }, answers);
   expect(found).toEqual(reason && expect.stringContaining(reason));
+});
+
+it('takes no member for silent that has refused the certificate', () => {
+  const answers = members.map((member) => ({ member, status: new NotUnderstood('alert') }));
+  expect(validateRecovery({ id: 'a', ...LOG, members }, answers)).toMatch('may still run');
 });
 
 it('removes control characters from what a server sends', () => {

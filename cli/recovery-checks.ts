@@ -12,6 +12,9 @@ export interface Survivor {
   readonly members: readonly Server[];
 }
 
+/** Something has taken the connection, but has given no status. */
+export class NotUnderstood extends Error {}
+
 /** What a former member has said. */
 export interface Answer {
   readonly member: Server;
@@ -43,10 +46,17 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
 export function validateRecovery(survivor: Survivor, answers: readonly Answer[]): string | null {
   const heard = answers.flatMap(({ status }) => (status instanceof Error ? [] : [status]));
   if (heard.some(({ id }) => id === survivor.id)) return `${survivor.id} runs: stop it first`;
+  const unclear = answers.find(({ status }) => status instanceof NotUnderstood);
+  if (unclear !== undefined) {
+    const { id, address } = unclear.member;
+    return `${id} may still run, as ${address} takes connections: check the --tls flags, or stop it`;
+  }
   const voters = survivor.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
   const hasData = ({ id }: Server): boolean =>
     id === survivor.id ||
-    heard.some((one) => one.id === id && one.hasData && isSameCluster(survivor, one));
+    heard.some(
+      (one) => one.id === id && one.hasData && one.role !== WAITING && isSameCluster(survivor, one),
+    );
   const withData = voters.filter(hasData).length;
   const isLed = heard.some(({ leader }) => leader !== '');
   if (withData > voters.length / 2 && !isLed) {

@@ -1,22 +1,23 @@
 import { utf8, utf8ToString } from '../internal/bytes.ts';
+import { HeldReader } from '../internal/held-reader.ts';
 import { silentLogger } from '../internal/log/logger.ts';
-import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
+import type { RaftErrorCode } from '../internal/raft-error.ts';
 import type { Config } from './config.ts';
 import type { Configuration } from './configuration.ts';
-import { asError } from './errors.ts';
+import { asError, codeOf } from './errors.ts';
 import type { FSM } from './ports/fsm.ts';
 import type { LogStore } from './ports/log.ts';
-import type { SnapshotStore } from './ports/snapshot.ts';
+import { newestSnapshot, type SnapshotMeta, type SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { ReadableSnapshots } from './runtime/fsm/restore-fsm.ts';
 import { selfOf } from './runtime/parts.ts';
 import { readInitialState, type Sources } from './runtime/startup.ts';
 
-const DAMAGE = new Set<RaftErrorCode>([
+const DAMAGE: readonly RaftErrorCode[] = [
   'ERR_STORE_CORRUPT',
   'ERR_STATE_DAMAGED',
   'ERR_SNAPSHOT_CORRUPT',
-]);
+];
 
 /** Damage for which a node would not start, or would stop right after its start. */
 export interface Damage {
@@ -27,8 +28,7 @@ export interface Damage {
 
 /** True if an error, or its cause, says that stored data is not what was written. */
 export function saysDamaged(error: unknown): boolean {
-  if (error instanceof RaftError && DAMAGE.has(error.code)) return true;
-  return error instanceof Error && saysDamaged(error.cause);
+  return hasCause(error, DAMAGE);
 }
 
 /**
@@ -44,7 +44,11 @@ export async function findDamage(
   let configuration: Configuration | null = null;
   let isUnreadable = false;
   const snaps: ReadableSnapshots = {
-    list: () => snapshots.list(),
+    async list() {
+      const listed = await snapshots.list();
+      isUnreadable ||= await hasUnreadable(snapshots, listed);
+      return listed;
+    },
     async open(id) {
       try {
         return await snapshots.open(id);
@@ -65,6 +69,25 @@ export async function findDamage(
   } catch (error) {
     return saysDamaged(error) && !isUnreadable ? { error: asError(error), configuration } : null;
   }
+}
+
+/** True if the list lacks the newest snapshot for another reason than damage, such as a permission. */
+async function hasUnreadable(
+  snapshots: SnapshotStore,
+  listed: readonly SnapshotMeta[],
+): Promise<boolean> {
+  const newest = await newestSnapshot(snapshots);
+  if (newest === null || listed.some(({ id }) => id === newest.id)) return false;
+  try {
+    await new HeldReader((await snapshots.open(newest.id)).reader).release();
+    return true;
+  } catch (error) {
+    return !saysDamaged(error) && !hasCause(error, ['ERR_MALFORMED_SNAPSHOT_META', 'ENOENT']);
+  }
+}
+
+function hasCause(error: unknown, codes: readonly string[]): boolean {
+  return error instanceof Error && (codes.includes(codeOf(error)) || hasCause(error.cause, codes));
 }
 
 function withoutWrites(config: Config, store: LogStore & StableStore): Omit<Sources, 'snaps'> {

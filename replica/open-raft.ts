@@ -6,12 +6,26 @@ import {
   type ServerID,
   serverOf,
 } from '../raft/configuration.ts';
+import { readIdentity, writeIdentity } from '../raft/ports/stable.ts';
 import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
 import { foundFromBackup, refuseRestore } from './backup/restore.ts';
 import type { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import type { NodeEvents } from './events/node-events.ts';
 import type { RunnerParts } from './runner-parts.ts';
+
+/**
+ * Gives an empty replica the ID of the cluster that it joins, before its node starts. Otherwise a
+ * server from before a recovery could come first, get its vote, and lead a second cluster.
+ */
+export async function bindIfEmpty(
+  { id, logs, stable, snapshots }: RunnerParts,
+  clusterID: string,
+): Promise<void> {
+  if (await hasExistingState(logs, stable, snapshots)) return;
+  if ((await readIdentity(stable)).clusterID === clusterID) return;
+  await writeIdentity(stable, { clusterID, serverID: clusterID === '' ? '' : id });
+}
 
 /**
  * Opens the transport and starts the Raft node of a replica. Closes the transport if that fails.

@@ -30,7 +30,8 @@ export interface ReplicaOptions<
   /**
    * The name of the cluster, the same on all its replicas: 1 to 128 letters, digits and `_.:/-`. A
    * replica talks only to replicas of this name. It is stored with the data, and a later start
-   * under another name is refused. Needed with `discover`. Default: no name.
+   * under another name, or without one, is refused. A cluster without a name gets one by a rolling
+   * update, which cannot be rolled back. Needed with `discover`. Default: no name.
    */
   readonly cluster?: string;
   /**

@@ -19,6 +19,8 @@ import type { ReplicaLimits } from './replica-limits.ts';
 
 /** The backup from which a replica founds its cluster, if there is none yet. */
 export interface RestoreRequest {
+  /** Tells two backups apart, and a person which one it is. */
+  readonly source: string;
   /** Opens the backup for as long as `use` runs. */
   read<T>(use: (backup: Backup) => Promise<T>): Promise<T>;
   /** The replica has a cluster, and needs the backup no more. */

@@ -30,7 +30,7 @@ import { Joining } from './membership/joining.ts';
 import { LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
 import { VoterWatch } from './membership/voter-watch.ts';
-import { openRaft } from './open-raft.ts';
+import { bindIfEmpty, openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
 import { repeat } from './repeat.ts';
@@ -234,7 +234,7 @@ export class ReplicaRunner {
       code: this.#fsm.code,
       process,
       hasData,
-      hasBackup: this.#parts.backup !== null,
+      backupSource: this.#parts.backup?.source ?? '',
       clock: this.#clock,
       closing: this.#closing.signal,
       raft: () => this.#raft,
@@ -317,6 +317,7 @@ export class ReplicaRunner {
     try {
       const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
       if (tooOld !== null) throw tooOld;
+      await bindIfEmpty(this.#parts, this.#joining.chosenID);
       const raft = await openRaft(this.#parts, this.#fsm, founders, this.events);
       this.#raft = raft;
       const identify = (address: ServerAddress) => this.#peerRequests.identify(address);

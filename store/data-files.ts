@@ -38,12 +38,14 @@ async function usableSize(path: string): Promise<number> {
   return found?.size ?? 0;
 }
 
-async function lastTransaction(path: string): Promise<number> {
+/** @param wasOurs the directory has other files of a store, so the file is damaged and not foreign */
+async function lastTransaction(path: string, wasOurs: boolean): Promise<number> {
   const file = await open(path, 'r');
   try {
     return (await readMeta(file)).transaction;
   } catch (error) {
-    throw error instanceof RaftError ? foreign(path, error.message) : error;
+    if (!(error instanceof RaftError)) throw error;
+    throw (wasOurs ? corrupt : foreign)(path, error.message);
   } finally {
     await file.close();
   }
@@ -78,7 +80,10 @@ export async function checkDirectory(path: string): Promise<Watermark> {
   const file = join(path, DATA_FILE);
   const sizeBytes = await usableSize(file);
   if (sizeBytes > 0) {
-    const transaction = await lastTransaction(file);
+    const transaction = await lastTransaction(
+      file,
+      watermark.transaction > 0 || (await hasSegments(path)),
+    );
     await checkPages(file);
     checkTransaction(file, transaction, watermark.transaction);
     return watermark;

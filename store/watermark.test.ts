@@ -51,6 +51,8 @@ it.each([newWALStore, newLMDBStore])('refuses an older or a missing data.mdb', a
   await expect(store.setUint64(KEY_CURRENT_TERM, 3)).rejects.toMatchObject(expected);
   await store.close();
   await expect(open({ path })).rejects.toMatchObject(expected);
+  await truncate(file, 100);
+  await expect(open({ path })).rejects.toMatchObject(refusal('too short'));
   await rm(file);
   await expect(open({ path })).rejects.toMatchObject(expected);
 });

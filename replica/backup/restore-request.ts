@@ -1,5 +1,5 @@
 import { rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { readArchiveFile } from '../../snapshot/archive/archive-file.ts';
 import { nullIfMissing } from '../../store/data-files.ts';
 import type { RestoreRequest } from '../runner-parts.ts';
@@ -19,9 +19,16 @@ export async function findRestoreRequest({
   readonly restore?: string;
 }): Promise<RestoreRequest | null> {
   const left = data === undefined ? null : join(data, REQUEST_FILE);
-  if (left !== null && (await stat(left).catch(nullIfMissing)) !== null) {
-    return { read: (use) => readArchiveFile(left, use), drop: () => rm(left, { force: true }) };
+  const found = left === null ? null : await stat(left).catch(nullIfMissing);
+  if (left !== null && found !== null) {
+    const source = `${REQUEST_FILE} of ${found.size} bytes in its directory`;
+    return {
+      source,
+      read: (use) => readArchiveFile(left, use),
+      drop: () => rm(left, { force: true }),
+    };
   }
   if (restore === undefined) return null;
-  return { read: (use) => readArchiveFile(restore, use), drop: async () => {} };
+  const source = `the option restore, ${basename(restore)}`;
+  return { source, read: (use) => readArchiveFile(restore, use), drop: async () => {} };
 }

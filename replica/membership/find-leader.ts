@@ -15,7 +15,7 @@ export function errorsOf(answers: Iterable<IdentityAnswer | null | undefined>): 
 export function findLeader(
   answers: readonly IdentityAnswer[],
   own: string,
-): { readonly leader: ServerAddress } | { readonly reason: string } {
+): { readonly leader: ServerAddress; readonly clusterID: string } | { readonly reason: string } {
   const leaders = new Map<string, ServerAddress>();
   for (const answer of answers) {
     if (answer instanceof Error || answer.leader === '') continue;
@@ -30,6 +30,7 @@ export function findLeader(
   if (other !== undefined) {
     return { reason: `there are two clusters, led by ${leader} and ${other}: stop one of them` };
   }
-  if (leader !== undefined) return { leader };
+  const [clusterID = ''] = leaders.keys();
+  if (leader !== undefined) return { leader, clusterID };
   return { reason: `there is no leader: a majority of the replicas must run${errorsOf(answers)}` };
 }

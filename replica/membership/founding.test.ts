@@ -12,7 +12,7 @@ function replica(id: string, more: Partial<Introduction> = {}): Introduction {
     cluster: '',
     hasData: false,
     isDamaged: false,
-    hasBackup: false,
+    backupSource: '',
     clusterID: '',
     voters: 0,
     leader: '',

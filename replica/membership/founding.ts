@@ -13,8 +13,8 @@ export interface Introduction {
   readonly hasData: boolean;
   /** Its data is damaged, and it asks the leader to remove it. */
   readonly isDamaged: boolean;
-  /** It has a backup to found a cluster with. */
-  readonly hasBackup: boolean;
+  /** Where its backup to found a cluster with comes from; '' if it has none. */
+  readonly backupSource: string;
   /** The ID of its cluster; '' while that has none. */
   readonly clusterID: string;
   /** How many members vote, as far as it knows. */
@@ -99,7 +99,11 @@ export class Founding {
     const isConfirmed = processes === this.#emptyProcesses || known.length === 0;
     this.#emptyProcesses = processes;
     if (!isConfirmed) return { kind: 'wait', reason: '' };
-    const withBackup = [this.#self, ...known].filter(({ hasBackup }) => hasBackup);
+    const withBackup = [this.#self, ...known].filter(({ backupSource }) => backupSource !== '');
+    if (new Set(withBackup.map(({ backupSource }) => backupSource)).size > 1) {
+      const sources = withBackup.map(({ id, backupSource }) => `${id} has ${backupSource}`);
+      return { kind: 'wait', reason: `expected one backup to restore, but ${sources.join(', ')}` };
+    }
     const [restorer] = withBackup.map(({ id }) => id).sort();
     if (restorer === this.#self.id) return { kind: 'restore' };
     if (restorer !== undefined) return { kind: 'wait', reason: `${restorer} restores its backup` };

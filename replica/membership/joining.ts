@@ -18,7 +18,7 @@ export interface Asker {
 }
 
 /** The settings that most replicas do not have. */
-const DEFAULTS = { cluster: '', hasBackup: false, damage: null, wasDamaged: false } as const;
+const DEFAULTS = { cluster: '', backupSource: '', damage: null, wasDamaged: false } as const;
 type Optional = keyof typeof DEFAULTS;
 
 /** What a {@link Joining} needs. */
@@ -39,7 +39,7 @@ export interface JoiningOptions
   readonly clear?: () => Promise<void>;
   /**
    * Starts the node, and founds a cluster of these replicas before, unless `null`. A replica with
-   * `hasBackup` founds only with its backup, and is the only founder then.
+   * a backup founds only with that, and is the only founder then.
    */
   readonly start: (founders: ReadonlyMap<ServerID, ServerAddress> | null) => Promise<void>;
   /** Asks the replica at an address who it is. */
@@ -81,6 +81,11 @@ export class Joining {
   /** See {@link Phases.waitsFor}. */
   get waitsFor(): string | null {
     return this.#phases.waitsFor;
+  }
+
+  /** See {@link Phases.chosenID}. */
+  get chosenID(): string {
+    return this.#phases.chosenID;
   }
 
   /** Resolves when neither the node is starting nor data is being moved. Never rejects. */

@@ -41,10 +41,14 @@ export interface PhaseSettings {
   readonly expect: number | null;
   /** There is data of a cluster on the disk. */
   readonly hasData: boolean;
-  /** It has a backup to found a cluster with. */
-  readonly hasBackup: boolean;
-  /** What is wrong with its data, and the members that could still be read; or `null`. */
-  readonly damage: { readonly error: Error; readonly members: readonly ServerAddress[] } | null;
+  /** See `Introduction.backupSource`. */
+  readonly backupSource: string;
+  /** What is wrong with its data, and what could still be read of its cluster; or `null`. */
+  readonly damage: {
+    readonly error: Error;
+    readonly members: readonly ServerAddress[];
+    readonly clusterID: string;
+  } | null;
   /** An earlier start has moved damaged data aside. */
   readonly wasDamaged: boolean;
 }

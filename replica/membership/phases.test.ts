@@ -6,10 +6,10 @@ import { Phases } from './phases.ts';
 const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));
 const EMPTY: View = { node: null, rumours: null };
 const NODE: NodeView = { leader: '', clusterID: '', members: [], voters: 0, hasLog: false };
-const damage = { error: new Error('log 3'), members: [] };
+const damage = { error: new Error('log 3'), members: [], clusterID: '' };
 
 function replica(id: string, more: Partial<PhaseSettings> = {}): Phases {
-  const flags = { isVoter: true, hasData: false, hasBackup: false, wasDamaged: false };
+  const flags = { isVoter: true, hasData: false, backupSource: '', wasDamaged: false };
   const names = { id, process: `${id}1`, cluster: 'orders' };
   return new Phases({ ...names, ...flags, peers, join: null, expect: null, damage: null, ...more });
 }
@@ -47,14 +47,37 @@ describe('an empty replica', () => {
   });
 
   it('founds alone if it is the first with a backup, and else waits for that one', () => {
-    const hasBackup = true;
-    const a = replica('a', { hasBackup });
+    const backupSource = 'monday';
+    const a = replica('a', { backupSource });
     const founders = new Map([['a', 'a:1']]);
-    expect(meet(a, said('b', { hasBackup }), said('c'))).toEqual({ kind: 'start', founders });
+    expect(meet(a, said('b', { backupSource }), said('c'))).toEqual({ kind: 'start', founders });
     expect(a.introduce('', EMPTY).hasData).toBe(true);
     const without = replica('a');
-    meet(without, said('b', { hasBackup }), said('c', { hasBackup }));
+    meet(without, said('b', { backupSource }), said('c', { backupSource }));
     expect(without.waitsFor).toBe('b restores its backup');
+  });
+
+  it('founds with neither of two different backups', () => {
+    const a = replica('a', { backupSource: 'monday' });
+    meet(a, said('b', { backupSource: 'friday' }), said('c'));
+    expect(a.waitsFor).toBe('expected one backup to restore, but a has monday, b has friday');
+  });
+
+  it('says that it has data while it writes the first configuration', () => {
+    const a = replica('a');
+    meet(a, said('b'), said('c'));
+    expect(a.introduce('', EMPTY).hasData).toBe(true);
+  });
+
+  it('starts its node for the cluster whose leader it has asked', () => {
+    const a = replica('a');
+    expect(meet(a, member('b'), member('c'))).toMatchObject({ kind: 'askLeader' });
+    expect(a.chosenID).toBe('one');
+  });
+
+  it('asks no leader of another cluster to remove it when it is damaged', () => {
+    const a = replica('a', { damage: { ...damage, clusterID: 'two' } });
+    expect(meet(a, member('b'), member('c'))).toMatchObject({ kind: 'pause' });
   });
 
   it('founds although a peer has started again with a term and nothing else', () => {

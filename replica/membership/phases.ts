@@ -45,6 +45,7 @@ export class Phases {
   #startsWithData: boolean;
   /** Catching up begins once, when the leader has first admitted this replica. */
   #wasAdmitted = false;
+  #chosenID = '';
 
   constructor(settings: PhaseSettings) {
     const { id, peers, damage, hasData, wasDamaged } = settings;
@@ -68,6 +69,11 @@ export class Phases {
   /** What this replica waits for; `null` for nothing. */
   get waitsFor(): string | null {
     return this.#waitsFor;
+  }
+
+  /** The ID of the cluster for which an empty replica starts its node; '' if there is none yet. */
+  get chosenID(): string {
+    return this.#chosenID;
   }
 
   /** True if its options let it found a cluster. */
@@ -97,11 +103,11 @@ export class Phases {
   introduce(asker: string, view: View): Introduction {
     const { node } = view;
     const rumours = this.#isFounder ? view.rumours : null;
-    const { id, process, cluster, peers, hasBackup } = this.#settings;
+    const { id, process, cluster, peers, backupSource } = this.#settings;
     const isDamaged = this.#phase === 'damaged';
     const listed = [...peers].sort(([a], [b]) => (a < b ? -1 : 1)).map((peer) => peer.join('='));
     return {
-      ...{ id, process, cluster, hasBackup, isDamaged },
+      ...{ id, process, cluster, backupSource, isDamaged },
       peers: rumours ? foundersText(id, rumours.founders) : listed.join(' '),
       // A term alone is no data: a server of another cluster may have sent it to an empty node.
       hasData: node?.hasLog ?? (isDamaged || this.#startsWithData),
@@ -190,13 +196,20 @@ export class Phases {
       const step = this.#meeting.step(this.introduce('', view), answers, view.rumours);
       if (step.kind === 'wait') return this.#wait(step.reason);
       this.#emptyProcesses = emptyProcesses(answers);
+      this.#chosenID = step.kind === 'start' ? clusterIDIn(answers) : '';
       if (step.kind === 'start') return this.#start(null);
       if (step.kind !== 'replace') return this.#found(step.kind === 'restore');
       // The phase stays: if the leader fails, the next round asks all peers again. They may have
       // lost their data meanwhile, and then no leader will come, and a cluster must be founded.
     }
-    const found = findLeader([...answers.values()], view.node?.clusterID ?? '');
+    // Only its own cluster may tell a damaged replica that its data is no longer needed.
+    const damage = this.#phase === 'damaged' ? this.#settings.damage : null;
+    const found = findLeader(
+      [...answers.values()],
+      view.node?.clusterID ?? damage?.clusterID ?? '',
+    );
     if ('reason' in found) return this.#wait(found.reason + errorsOf([view.rumours?.lastError]));
+    this.#chosenID = found.clusterID;
     return [{ kind: 'askLeader', leader: found.leader, isRunning: view.node !== null }];
   }
 
@@ -206,8 +219,8 @@ export class Phases {
       : this.#meeting.founders;
     const message = 'all replicas are there and empty: founding';
     const fields = { replicas: [...founders.keys()] };
-    // A restore takes long. A peer that starts again meanwhile must not take this one for empty.
-    this.#startsWithData = isAlone;
+    // A peer that starts again while this one writes must not take it for empty.
+    this.#startsWithData = true;
     return [{ kind: 'log', level: 'info', fields, message }, ...this.#start(founders)];
   }
 
@@ -262,6 +275,11 @@ export class Phases {
     const message = 'waiting for other replicas';
     return [{ kind: 'log', level: 'info', fields: { reason }, message }];
   }
+}
+
+function clusterIDIn(answers: Answers): string {
+  const ids = [...answers.values()].map((one) => (one instanceof Error ? '' : one.clusterID));
+  return ids.find((id) => id !== '') ?? '';
 }
 
 /** The processes that have answered, if none of them has data. */

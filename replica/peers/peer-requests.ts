@@ -365,8 +365,8 @@ function entriesOf(values: readonly unknown[]): readonly Uint8Array[] {
 
 function introductionOf(answer: unknown): Introduction {
   const texts = { id: '', process: '', cluster: '', peers: '', clusterID: '', leader: '' };
-  const flags = { hasData: true, isDamaged: true, hasBackup: true, knowsYou: true };
-  if (hasShape(answer, { ...texts, ...flags, voters: 0 })) return answer;
+  const flags = { hasData: true, isDamaged: true, knowsYou: true };
+  if (hasShape(answer, { ...texts, ...flags, backupSource: '', voters: 0 })) return answer;
   throw malformed('an introduction', answer);
 }
 

@@ -8,7 +8,7 @@ import { DamagedDirectory } from './damaged-directory.ts';
 
 it.each([0, 1, 2])('a start finishes a move that ended after %i renames', async (renames) => {
   const data = await temporaryDirectory(onTestFinished);
-  for (const name of ['raft', 'snapshots', 'lost+found', 'damaged/older']) {
+  for (const name of ['raft', 'snapshots', 'uploads', 'damaged/older']) {
     await mkdir(join(data, name), { recursive: true });
   }
   let left = renames;
@@ -20,7 +20,7 @@ it.each([0, 1, 2])('a start finishes a move that ended after %i renames', async 
   await expect(moving).rejects.toThrow('killed');
   for (const _ of ['first start', 'second start']) {
     expect(await new DamagedDirectory(nodeFileSystem, data).finishMove()).toBe(true);
-    expect((await readdir(data)).sort()).toEqual(['damaged', 'lost+found']);
+    expect((await readdir(data)).sort()).toEqual(['damaged', 'uploads']);
     expect((await readdir(join(data, 'damaged'))).sort()).toEqual(['raft', 'snapshots']);
   }
 });

@@ -5,11 +5,11 @@ import type { DamagedData } from './open-data.ts';
 const KEPT = 'damaged';
 /** The same while it is being filled. */
 const MOVING = 'damaged.tmp';
-/** `lost+found` belongs to the file system, if the directory is a mount point. */
-const STAYING = new Set([KEPT, MOVING, 'lost+found']);
+/** All else is the user's, and stays: the next repair deletes what this one moves. */
+const OURS = new Set(['raft', 'snapshots']);
 
 /**
- * Moves the contents of a data directory into `damaged` inside it. The directory itself stays, as
+ * Moves the stores of a data directory into `damaged` inside it. The directory itself stays, as
  * it may be a mount point.
  */
 export class DamagedDirectory implements DamagedData {
@@ -34,7 +34,7 @@ export class DamagedDirectory implements DamagedData {
     // From here on, a start finishes the move before it opens what is left.
     await files.makeDirectory(moving);
     for (const name of await this.#names()) {
-      if (STAYING.has(name)) continue;
+      if (!OURS.has(name)) continue;
       // After a power cut, the name may be in both directories.
       await files.remove(files.join(moving, name));
       await files.rename(files.join(path, name), files.join(moving, name));

@@ -3,6 +3,7 @@ import { type Damage, findDamage, saysDamaged } from '../../raft/check-stores.ts
 import type { Config } from '../../raft/config.ts';
 import { votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
+import { readIdentity } from '../../raft/ports/stable.ts';
 import { VersionRecord } from '../commands/version-record.ts';
 import type { PhaseSettings } from '../membership/phase-types.ts';
 import type { ReplicaStore } from '../options.ts';
@@ -45,7 +46,7 @@ export async function openData(
   const wasDamaged = await damagedData.finishMove();
   const opened = await openIntact(options);
   if ('store' in opened) return { store: opened.store, repair: { wasDamaged } };
-  const { error, configuration } = opened;
+  const { error, configuration, clusterID } = opened;
   const isOnlyVoter =
     configuration === null
       ? isAlone
@@ -61,18 +62,22 @@ export async function openData(
   const members = configuration?.servers.map(({ address }) => address) ?? [];
   const snapshots = standIn(() => empty?.snapshots);
   const store = standIn<ReplicaStore>(() => empty, { snapshots });
-  return { store, repair: { damage: { error, members }, clear } };
+  return { store, repair: { damage: { error, members, clusterID }, clear } };
 }
 
 /** Opens the store; closes it again if it is damaged. */
 async function openIntact({
   open,
   config,
-}: OpenDataOptions): Promise<{ readonly store: ReplicaStore } | Damage> {
+}: OpenDataOptions): Promise<
+  { readonly store: ReplicaStore } | (Damage & { readonly clusterID: string })
+> {
   let store: ReplicaStore | null = null;
+  let clusterID = '';
   let damage: Damage | null;
   try {
     store = await open();
+    ({ clusterID } = await readIdentity(store));
     damage = await findDamage(config, store, store.snapshots);
     if (damage === null) {
       await new VersionRecord(store).load();
@@ -83,7 +88,7 @@ async function openIntact({
   }
   await store?.close?.();
   if (!saysDamaged(damage.error)) throw damage.error;
-  return damage;
+  return { ...damage, clusterID };
 }
 
 /** Stands for an object that is opened later. Until then it has only the properties of `fixed`. */

@@ -96,7 +96,11 @@ export class Service {
     async function* state(): AsyncGenerator<Uint8Array> {
       yield* chunks;
     }
-    return { read: (use) => use({ ...info, state: state() }), drop: async () => {} };
+    return {
+      source: 'the backup',
+      read: (use) => use({ ...info, state: state() }),
+      drop: async () => {},
+    };
   }
 
   async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
