@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
@@ -60,4 +60,13 @@ describe('a replica with damaged data, as docs/damaged-data.md describes it', ()
     await expect(start('a')).rejects.toMatchObject({ code: 'ERR_STORE_CORRUPT' });
     expect(await readdir(join(directory, 'a'))).not.toContain('damaged');
   });
+});
+
+it('a snapshot whose metadata cannot be opened is no damage', async () => {
+  const { directory, start } = await stopped(['a', 'b', 'c'], true);
+  const snapshots = join(directory, 'c', 'snapshots');
+  const meta = join(snapshots, ...(await readdir(snapshots)), 'meta.json');
+  await rm(meta);
+  await symlink(meta, meta); // fails with ELOOP, also for root
+  await expect(start('c')).rejects.toThrow();
 });
