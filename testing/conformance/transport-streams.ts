@@ -1,4 +1,5 @@
 import { assert } from '../../internal/assert.ts';
+import { utf8ToString } from '../../internal/bytes.ts';
 import {
   asError,
   ErrPipelineReplicationNotSupported,
@@ -118,7 +119,9 @@ export const snapshots: Checks<TransportPair> = {
 /** A pipeline to the server; null if the transport has none. */
 async function openPipeline({ caller, server }: TransportPair): Promise<AppendPipeline | null> {
   try {
-    return await caller.appendEntriesPipeline('id', server.localAddr());
+    // The id in the replies: a transport may close a pipeline on which another server answers.
+    const id = utf8ToString(appendResponse(0).rpcHeader.id);
+    return await caller.appendEntriesPipeline(id, server.localAddr());
   } catch (error) {
     if (error === ErrPipelineReplicationNotSupported) return null;
     throw error;

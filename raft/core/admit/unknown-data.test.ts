@@ -42,12 +42,12 @@ describe('a new voter', () => {
   it('that was removed comes back with what it has acknowledged to this leader', () => {
     const node = settled();
     heldBy(node, 'c', 2);
-    change(node, 'c', { command: Command.RemoveServer });
+    change(node, 'c', { command: Command.RemoveServer, unchecked: true });
     commitWith(node, 'b', 3);
     expect(kindsOf(answered(node, add(node, 'c'), { lastLog: 1, term: 2 }))).toEqual(['post']);
     const again = settled();
     heldBy(again, 'c', 2);
-    change(again, 'c', { command: Command.RemoveServer });
+    change(again, 'c', { command: Command.RemoveServer, unchecked: true });
     commitWith(again, 'b', 3);
     const filling = answered(again, add(again, 'c'), { lastLog: 2, term: 2 });
     expect(theOnly(filling, 'sendAppend')).toMatchObject({ prevIndex: 2, first: 3, last: 3 });
