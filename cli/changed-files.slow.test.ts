@@ -167,7 +167,7 @@ async function history(base: string, opener: Opener, end: End, meanwhile = () =>
 async function judge(directory: string, opener: Opener, acknowledged: Held, what: string) {
   const says = await verify(directory).then(
     ({ lines }) => {
-      const hasLog = lines.some((line) => line.startsWith('log:'));
+      const hasLog = lines.some((line) => /^log: \d/.test(line));
       return hasLog && !lines.includes(`do: ${REMEDIES['replace-node']}`) ? 'starts' : 'refuses';
     },
     () => 'refuses',
