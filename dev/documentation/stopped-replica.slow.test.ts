@@ -43,6 +43,7 @@ const page =
       .replace(/\b(7001|7408)\b/, String(port))
       .replace(/\b700([23])\b/g, (_, number) => String(port + Number(number) - 1))
       .replace(/\b(8000|8001|8408)\b/, String(port + 1000))
+      .replace('discover: {', `listen: '127.0.0.1:${port}', discover: {`)
       .replace(/seeds: .*\]/, "bind: '127.0.0.1:0', expect: 3")
       .replace(/(?<=data: ['`])\/?data/, directory);
     const script = join(directory, 'server.mjs');
