@@ -29,7 +29,9 @@ export class Meeting {
     const unknown = whyFoundersAreUnknown(expect ?? 0, rumours);
     if ([...answers.values()].some(hasData)) {
       const isFounded = others.some(([, address]) => hasData(answers.get(address)));
-      if (unknown !== null || !isFounded) return { kind: 'replace' };
+      // Gossip remembers a founder that is gone for good, and another replica may have its address.
+      const hasGone = others.some(([id, address]) => isAnother(answers.get(address), id));
+      if (unknown !== null || !isFounded || hasGone) return { kind: 'replace' };
       return this.#stepAmong(founders, self, answers);
     }
     const problem = rumours.hasCluster ? 'no member of the cluster answers' : unknown;
@@ -58,4 +60,8 @@ export class Meeting {
     }
     return this.#founding.step(byID);
   }
+}
+
+function isAnother(answer: IdentityAnswer | undefined, id: ServerID): boolean {
+  return answer !== undefined && !(answer instanceof Error) && answer.id !== id;
 }

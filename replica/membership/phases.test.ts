@@ -57,6 +57,16 @@ describe('an empty replica', () => {
     expect(without.waitsFor).toBe('b restores its backup');
   });
 
+  it('joins although another replica has the address of a founder that gossip remembers', () => {
+    const a = replica('a', { peers: new Map([['a', 'a:1']]), expect: 3 });
+    const others = new Map(Object.entries({ b: 'b:1', c: 'c:1' }));
+    const founders = new Map(Object.entries({ b: 3, c: 3 }));
+    const rumours = { others, founders, hasCluster: true, lastError: null };
+    const answers = new Map(Object.entries({ 'b:1': member('b'), 'c:1': member('d') }));
+    const next = step(a, { kind: 'answered', answers }, { node: null, rumours });
+    expect(next).toMatchObject({ kind: 'askLeader' });
+  });
+
   it('founds with neither of two different backups', () => {
     const a = replica('a', { backupSource: 'monday' });
     meet(a, said('b', { backupSource: 'friday' }), said('c'));
