@@ -208,8 +208,8 @@ export {
 
 /**
  * Starts a node on its stores; it continues where it stopped. A node that was neither bootstrapped
- * nor added to a cluster waits quietly. If `npx quorate recover` has left a request, it carries
- * that out first. Go: `NewRaft`.
+ * nor added to a cluster waits quietly. After `npx quorate recover`, it first makes itself the
+ * only voter of a new cluster. Go: `NewRaft`.
  *
  * @param conf see {@link defaultConfig}; checked and copied. Without a `logger` the node writes
  *   hclog's lines to `logOutput`, from `logLevel` on. Transport and snapshot store log there too,

@@ -112,7 +112,7 @@ async function run(
 ): Promise<void> {
   const isNew = !existsSync(directory);
   const environment = await LMDBEnvironment.open(join(directory, 'raft'), opener);
-  // As after a kill, the list lacks the end of the log. The watermark has left its window.
+  // As after a kill, the list lacks the end of the log. But the watermark is up to date.
   let close = () => environment.close();
   try {
     const store = await openStore(environment, opener);

@@ -244,7 +244,8 @@ export class Replica<
    * @param address where the others reach it. Default: this replica, which is closed in any case
    * @param timeout as for {@link Replica.apply}
    * @returns resolves when it is no member any more; rejects with `ERR_NOT_MEMBER` if there is none
-   *   at this address, and with `ERR_INVALID_CONFIGURATION` for the last one that votes
+   *   at this address, with `ERR_INVALID_CONFIGURATION` for the last one that votes, and with
+   *   `ERR_NO_MAJORITY` if no majority of the remaining voters answers
    */
   async leave(address?: ServerAddress, timeout?: Timeout): Promise<void> {
     const limit = readTimeout(timeout);

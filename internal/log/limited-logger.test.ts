@@ -13,7 +13,7 @@ it('logs one error about a subject, and remembers a bounded number of them', () 
   expect(error).toHaveBeenCalledTimes(102);
 });
 
-it('says after a minute how many lines it has left out', () => {
+it('says after a minute how many lines it has suppressed', () => {
   const warn = vi.fn();
   const log = new LimitedLogger({ ...silentLogger, warn }, 2);
   for (const ms of [0, 1, 2, 3, 59_999, 60_000, 120_000])

@@ -85,7 +85,7 @@ export async function forgetFormerMembers(stable: StableStore): Promise<void> {
 }
 
 /**
- * Reads the state of a starting node. If `quorate recover` has left a request, it first makes the
+ * Reads the state of a starting node. If the stable store requests a recovery, it first makes the
  * node the only voter of a new cluster. The new snapshot decides: a start that does not find it
  * begins again, and a start that finds it only does the steps after it.
  */

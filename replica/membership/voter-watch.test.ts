@@ -42,7 +42,7 @@ function discover(all: Replicas, id: string, left: readonly string[]): void {
 
 describe('a replacement', () => {
   it.each([
-    ['has left in order', ['a'], 10_000],
+    ['was closed', ['a'], 10_000],
     ['was killed', [], 70_000],
   ])('is ready when the member that %s is removed', async (_, left, limitMs) => {
     const all = newReplicas([]);

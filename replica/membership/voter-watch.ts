@@ -163,7 +163,7 @@ export class VoterWatch {
 
   /**
    * Rejects until the member that `id` replaces is removed, and that is committed: the next step of
-   * an update stops another voter. A member that has left in order is removed here, at once.
+   * an update stops another voter. A member that was closed is removed here, at once.
    */
   async confirmSeat(id: ServerID): Promise<Tolerance> {
     const { raft, discovery, removal } = this.#options;

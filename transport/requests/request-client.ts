@@ -183,7 +183,7 @@ export interface RequestClientOptions {
   readonly clock: Clock;
   /** The request that asks a server who it is. Its answer closes an old idle connection. */
   readonly introductionKind?: number;
-  /** Default: requests go to whoever answers. */
+  /** Checks which server answers a new connection. Default: no check. */
   readonly greeter?: Greeter;
 }
 
