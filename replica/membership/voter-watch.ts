@@ -1,4 +1,5 @@
 import { failureTolerance } from '../../autopilot/failure-tolerance.ts';
+import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -97,9 +98,20 @@ export class VoterWatch {
     this.#options = options;
     this.#preferred = new PreferredLeader(priority);
     this.#last = { ms: clock.monotonicMs(), commitIndex: 0 };
+    const log = new LimitedLogger(options.logger);
+    const failed = (error: unknown): void => {
+      // A change that ends with the leadership is the task of the next leader.
+      if (!this.#leads) return;
+      const message = 'failed to change the voters or the leader, trying again';
+      log.write('warn', message, clock.monotonicMs(), { error: asError(error) }, message);
+    };
     const again = new Error('the next round follows');
     const rounds = { clock, closing, timeout: 0, everyMs: ROUND_MS, failure: '' };
-    repeat(rounds, () => this.#round().then(() => Promise.reject(again))).catch(() => {});
+    const round = async (): Promise<never> => {
+      await this.#round().catch(failed);
+      throw again;
+    };
+    repeat(rounds, round).catch(() => {});
   }
 
   /** See `ReplicaStatus.failureTolerance`. */
