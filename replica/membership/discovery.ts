@@ -129,10 +129,11 @@ export class GossipDiscovery implements Discovery {
     return this.#gossip.peer(id)?.status === 'left';
   }
 
-  hasCluster(): boolean {
+  members(): readonly ServerID[] {
     return this.#gossip
       .members()
-      .some(({ name, tags }) => name !== this.#gossip.name && tags[TAGS.cluster] !== undefined);
+      .filter(({ name, tags }) => name !== this.#gossip.name && tags[TAGS.cluster] !== undefined)
+      .map(({ name }) => name);
   }
 
   entered(clusterID: string): void {

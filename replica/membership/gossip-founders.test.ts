@@ -35,7 +35,7 @@ class Discovering {
       isAlive: (other) =>
         this.all.replicas.some((one) => one.id === other && one.process !== null) &&
         this.knows(id, other),
-      hasCluster: () => [...this.#othersOf(id).keys()].some((other) => this.#members.has(other)),
+      members: () => [...this.#othersOf(id).keys()].filter((other) => this.#members.has(other)),
       entered: () => void this.#members.add(id),
       close: async () => {},
     });
@@ -266,7 +266,7 @@ describe('replicas without a list of peers', () => {
     all.start([a, all.get('b'), all.get('c')]);
     await all.run(5000);
     expect(a.node?.waitsFor).toMatch(
-      /^no member of the cluster answers .*sim:d: connection refused/,
+      /^no member of the cluster answers, .*sim:d: connection refused/,
     );
   });
 });

@@ -15,8 +15,8 @@ export interface Discovery {
   isAlive(id: ServerID): boolean;
   /** Whether one of the others has said that it stops. */
   hasLeft?(id: ServerID): boolean;
-  /** Whether one of the others has been a member of a cluster. */
-  hasCluster(): boolean;
+  /** The others that have been members of a cluster. */
+  members(): readonly ServerID[];
   /** Why gossip has not reached some of its seeds at the last attempt; or `null`. */
   lastError?(): Error | null;
   /** Tells the others that this replica is a member. */
@@ -27,7 +27,7 @@ export interface Discovery {
 export interface Rumours {
   readonly others: ReadonlyMap<ServerID, ServerAddress>;
   readonly founders: ReadonlyMap<ServerID, number>;
-  readonly hasCluster: boolean;
+  readonly members: readonly ServerID[];
   readonly lastError: Error | null;
 }
 
@@ -36,7 +36,7 @@ export function rumoursOf(discovery: Discovery): Rumours {
   return {
     others: discovery.others(),
     founders: discovery.founders(),
-    hasCluster: discovery.hasCluster(),
+    members: discovery.members(),
     lastError: discovery.lastError?.() ?? null,
   };
 }
@@ -44,6 +44,18 @@ export function rumoursOf(discovery: Discovery): Rumours {
 /** What the replica `id` says as its peers. Founders must all say the same. */
 export function foundersText(id: ServerID, founders: Rumours['founders']): string {
   return `found by gossip: ${[id, ...founders.keys()].sort().join(' ')}`;
+}
+
+/**
+ * Why no cluster may be founded although nobody has answered with data; `null` if one may. Members
+ * that are lost for good cannot be told from members that are cut off, so only an operator can
+ * end this wait.
+ */
+export function whyClusterMayExist({ members }: Rumours): string | null {
+  if (members.length === 0) return null;
+  const names = [...members].sort().join(', ');
+  const remedy = 'if they are lost for good, stop all replicas, also removed ones, then start anew';
+  return `no member of the cluster answers, but gossip remembers ${names}: start them; ${remedy}`;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { errorsOf } from './find-leader.ts';
 import { Founding, type FoundingStep, type IdentityAnswer, type Introduction } from './founding.ts';
-import { type Rumours, whyFoundersAreUnknown } from './gossip-founders.ts';
+import { type Rumours, whyClusterMayExist, whyFoundersAreUnknown } from './gossip-founders.ts';
 import type { Answers, PhaseSettings } from './phase-types.ts';
 
 /** Gives {@link Founding} the founders, from `peers` or from gossip, and their answers. */
@@ -34,7 +34,7 @@ export class Meeting {
       if (unknown !== null || !isFounded || hasGone) return { kind: 'replace' };
       return this.#stepAmong(founders, self, answers);
     }
-    const problem = rumours.hasCluster ? 'no member of the cluster answers' : unknown;
+    const problem = whyClusterMayExist(rumours) ?? unknown;
     if (problem !== null) {
       this.#founding = null;
       return { kind: 'wait', reason: problem + errorsOf([...answers.values(), rumours.lastError]) };

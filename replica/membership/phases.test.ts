@@ -61,7 +61,7 @@ describe('an empty replica', () => {
     const a = replica('a', { peers: new Map([['a', 'a:1']]), expect: 3 });
     const others = new Map(Object.entries({ b: 'b:1', c: 'c:1' }));
     const founders = new Map(Object.entries({ b: 3, c: 3 }));
-    const rumours = { others, founders, hasCluster: true, lastError: null };
+    const rumours = { others, founders, members: ['b', 'c'], lastError: null };
     const answers = new Map(Object.entries({ 'b:1': member('b'), 'c:1': member('d') }));
     const next = step(a, { kind: 'answered', answers }, { node: null, rumours });
     expect(next).toMatchObject({ kind: 'askLeader' });

@@ -34,7 +34,7 @@ function discover(all: Replicas, id: string, left: readonly string[]): void {
     founders: () => new Map(founders.filter((other) => other !== id).map((other) => [other, 3])),
     isAlive: (other) => others().some((one) => one.id === other && one.process !== null),
     hasLeft: (other) => left.includes(other),
-    hasCluster: () => others().some(({ isReady }) => isReady),
+    members: () => others().flatMap((other) => (other.isReady ? [other.id] : [])),
     entered: () => {},
     close: async () => {},
   });

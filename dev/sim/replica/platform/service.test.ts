@@ -1,0 +1,35 @@
+import { expect, it } from 'vitest';
+import { REPLICA_LIMITS } from '../../../../replica/replica-limits.ts';
+import { newWorld } from '../../../../testing/sim/world/world.ts';
+import { serves } from '../faults.ts';
+import { PLAIN_PROFILE } from '../profiles.ts';
+import { Service } from './service.ts';
+
+it('founders that remember a lost member wait, and found after a restart of all', async () => {
+  const world = newWorld({ seed: 1, profile: PLAIN_PROFILE, rules: [], traceLines: 0 });
+  const service = new Service('orders', world, REPLICA_LIMITS);
+  const { cluster } = service;
+  const run = (ms: number) => cluster.until(() => false, ms);
+  const allServe = () => cluster.until(() => service.hosts.every(serves), 20_000);
+  const reasons = () => service.hosts.map(({ running }) => running?.replica.status().waitsFor);
+  const startFounders = (): void => {
+    for (const id of ['a', 'b', 'c']) service.start(cluster.add(id), { expect: 3 });
+  };
+  const old = cluster.add('d');
+  service.start(old, { expect: 0 });
+  startFounders();
+  expect(await allServe()).toBe(true);
+
+  for (const host of service.hosts) if (host !== old) cluster.lose(host);
+  startFounders();
+  await run(3000);
+  cluster.lose(old);
+  await run(30_000);
+  const reason = expect.stringMatching(/gossip remembers d: start them; .* stop all replicas/);
+  expect(reasons()).toEqual([reason, reason, reason]);
+
+  for (const host of service.hosts) host.crash('kill');
+  await run(1000);
+  cluster.start();
+  expect(await allServe()).toBe(true);
+});
