@@ -65,6 +65,12 @@ export class SupervisedCluster<R extends Running = Running> {
     this.#nodes = this.#nodes.filter((other) => other !== node);
   }
 
+  /** A machine that was taken for lost is back with its disk. No other node may have its id. */
+  regain(node: SimNode<R>): void {
+    this.#nodes = [...this.#nodes, node];
+    this.#byName.set(node.id, node);
+  }
+
   /** How often a node changed its role, such as `Candidate to Leader`. */
   get roleChanges(): ReadonlyMap<string, number> {
     return this.#roleChanges;

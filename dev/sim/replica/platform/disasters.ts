@@ -1,22 +1,107 @@
 /** The walks that make a new cluster from what is left of the old one. @module */
 import { utf8ToString } from '../../../../internal/bytes.ts';
+import type { ServerID } from '../../../../raft/configuration.ts';
+import type { RestoreRequest } from '../../../../replica/runner-parts.ts';
+import { damageSnapshot } from '../../../../testing/sim/disk/damage.ts';
+import { serves } from '../faults.ts';
 import type { Operator } from './operator.ts';
 import { commandsOf, type Host } from './service.ts';
-import { CALL_MS, IDS, startAll, startSuccessor, type Walk } from './walks.ts';
+import { CALL_MS, firstManifest, IDS, restartAll, successorID, type Walk } from './walks.ts';
 
-/** A backup is taken on any replica; later all machines are lost, and new ones start from it. */
-async function restore(operator: Operator): Promise<void> {
+/** The operator notices a mistake, or a wait that does not end, within this time. */
+const NOTICE_MS = 6000;
+
+/** A backup, and the commands that it must have. */
+interface Backup {
+  readonly request: RestoreRequest;
+  readonly commands: readonly string[];
+}
+
+/** A machine that the operator is going to start. */
+interface Newcomer {
+  readonly id: ServerID;
+  readonly start: () => void;
+}
+
+async function backUp(operator: Operator): Promise<Backup> {
   const { judge, service } = operator.site;
-  const { hosts } = operator;
-  const saved = judge.acknowledged;
-  const backup = await operator.insist(hosts, (replica) => service.backUp(replica, CALL_MS));
-  await operator.pause(1500);
-  for (const host of hosts) operator.lose(host);
+  const commands = judge.acknowledged;
+  const take = operator.insist(operator.hosts, (replica) => service.backUp(replica, CALL_MS));
+  return { request: await take, commands };
+}
+
+/** Often none of the lost machines; else as many as cannot elect a leader among themselves. */
+function drawReturning(operator: Operator, lost: readonly Host[], size: number): Host[] {
+  return operator.chance(0.5) ? operator.shuffled(lost).slice(0, Math.floor((size - 1) / 2)) : [];
+}
+
+/**
+ * New machines start while old ones come back with their disks, in any order. Then the operator
+ * stops the old ones, and starts the new ones whose ids they had.
+ */
+async function startBeside(
+  operator: Operator,
+  newcomers: readonly Newcomer[],
+  old: readonly Host[],
+): Promise<void> {
+  const late = newcomers.filter(({ id }) => old.some((host) => host.id === id));
+  const early = newcomers.filter((one) => !late.includes(one));
+  const returning = old.map((host) => ({ start: () => operator.regain(host) }));
+  for (const { start } of operator.shuffled([...early, ...returning])) {
+    start();
+    await operator.pause(500);
+  }
+  if (old.length > 0) await operator.pause(NOTICE_MS);
+  for (const host of old) operator.lose(host);
+  for (const { start } of late) start();
+}
+
+/** True if a replica says that gossip remembers members of which none answers. */
+function remembersMembers({ running }: Host): boolean {
+  return running?.replica.status().waitsFor?.startsWith('no member of the cluster') === true;
+}
+
+/** All machines are lost, and new ones start from a backup; one of them perhaps from a wrong one. */
+async function startFrom(operator: Operator, backup: Backup, wrong: Backup | null): Promise<void> {
+  const { judge, service, discovers, until } = operator.site;
+  const lost = operator.hosts;
+  for (const host of lost) operator.lose(host);
   operator.hasFirstCluster = false;
-  judge.expectNewCluster(saved);
+  judge.expectNewCluster(backup.commands);
   // The option stays in the manifest during all later walks.
-  service.restore = backup;
-  await startAll(operator, hosts.length);
+  service.restore = backup.request;
+  const ids = IDS.slice(0, lost.length);
+  const [misled] = operator.shuffled(ids);
+  const start = (id: ServerID): void => {
+    const host = operator.add(id, firstManifest(operator, id, ids.length));
+    if (wrong !== null && id === misled) service.wrongBackups.set(host, wrong.request);
+  };
+  // A survivor of a recovery would be a majority by itself.
+  const old = judge.formerCluster.size > 0 ? [] : drawReturning(operator, lost, lost.length);
+  judge.formerCluster.clear();
+  await startBeside(
+    operator,
+    ids.map((id) => ({ id, start: () => start(id) })),
+    old,
+  );
+  if (wrong !== null) await operator.pause(NOTICE_MS);
+  for (const host of operator.hosts) if (service.wrongBackups.delete(host)) operator.start(host);
+  // The new processes remember the old ones, and may pass that on to one that restarts alone.
+  if (discovers && old.length > 0) await restartAll(operator);
+  await until(() => operator.hosts.every(serves), NOTICE_MS);
+  // A packet that an old process sent before its end may have reached a new one at that address.
+  if (operator.hosts.some(remembersMembers)) await restartAll(operator);
+}
+
+/** Backups are taken on any replica. The wrong one is older, and lacks an acknowledged write. */
+async function restore(operator: Operator): Promise<void> {
+  const { judge } = operator.site;
+  const wrong = operator.hosts.length > 1 && operator.chance(0.3) ? await backUp(operator) : null;
+  const { writes } = judge;
+  if (wrong !== null) await operator.expect('two more writes', () => judge.writes > writes + 1);
+  const backup = await backUp(operator);
+  await operator.pause(1500);
+  await startFrom(operator, backup, wrong);
 }
 
 /** Those of the commands that a replica has applied, or has in its log. */
@@ -29,29 +114,59 @@ function heldBy(host: Host, commands: readonly string[]): string[] {
   return commands.filter((command) => texts.some((text) => text.includes(command)));
 }
 
-/** All machines but one are lost. One of them may come back for a while, with its old data. */
-async function recover(operator: Operator): Promise<void> {
+/** All machines but this one are lost, and it becomes a new cluster. Returns the lost ones. */
+async function recoverOn(operator: Operator, survivor: Host): Promise<Host[]> {
   const { judge, service, discovers } = operator.site;
-  await operator.pause(1500);
-  const [survivor, ...lost] = operator.shuffled();
-  if (survivor === undefined) return;
-  const returning = operator.chance(0.3) ? operator.anyOf(lost) : null;
-  const listed = discovers ? undefined : { peers: IDS.slice(0, operator.hosts.length) };
+  const peers = IDS.slice(0, operator.hosts.length);
+  const lost = operator.hosts.filter((host) => host !== survivor);
   operator.hasFirstCluster = false;
   judge.expectNewCluster(heldBy(survivor, judge.acknowledged));
-  for (const host of lost) if (host !== returning) operator.lose(host);
+  for (const host of lost) operator.lose(host);
   service.requestRecovery(survivor);
-  operator.start(survivor, listed);
-  if (returning !== null) operator.start(returning);
-  await operator.untilReady([survivor]);
-  if (returning !== null) {
-    await operator.pause(4000);
-    operator.lose(returning);
+  operator.start(survivor, discovers ? undefined : { peers });
+  await operator.untilReady();
+  return lost;
+}
+
+/** New machines join the survivor, while some of the lost ones may come back. */
+async function recover(operator: Operator): Promise<void> {
+  const { service, discovers } = operator.site;
+  const peers = IDS.slice(0, operator.hosts.length);
+  await operator.pause(1500);
+  const lost = await recoverOn(operator, operator.anyOf(operator.hosts));
+  const newcomers = lost.map((host) => {
+    const id = successorID(operator, host);
+    const manifest = discovers ? service.manifestOf(host) : { peers };
+    return { id, start: () => void operator.add(id, manifest) };
+  });
+  await startBeside(operator, newcomers, drawReturning(operator, lost, peers.length));
+}
+
+/**
+ * All lost machines come back and go on as the old cluster, while the survivor is damaged. It must
+ * not take their leader for its own. The operator ends this with a restore.
+ */
+async function recoverBesideOld(operator: Operator): Promise<void> {
+  const { judge } = operator.site;
+  const backup = await backUp(operator);
+  const survivor = operator.anyOf(operator.hosts);
+  const lost = await recoverOn(operator, survivor);
+  await operator.expect('a write', () => !judge.isWaiting);
+  for (const host of lost) {
+    judge.formerCluster.add(host);
+    operator.regain(host);
   }
-  for (const host of lost) await startSuccessor(operator, host, listed);
+  await operator.pause(NOTICE_MS);
+  survivor.crash('kill');
+  // Damage to the log may hide the ID of the cluster, and then a replica trusts any leader.
+  damageSnapshot(survivor.disk);
+  operator.start(survivor);
+  await operator.pause(NOTICE_MS);
+  await startFrom(operator, backup, null);
 }
 
 export const DISASTERS: readonly Walk[] = [
   { name: 'back up and restore', fits: () => true, take: restore },
   { name: 'recover', fits: (size) => size >= 3, take: recover },
+  { name: 'recover beside the old cluster', fits: (size) => size >= 3, take: recoverBesideOld },
 ];

@@ -22,6 +22,8 @@ export class Judge {
   /** What the operator does. */
   walk = '';
   writes = 0;
+  /** A majority of a former cluster. It may go on by itself, so the client does not use it. */
+  readonly formerCluster = new Set<Host>();
   readonly #service: Service;
   /** What every replica must have. */
   #kept: string[] = [];
@@ -83,7 +85,7 @@ export class Judge {
   #look(): void {
     const { hosts, random, cluster } = this.#service;
     cluster.world.scheduler.schedule(LOOK_MS, () => this.#look());
-    const ready = hosts.filter(serves);
+    const ready = hosts.filter((host) => serves(host) && !this.formerCluster.has(host));
     for (const host of ready) this.#checkCluster(host);
     this.#checkVotes(ready);
     if (this.#nowMs - this.#wantedAtMs > MAX_WAIT_MS) {
@@ -140,7 +142,9 @@ export class Judge {
 
   /** No fault lasts so long that the leader may remove a process that goes on running. */
   #checkVotes(ready: readonly Host[]): void {
-    const members = this.#service.cluster.newestLeader()?.raft?.getConfiguration().configuration();
+    const leader = this.#service.cluster.newestLeader();
+    if (leader === undefined || this.formerCluster.has(leader)) return;
+    const members = leader.raft?.getConfiguration().configuration();
     if (members === undefined) return;
     for (const host of this.#service.hosts) {
       const known = this.#voters.get(host);

@@ -63,10 +63,10 @@ export class Operator {
     return host;
   }
 
-  /** The hosts, in an order by chance. */
-  shuffled(): Host[] {
-    const ranked = this.hosts.map((host) => ({ host, rank: this.random.next() }));
-    return ranked.sort((a, b) => a.rank - b.rank).map(({ host }) => host);
+  /** A copy in an order by chance. */
+  shuffled<T>(items: readonly T[]): T[] {
+    const ranked = items.map((item) => ({ item, rank: this.random.next() }));
+    return ranked.sort((a, b) => a.rank - b.rank).map(({ item }) => item);
   }
 
   /** An id that no replica has had. */
@@ -119,6 +119,17 @@ export class Operator {
     cluster.world.write?.(host.id, 'is lost for good');
     cluster.lose(host);
     if (this.site.discovers) this.#free.push(host.address);
+  }
+
+  /** A machine that was taken for lost starts with its disk, and its address if that is free. */
+  regain(host: Host): void {
+    const { cluster } = this.site.service;
+    const at = this.#free.indexOf(host.address);
+    if (at >= 0) this.#free.splice(at, 1);
+    else if (this.site.discovers) host.address = this.#takeAddress();
+    cluster.world.write?.(host.id, 'is back with its old disk');
+    cluster.regain(host);
+    this.start(host);
   }
 
   /** Lets up to so many milliseconds pass. */

@@ -45,6 +45,8 @@ export class Service {
   readonly random: Random;
   /** The option `restore` of all replicas. */
   restore: RestoreRequest | null = null;
+  /** Hosts that have another backup than that. */
+  readonly wrongBackups = new Map<SimNode, RestoreRequest>();
   readonly #limits: ReplicaLimits;
   readonly #manifests = new Map<SimNode, Manifest>();
   readonly #repaired = new Set<SimNode>();
@@ -97,7 +99,7 @@ export class Service {
       yield* chunks;
     }
     return {
-      source: 'the backup',
+      source: `the backup of ${Math.round(this.cluster.world.scheduler.nowMs)} ms`,
       read: (use) => use({ ...info, state: state() }),
       drop: async () => {},
     };
@@ -111,6 +113,7 @@ export class Service {
       if ('close' in store) await store.close();
     }
     const { address } = node;
+    const restore = this.wrongBackups.get(node) ?? this.restore;
     const manifest = this.manifestOf(node);
     const place =
       'peers' in manifest
@@ -124,7 +127,7 @@ export class Service {
       discovery,
       platform: {
         damagedData: () => this.#damagedData(node),
-        findBackup: async () => this.restore,
+        findBackup: async () => restore,
         writeArchive: ({ state, ...info }) => {
           this.#written = info;
           return state;

@@ -21,19 +21,23 @@ export interface Walk {
   readonly take: (operator: Operator) => Promise<void>;
 }
 
+/** The manifest of one of the first replicas of a cluster. */
+export function firstManifest({ site }: Operator, id: ServerID, size: number): Manifest {
+  if (!site.discovers) return { peers: IDS.slice(0, size) };
+  return { expect: IDS.indexOf(id) < EXPECT ? EXPECT : 0 };
+}
+
 /** Starts so many replicas on new machines, each at a time of its own. */
 export async function startAll(operator: Operator, size: number): Promise<void> {
-  const peers = IDS.slice(0, size);
-  for (const [at, id] of peers.entries()) {
-    const expect = at < EXPECT ? EXPECT : 0;
-    operator.add(id, operator.site.discovers ? { expect } : { peers });
+  for (const id of IDS.slice(0, size)) {
+    operator.add(id, firstManifest(operator, id, size));
     await operator.pause(500);
   }
 }
 
 /** Restarts one replica after the other; with a manifest, they get that one. */
 async function update(operator: Operator, manifest?: Manifest): Promise<void> {
-  for (const host of operator.shuffled()) {
+  for (const host of operator.shuffled(operator.hosts)) {
     await operator.stop(host);
     await operator.pause(500);
     operator.move([host]);
@@ -42,19 +46,18 @@ async function update(operator: Operator, manifest?: Manifest): Promise<void> {
   }
 }
 
-/** Starts a new machine for one that is lost. With gossip, it mostly has another id. */
-export async function startSuccessor(
-  operator: Operator,
-  lost: Host,
-  manifest = operator.site.service.manifestOf(lost),
-): Promise<void> {
-  const { discovers } = operator.site;
-  const id = discovers && operator.chance(0.8) ? operator.newID() : lost.id;
-  await operator.untilReady([operator.add(id, manifest)]);
+/** The id of a new machine for one that is lost. With gossip, it is mostly another one. */
+export function successorID(operator: Operator, lost: Host): ServerID {
+  return operator.site.discovers && operator.chance(0.8) ? operator.newID() : lost.id;
+}
+
+async function startSuccessor(operator: Operator, lost: Host): Promise<void> {
+  const manifest = operator.site.service.manifestOf(lost);
+  await operator.untilReady([operator.add(successorID(operator, lost), manifest)]);
 }
 
 async function replaceAll(operator: Operator): Promise<void> {
-  for (const host of operator.shuffled()) {
+  for (const host of operator.shuffled(operator.hosts)) {
     if (operator.chance(0.85)) await operator.stop(host);
     operator.lose(host);
     await operator.pause(1000);
@@ -63,8 +66,8 @@ async function replaceAll(operator: Operator): Promise<void> {
 }
 
 /** All processes end at once, and start again at other addresses if they gossip. */
-async function restartAll(operator: Operator): Promise<void> {
-  const hosts = operator.shuffled();
+export async function restartAll(operator: Operator): Promise<void> {
+  const hosts = operator.shuffled(operator.hosts);
   for (const host of hosts) host.crash('power-loss');
   await operator.pause(1000);
   operator.move(hosts);
