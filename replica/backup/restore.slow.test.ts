@@ -1,15 +1,27 @@
 import { randomBytes } from 'node:crypto';
-import { cp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { cpSync, existsSync } from 'node:fs';
+import { cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { silentLogger as logger } from '../../internal/log/logger.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { Timestamp } from '../../internal/time/timestamp.ts';
+import { WALStore } from '../../store/wal/index.ts';
 import type { StateMachine } from '../commands/state-machine.ts';
 import { replicatedMap, startReplica } from '../index.ts';
 import type { Machine } from '../map/replicated-map.ts';
+import { REQUEST_FILE } from './restore-request.ts';
+
+// The real one is frozen, so its methods could not be watched.
+vi.mock(import('../../internal/files/node-file-system.ts'), async (load) => {
+  const real = await load();
+  return { ...real, nodeFileSystem: { ...real.nodeFileSystem } };
+});
 
 const config = { heartbeatTimeout: 200, electionTimeout: 200, leaderLeaseTimeout: 200 };
 let directory = '';
@@ -78,6 +90,25 @@ it('a new cluster has values, deadlines and finished jobs, no locks, and higher 
   await expect.poll(() => map.has('ends'), { timeout: GENEROUS_MS }).toBe(false);
 });
 
+it('numbers rise and deadlines keep their distance if the old clock was a day ahead', async () => {
+  const wallTime = () => new Timestamp(Math.floor(Date.now() / 1000) + 86_400, 0);
+  const clock = { ...systemClock, wallTime };
+  const old = await start('old', replicatedMap(), { config: { ...config, clock } });
+  await old.apply({ set: ['ends', 1], ttl: 1000 }, GENEROUS_MS);
+  const last = await old.apply({ changes: [{ set: ['kept', 1] }] });
+  const lock = await old.lock('any');
+  await lock.release();
+  await writeFile(restore, await old.backup(GENEROUS_MS));
+  await old.close();
+
+  const map = replicatedMap<string, number>();
+  const fresh = await start('new', map, { restore });
+  const next = await fresh.apply({ changes: [{ set: ['new', 1] }] }, GENEROUS_MS);
+  expect(Object(next).revision).toBeGreaterThan(Object(last).revision);
+  expect((await fresh.lock('any')).token).toBeGreaterThan(lock.token);
+  await expect.poll(() => map.has('ends'), { timeout: GENEROUS_MS }).toBe(false);
+});
+
 it('the option does no harm once there are data, also if its file is gone', async () => {
   await backUp();
   const peers = { a: await freeAddress() };
@@ -128,6 +159,61 @@ it('a restore that fails or is killed leaves no data, and can be repeated', asyn
     await (await start(id, machine, { restore })).sync(GENEROUS_MS);
     expect(machine.items).toEqual(['saved']);
   }
+});
+
+/** Calls `before` ahead of each write to the stable store and to the files of snapshots. */
+function watchWrites(before: (step: string) => void): void {
+  function watch(target: object, names: readonly string[]): void {
+    for (const name of names) {
+      const write = Reflect.get(target, name);
+      vi.spyOn(Object(target), name).mockImplementation(async function (this: unknown, ...args) {
+        before(name);
+        const result = await write.apply(this, args);
+        if (name === 'create') watch(result, ['write', 'sync']);
+        return result;
+      });
+    }
+  }
+  watch(WALStore.prototype, ['set', 'setUint64']);
+  watch(nodeFileSystem, ['makeDirectory', 'create', 'rename', 'remove', 'syncDirectory']);
+  onTestFinished(() => void vi.restoreAllMocks());
+}
+
+it('the next start finishes a restore that fails or is killed at any of its writes', async () => {
+  await backUp();
+  // One voter waits for nobody, so short timeouts only shorten its starts.
+  const quick = { heartbeatTimeout: 20, electionTimeout: 20, leaderLeaseTimeout: 20 };
+  const alone = { peers: { a: await freeAddress() }, config: quick };
+  const steps: string[] = [];
+  let onWrite = (_step: string): void => {};
+  watchWrites((step) => onWrite(step));
+  // The last round ends at the first write after the request is deleted.
+  for (let [at, isRequested] = [0, true]; isRequested && steps.length === at; at += 1) {
+    const [failed, killed] = [join(directory, `failed-${at}`), join(directory, `killed-${at}`)];
+    await mkdir(failed);
+    await cp(restore, join(failed, REQUEST_FILE));
+    let writes = 0;
+    onWrite = (step) => {
+      if (writes++ !== at) return;
+      isRequested = existsSync(join(failed, REQUEST_FILE));
+      steps.push(step);
+      cpSync(failed, killed, { recursive: true });
+      throw new Error('the disk fails');
+    };
+    const first = await start('a', list(), { ...alone, data: failed }).catch(() => null);
+    await first?.sync(GENEROUS_MS).catch(() => {});
+    await first?.close();
+    onWrite = () => {};
+    for (const data of [failed, killed].filter(existsSync)) {
+      const machine = list();
+      const again = await start('a', machine, { ...alone, data });
+      await again.sync(GENEROUS_MS);
+      expect(machine.items, `${data}, at ${steps[at]}`).toEqual(['saved']);
+      expect(await readdir(data)).not.toContain(REQUEST_FILE);
+      await again.close();
+    }
+  }
+  expect(steps).toEqual(expect.arrayContaining(['setUint64', 'write', 'sync', 'rename']));
 });
 
 it('a backup and a restore of 24 MiB keep less than a third of it in memory', async () => {

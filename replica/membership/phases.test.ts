@@ -38,6 +38,15 @@ describe('an empty replica', () => {
     expect(a.waitsFor).toBe('b does not answer: refused; c does not answer: timeout');
   });
 
+  it('says the error of each address that gossip has told it', () => {
+    const a = replica('a', { peers: new Map([['a', 'a:1']]), expect: 3 });
+    const [others, founders] = [new Map([['b', 'b:1']]), new Map([['b', 3]])];
+    const rumours = { others, founders, hasCluster: false, lastError: null };
+    const answers = new Map([['b:1', new Error('b:1 refused')]]);
+    step(a, { kind: 'answered', answers }, { node: null, rumours });
+    expect(a.waitsFor).toMatch(/^2 of 3 replicas are there.*b:1 refused/);
+  });
+
   it('founds and joins only under its own name', () => {
     const a = replica('a');
     expect(meet(a, said('b', { cluster: 'users' }), said('c'))?.kind).toBe('pause');
@@ -55,6 +64,12 @@ describe('an empty replica', () => {
     const without = replica('a');
     meet(without, said('b', { backupSource }), said('c', { backupSource }));
     expect(without.waitsFor).toBe('b restores its backup');
+  });
+
+  it('uses its backup only if all founders answer and none has data', () => {
+    const a = replica('a', { backupSource: 'monday' });
+    expect(meet(a, said('b'), new Error('refused'))?.kind).toBe('pause');
+    expect(meet(a, member('b'), said('c'))).toMatchObject({ kind: 'askLeader', isRunning: false });
   });
 
   it('joins although another replica has the address of a founder that gossip remembers', () => {

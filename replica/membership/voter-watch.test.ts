@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { DEFAULT_REMOVAL, deadVoter, nextSilence } from './dead-replicas.ts';
@@ -17,6 +17,12 @@ const newReplicas = (ids: readonly string[]): Replicas =>
   new SimulatedReplicas({ seed: 1, ids, machine: () => new Register(), config });
 const statusOf = (all: Replicas, id: string) => all.get(id).replica?.status();
 const membersOf = (all: Replicas, id: string) => statusOf(all, id)?.members.map((one) => one.id);
+
+function runnerOf(all: Replicas, id: string) {
+  const { node } = all.get(id);
+  if (node === null) throw new Error(`expected ${id} to run`);
+  return node;
+}
 
 async function started(all: Replicas): Promise<Replicas> {
   all.start();
@@ -56,6 +62,21 @@ describe('a replacement', () => {
     expect(statusOf(all, 'd')?.failureTolerance).toBe(1);
   });
 
+  it('is not ready while the leader has not committed the last change of members', async () => {
+    const all = newReplicas([]);
+    for (const id of ['a', 'b', 'c']) discover(all, id, []);
+    await started(all);
+    const { raft } = runnerOf(all, statusOf(all, 'a')?.leader ?? '');
+    if (raft === null) throw new Error('expected a leader');
+    const uncommitted = vi.spyOn(raft, 'commitIndex').mockReturnValue(raft.commitIndex());
+    discover(all, 'd', []);
+    all.start();
+    await all.run(3000);
+    expect(statusOf(all, 'd')?.waitsFor).toContain('the members are changing');
+    uncommitted.mockRestore();
+    await all.allReady();
+  });
+
   it.each([
     ['d', 'Abcd', 'A'],
     ['c', 'Abcd', undefined],
@@ -80,6 +101,17 @@ describe('a removal', () => {
     await all.run(3000);
     expect(statusOf(all, healthy.id)?.failureTolerance).toBe(0);
     await leave(dead.address);
+  });
+
+  it('comes at the time and down to the number of voters that the option says', async () => {
+    const all = newReplicas([]);
+    for (const id of ['a', 'b', 'c']) discover(all, id, []);
+    for (const replica of all.replicas) replica.removal = { after: 12_000, minVoters: 2 };
+    await started(all);
+    all.lose(all.get('a'));
+    await all.run(10_000);
+    expect(membersOf(all, 'b')).toEqual(['a', 'b', 'c']);
+    await all.until('the removal of a', () => membersOf(all, 'b')?.length === 2, 10_000);
   });
 
   it('counts the silence from before the election, but needs questions without an answer', () => {
@@ -117,14 +149,36 @@ describe('growth', () => {
     expect(membersOf(all, 'a')).toHaveLength(5);
     expect(validateGrowth('f', 6, new Map([['a', 0]]))).toBeNull();
   });
+
+  it('counts the founders of expect as those of peers', async () => {
+    const all = newReplicas([]);
+    for (const id of ['a', 'b', 'c']) discover(all, id, []);
+    await started(all);
+    for (const id of ['d', 'e', 'f']) discover(all, id, []);
+    all.start();
+    await all.run(3000);
+    expect(membersOf(all, 'a')).toHaveLength(5);
+  });
 });
 
 describe('priority', () => {
-  it('moves the leadership to the highest', async () => {
+  it('moves the leadership to the highest, once that is ready and has caught up', async () => {
     const all = newReplicas(['a', 'b', 'c']);
     const preferred = all.add('d', [all.addressOf('a')]);
     preferred.priority = 1;
     await started(all);
+    const runner = runnerOf(all, 'd');
+    const { raft } = runner;
+    if (raft === null) throw new Error('expected a node');
+    for (const hinder of [
+      () => vi.spyOn(runner, 'isReady', 'get').mockReturnValue(false),
+      () => vi.spyOn(raft, 'lastIndex').mockReturnValue(1),
+    ]) {
+      const hindrance = hinder();
+      await all.run(13_000);
+      expect(statusOf(all, 'a')?.leader).not.toBe('d');
+      hindrance.mockRestore();
+    }
     await all.until('d to lead', () => statusOf(all, 'a')?.leader === 'd');
   });
 
@@ -137,5 +191,15 @@ describe('priority', () => {
       '2 at 10',
       '2 at 30',
     ]);
+  });
+
+  it('chooses the highest of several', () => {
+    const policy = new PreferredLeader(0);
+    const fit = [1, 3, 2].map((priority) => ({
+      id: `${priority}`,
+      process: `${priority}`,
+      priority,
+    }));
+    expect(Array.from({ length: 10 }, () => policy.next(fit)).at(-1)).toBe('3');
   });
 });

@@ -4,6 +4,7 @@ import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { StateMachine } from '../../../replica/commands/state-machine.ts';
 import type { ReplicaListeners } from '../../../replica/events/listeners.ts';
+import type { RemovalPolicy } from '../../../replica/membership/dead-replicas.ts';
 import type { RequestKind } from '../../../replica/peers/replica-protocol.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import { REPLICA_LIMITS, type ReplicaLimits } from '../../../replica/replica-limits.ts';
@@ -62,6 +63,7 @@ export class SimulatedReplica<M extends StateMachine> {
   clusterName: string | null = null;
   isVoter = true;
   priority = 0;
+  removal: Partial<RemovalPolicy> = {};
   listeners: ReplicaListeners = {};
   /** The state machine of its newest process. */
   newestMachine: M | null = null;
@@ -270,6 +272,7 @@ export class SimulatedReplicas<M extends StateMachine> {
       ...(replica.clusterName !== null && { cluster: replica.clusterName }),
       voter: replica.isVoter,
       priority: replica.priority,
+      removal: replica.removal,
       machine: replica.newestMachine,
       machines: machines?.() ?? {},
       on: replica.listeners,
