@@ -91,7 +91,8 @@ it('a waiter learns of its grant from a snapshot, long before its next renewal',
     await first.release();
     for (let n = 0; n < 50; n += 1) await a.apply(n);
   });
-  await replicas.run(1000);
+  // Until the connections have timed out, they would still deliver the entry that frees the lock.
+  await replicas.run(15_000);
   replicas.network.heal();
   await replicas.until('the grant', () => isGranted);
 });
