@@ -56,9 +56,10 @@ async function startBeside(
   for (const { start } of late) start();
 }
 
-/** True if a replica says that gossip remembers members of which none answers. */
-function remembersMembers({ running }: Host): boolean {
-  return running?.replica.status().waitsFor?.startsWith('no member of the cluster') === true;
+/** True if a replica waits because gossip remembers lost members, or too many founders. */
+function remembersLost({ running }: Host): boolean {
+  const reason = running?.replica.status().waitsFor ?? '';
+  return /^(no member of the cluster|expected \d+ replicas with discover.expect)/.test(reason);
 }
 
 /** All machines are lost, and new ones start from a backup; one of them perhaps from a wrong one. */
@@ -90,7 +91,7 @@ async function startFrom(operator: Operator, backup: Backup, wrong: Backup | nul
   if (discovers && old.length > 0) await restartAll(operator);
   await until(() => operator.hosts.every(serves), NOTICE_MS);
   // A packet that an old process sent before its end may have reached a new one at that address.
-  if (operator.hosts.some(remembersMembers)) await restartAll(operator);
+  if (operator.hosts.some(remembersLost)) await restartAll(operator);
 }
 
 /** Backups are taken on any replica. The wrong one is older, and lacks an acknowledged write. */
