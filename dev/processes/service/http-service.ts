@@ -9,6 +9,7 @@ import { userDirectory } from './user-directory.ts';
 const FIRST_PORT = 3200;
 const WORKERS = 5;
 const PORTS_OF_WORKER = 160;
+const SHOWN_OUTPUT_LENGTH = 4000;
 
 /** What the command line of one server is made from. */
 export interface ServerPlacement {
@@ -99,11 +100,16 @@ export class HTTPService implements AsyncDisposable {
   }
 
   /** Sends a request to one of them until it succeeds: it may be starting. */
-  ask(name: string, path: string, init: RequestInit = {}): Promise<string> {
-    return waitFor(`${name} to answer ${path}`, async () => {
-      const response = await fetch(this.url(name) + path, init);
-      return response.ok ? await response.text() : undefined;
-    });
+  async ask(name: string, path: string, init: RequestInit = {}): Promise<string> {
+    try {
+      return await waitFor(`${name} to answer ${path}`, async () => {
+        const response = await fetch(this.url(name) + path, init);
+        return response.ok ? await response.text() : undefined;
+      });
+    } catch (cause) {
+      const output = this.#running.get(name)?.output().slice(-SHOWN_OUTPUT_LENGTH);
+      throw new Error(`${name} did not answer; the end of its output:\n${output}`, { cause });
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
