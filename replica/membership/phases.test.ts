@@ -41,7 +41,7 @@ describe('an empty replica', () => {
   it('says the error of each address that gossip has told it', () => {
     const a = replica('a', { peers: new Map([['a', 'a:1']]), expect: 3 });
     const [others, founders] = [new Map([['b', 'b:1']]), new Map([['b', 3]])];
-    const rumours = { others, founders, hasCluster: false, lastError: null };
+    const rumours = { others, founders, members: [], lastError: null };
     const answers = new Map([['b:1', new Error('b:1 refused')]]);
     step(a, { kind: 'answered', answers }, { node: null, rumours });
     expect(a.waitsFor).toMatch(/^2 of 3 replicas are there.*b:1 refused/);
