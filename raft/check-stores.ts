@@ -6,10 +6,11 @@ import type { Config } from './config.ts';
 import type { Configuration } from './configuration.ts';
 import { asError, codeOf } from './errors.ts';
 import type { FSM } from './ports/fsm.ts';
-import type { LogStore } from './ports/log.ts';
+import { isRangeReading, type LogStore } from './ports/log.ts';
 import { newestSnapshot, type SnapshotMeta, type SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { ReadableSnapshots } from './runtime/fsm/restore-fsm.ts';
+import { scanLog } from './runtime/log/scan-log.ts';
 import { selfOf } from './runtime/parts.ts';
 import { readInitialState, type Sources } from './runtime/startup.ts';
 
@@ -62,8 +63,9 @@ export async function findDamage(
   try {
     const state = await readInitialState({ ...withoutWrites(config, store), snaps });
     configuration = state.configurations.latest;
-    for (let index = state.snapshotIndex + 1; index <= state.terms.lastIndex; index += 1) {
-      await store.getLog(index);
+    const { lastIndex } = state.terms;
+    for (let index = state.snapshotIndex + 1; index <= lastIndex; ) {
+      index += (await scanLog(store, index, lastIndex)).length;
     }
     return null;
   } catch (error) {
@@ -96,6 +98,7 @@ function withoutWrites(config: Config, store: LogStore & StableStore): Omit<Sour
     firstIndex: () => store.firstIndex(),
     lastIndex: () => store.lastIndex(),
     getLog: (index) => store.getLog(index),
+    ...(isRangeReading(store) && { getLogRange: store.getLogRange.bind(store) }),
     get: (key) => store.get(key),
     getUint64: (key) => store.getUint64(key),
     ...{ storeLog: ignore, storeLogs: ignore, deleteRange: ignore, set: ignore, setUint64: ignore },

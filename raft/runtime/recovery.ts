@@ -22,6 +22,7 @@ import {
 } from '../ports/stable.ts';
 import type { Transport } from '../ports/transport.ts';
 import { persistInto } from './fsm/persist.ts';
+import { scanLog } from './log/scan-log.ts';
 import type { Parts } from './parts.ts';
 import { readInitialState, type Sources } from './startup.ts';
 
@@ -120,10 +121,14 @@ async function writeRecoveredSnapshot(
   const { fsm, logs, stable, snaps, trans, config, self, log } = sources;
   const skipped = new SkippedEntries(config.skipEntries ?? [], log);
   const end = { index: Math.max(snapshotIndex, terms.lastIndex) + 1, term: currentTerm + 1 };
-  for (let index = snapshotIndex + 1; index < end.index; index += 1) {
-    const entry = await step(`failed to get log at index ${index}`, () => logs.getLog(index));
-    if (entry.type === LogType.LogCommand && skipped.has(entry)) continue;
-    await applyEntry(sources, entry);
+  for (let index = snapshotIndex + 1; index < end.index; ) {
+    const failure = `failed to get log at index ${index}`;
+    const entries = await step(failure, () => scanLog(logs, index, end.index - 1));
+    for (const entry of entries) {
+      if (entry.type === LogType.LogCommand && skipped.has(entry)) continue;
+      await applyEntry(sources, entry);
+    }
+    index += entries.length;
   }
   const members = new Configuration([{ id: self.id, address: self.address }]);
   const content = { data: encodeConfiguration(members), extensions: null, appendedAt: ZERO_TIME };

@@ -25,7 +25,6 @@ import {
   isCommitTracking,
   isConfigurationTracking,
   isMonotonicStore,
-  isRangeReading,
   type Log,
   type LogStore,
   type MaybePromise,
@@ -50,6 +49,7 @@ import {
 import type { ReadableSnapshots, RestoreSources } from './fsm/restore-fsm.ts';
 import { startFsm } from './fsm/start-fsm.ts';
 import { missing, readTermsAtStart } from './log/read-term-index.ts';
+import { scanLog } from './log/scan-log.ts';
 import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
 
 /** The stores and the FSM from which a node starts. */
@@ -336,7 +336,6 @@ export async function readConfigurations(
   }
   for (let index = first; index <= terms.lastIndex; ) {
     const entries = await readSome(logs, index, terms.lastIndex, limits);
-    if (entries.length === 0) throw missing(index, terms.lastIndex);
     for (const entry of entries) note(entry);
     index += entries.length;
   }
@@ -347,27 +346,24 @@ async function readSome(
   logs: LogStore,
   first: number,
   last: number,
-  { scannedEntries, scannedBytes }: NodeLimits,
+  limits: NodeLimits,
 ): Promise<readonly Log[]> {
-  let end = last;
-  if (last - first >= scannedEntries) end = first + scannedEntries - 1; // Limit: entries per read
   try {
-    if (isRangeReading(logs)) return await logs.getLogRange(first, end, scannedBytes);
-    return [await logs.getLog(first)];
+    return await scanLog(logs, first, last, limits);
   } catch (error) {
     if (error !== ErrLogNotFound) throw error;
-    throw missing(await firstMissing(logs, first, end), last);
+    throw missing(await firstMissing(logs, first, last), last);
   }
 }
 
-/** The first missing index of a range. */
+/** The first missing index of a range; `first` if each entry can be read alone. */
 async function firstMissing(logs: LogStore, first: number, end: number): Promise<number> {
-  for (let index = first; index < end; index += 1) {
+  for (let index = first; index <= end; index += 1) {
     try {
       await logs.getLog(index);
     } catch {
       return index;
     }
   }
-  return end;
+  return first;
 }

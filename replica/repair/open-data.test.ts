@@ -1,8 +1,11 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { defaultConfig } from '../../raft/config.ts';
 import { Configuration } from '../../raft/configuration.ts';
+import { LogType } from '../../raft/ports/log.ts';
+import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import type { ReplicaStore } from '../options.ts';
@@ -41,4 +44,21 @@ it.each([
   });
   const { repair } = await openWith(async () => Object.assign(newInmemStore(), { snapshots }));
   expect(repair.damage !== undefined).toBe(isDamaged);
+});
+
+it('checks a long log in a few reads of the store', async () => {
+  const store = Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
+  const entry = { term: 1, type: LogType.LogNoop, data: null, extensions: null };
+  const entries = Array.from({ length: 5000 }, (_, at) => ({
+    ...entry,
+    index: at + 1,
+    appendedAt: ZERO_TIME,
+  }));
+  store.storeLogs(entries);
+  store.setUint64(KEY_CURRENT_TERM, 1);
+  const getLog = vi.spyOn(store, 'getLog');
+  const getLogRange = (first: number, last: number) => entries.slice(first - 1, last);
+  const { repair } = await openWith(async () => Object.assign(store, { getLogRange }));
+  expect(repair.damage).toBeUndefined();
+  expect(getLog.mock.calls.length).toBeLessThan(10);
 });
