@@ -32,8 +32,7 @@ import { supportsLogger } from './internal/log/part-logger.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { checkParts } from './raft/arguments.ts';
-import { type Config, validateConfig } from './raft/config.ts';
-import { nodeStatusOf, supportsStatus } from './raft/node-status.ts';
+import { type Config, clockOf, validateConfig } from './raft/config.ts';
 import type { FSM } from './raft/ports/fsm.ts';
 import type { LogStore } from './raft/ports/log.ts';
 import type { SnapshotStore } from './raft/ports/snapshot.ts';
@@ -43,6 +42,7 @@ import { type Raft, newRaft as startRaft } from './raft/raft.ts';
 import type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
 import { msgpackCodec } from './snapshot/msgpack-codec.ts';
+import { supportsAdmin } from './transport/admin/request.ts';
 
 export { Channel, ChannelClosedError } from './internal/channel.ts';
 export type { LineOutput } from './internal/log/line-logger.ts';
@@ -240,8 +240,9 @@ export async function newRaft(
   const meter = conf.meter ?? openTelemetryMeter();
   const config = { ...conf, logger, meter };
   const raft = await startRaft(config, fsm, logs, stable, snaps, trans, newMeterSink);
-  if (config.admin !== false && supportsStatus(trans)) {
-    trans.useStatus(() => nodeStatusOf(config.localID, raft));
+  if (config.admin !== false && supportsAdmin(trans)) {
+    const parts = { logs, snapshots: snaps, logger, clock: clockOf(config) };
+    trans.useAdmin({ ...parts, status: () => raft.status(), raft: () => raft });
   }
   return raft;
 }

@@ -10,12 +10,13 @@ import { utf8 } from '../internal/bytes.ts';
 import { replicatedMap, startReplica } from '../replica/index.ts';
 import { newFileSnapshotStore } from '../snapshot/index.ts';
 import { newLMDBStore } from '../store/lmdb/index.ts';
+import { decodeBody, encodeBody } from '../transport/admin/bodies.ts';
+import { STATUS } from '../transport/admin/status.ts';
 import { newMux, newTCPStreamLayer, newTCPTransport } from '../transport/index.ts';
 import { PROTOCOL_HEADER } from '../transport/requests/frames.ts';
 import { RequestClient } from '../transport/requests/request-client.ts';
-import { decodeStatus, STATUS_KIND } from '../transport/requests/status.ts';
 import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
-import { recover } from './recover.ts';
+import { run as runCommand } from './run.ts';
 
 const SOON = { timeout: GENEROUS_MS };
 const FAST = { heartbeatTimeout: 300, electionTimeout: 300, leaderLeaseTimeout: 300 };
@@ -33,7 +34,10 @@ beforeEach(async () => {
 async function run(id: Name, flags: string[] = [], typed: string | null = null) {
   const lines: string[] = [];
   const operator = { tell: (line: string) => void lines.push(line), ask: async () => typed };
-  const code = await recover([join(directory, id), ...flags], operator);
+  const style = (_: unknown, text: string) => text;
+  const confirm = async () => null;
+  const terminal = { print: operator.tell, note: operator.tell, ask: operator.ask, style, confirm };
+  const code = await runCommand(['recover', join(directory, id), ...flags], terminal);
   return `${code}: ${lines.join('\n')}`;
 }
 
@@ -137,12 +141,16 @@ it('a plain node tells its status and nothing else, unless admin is false', asyn
   const layer = newMux(await newTCPStreamLayer('127.0.0.1:0', null)).layer(PROTOCOL_HEADER);
   const client = new RequestClient({ layer, clock: systemClock });
   onTestFinished(() => client.close().then(() => layer.close()));
-  const ask = (id: Name, kind = STATUS_KIND, body = '') =>
-    client.call(peers[id], kind, body, GENEROUS_MS);
+  const ask = (id: Name, kind = STATUS.kind, body = '') =>
+    client.call(peers[id], kind, encodeBody(body), GENEROUS_MS);
   for (const answer of await Promise.all([ask('a'), ask('a'), ask('a')])) {
-    expect(decodeStatus(answer)).toMatchObject({ id: 'a', role: 'Follower', hasData: false });
+    expect(decodeBody('status', answer, STATUS.answer)).toMatchObject({
+      id: 'a',
+      role: 'Follower',
+      hasData: false,
+    });
   }
-  await expect(ask('a', 1)).rejects.toThrow('this is a newRaft() node');
-  await expect(ask('a', STATUS_KIND, 'x'.repeat(5000))).rejects.toThrow(peers.a);
+  await expect(ask('a', 1)).rejects.toThrow('a newRaft() node');
+  await expect(ask('a', STATUS.kind, 'x'.repeat(5000))).rejects.toThrow(peers.a);
   await expect(ask('b')).rejects.toThrow('without an answer');
 });

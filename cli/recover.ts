@@ -1,26 +1,26 @@
 import { randomBytes } from 'node:crypto';
 import process from 'node:process';
 import { createInterface } from 'node:readline';
-import { parseArgs } from 'node:util';
-import { asError, wrapError } from '../raft/errors.ts';
+import { printable } from '../internal/log/printable.ts';
 import {
   CLUSTER_ID_LENGTH,
   readRecoveryRequest,
   type StableStore,
   writeRecoveryRequest,
 } from '../raft/ports/stable.ts';
-import { askStatus, CONNECTION_FLAGS, type ConnectionFlags, printable } from './ask-status.ts';
+import { askStatus } from './ask-status.ts';
+import type { ConnectionFlags } from './connection.ts';
 import { REMEDIES } from './findings.ts';
-import { findPlaces, NotADataDirectory, type Places } from './places.ts';
+import { findPlaces, type Places } from './places.ts';
 import { type Answer, validateRecovery } from './recovery-checks.ts';
 import { readSurvivor, type Stores, withStores } from './survivor.ts';
 import { verify } from './verify.ts';
 
-const FLAGS = {
-  yes: { type: 'boolean' },
-  cancel: { type: 'boolean' },
-  ...CONNECTION_FLAGS,
-} as const;
+/** The flags of `quorate recover`. */
+export interface RecoverFlags extends ConnectionFlags {
+  readonly yes?: boolean;
+  readonly cancel?: boolean;
+}
 
 const NEXT_STEPS = [
   'ok: at its next start, this server becomes the only member of a new cluster',
@@ -46,14 +46,6 @@ const terminal: Operator = {
     }).finally(() => lines.close());
   },
 };
-
-function parse(args: readonly string[]) {
-  try {
-    return parseArgs({ args: [...args], options: FLAGS, allowPositionals: true });
-  } catch (error) {
-    throw wrapError('ERR_INVALID_ARGUMENT', 'recover', asError(error));
-  }
-}
 
 function describe({ member: { id, address }, status }: Answer): string {
   if (status instanceof Error) return `${id} at ${address}: silent (${status.message})`;
@@ -89,7 +81,7 @@ async function request(
   operator: Operator,
   places: Places,
   stores: Stores,
-  flags: ConnectionFlags & { readonly yes?: boolean },
+  flags: RecoverFlags,
 ): Promise<number> {
   const survivor = await readSurvivor(places, stores);
   const { id, lastIndex, lastTerm, writtenMs, members } = survivor;
@@ -116,16 +108,13 @@ async function request(
 /**
  * `quorate recover DIR`: checks that a recovery is needed, and leaves a request for the next start,
  * which has the state machine. Returns the exit code.
- *
- * @param args what follows the word `recover`
  */
-export async function recover(args: readonly string[], given = terminal): Promise<number> {
+export async function recover(
+  directory: string,
+  flags: RecoverFlags = {},
+  given = terminal,
+): Promise<number> {
   const operator = { ...given, tell: (line: string) => given.tell(printable(line)) };
-  const { values: flags, positionals } = parse(args);
-  const [directory] = positionals;
-  if (directory === undefined || positionals.length > 1) {
-    throw new NotADataDirectory(`expected one directory, got ${positionals.join(' ') || 'none'}`);
-  }
   const { lines } = await verify(directory);
   // A server starts in spite of damaged entries that a snapshot covers.
   if (lines.some((line) => line.startsWith('do: ') && !line.endsWith(REMEDIES.none))) {

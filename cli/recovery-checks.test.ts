@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { voters } from '../dev/fixtures/core.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../raft/node-status.ts';
-import { printable } from './ask-status.ts';
+import { printable } from '../internal/log/printable.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../raft/status/node-status.ts';
 import { NotUnderstood, validateRecovery } from './recovery-checks.ts';
 
 const { servers: members } = voters('a', 'b', 'c', 'd', 'e');

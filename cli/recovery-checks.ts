@@ -1,5 +1,5 @@
 import { type Server, type ServerID, ServerSuffrage } from '../raft/configuration.ts';
-import { type NodeStatus, WAITING } from '../raft/node-status.ts';
+import { type NodeStatus, WAITING } from '../raft/status/node-status.ts';
 
 /** What the directory of a stopped server has. */
 export interface Survivor {

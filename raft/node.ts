@@ -24,6 +24,7 @@ import type { ObservationSink } from './observation.ts';
 import type { CheckingFSM } from './ports/fsm.ts';
 import type { SnapshotMeta } from './ports/snapshot.ts';
 import type { RaftState } from './state.ts';
+import type { NodeStatus } from './status/node-status.ts';
 import type { Timeout, TimeoutOptions } from './timeout.ts';
 
 /** The fields of an entry that a caller may set. */
@@ -339,6 +340,9 @@ export interface RaftNode {
 
   /** The node's state as strings, under hashicorp's keys. Go: `Raft.Stats`. */
   stats(): Record<string, string>;
+
+  /** What the node tells `npx quorate status`. It needs no leader. Beyond Go. */
+  status(): NodeStatus;
 
   /**
    * The ID that tells this cluster from all others; '' until this node knows it, and in a cluster

@@ -32,10 +32,12 @@ import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
+import { statusOf } from './runtime/metrics/status.ts';
 import { NODE_LIMITS } from './runtime/node-limits.ts';
 import { NodeRunner } from './runtime/node-runner.ts';
 import type { Parts } from './runtime/parts.ts';
 import type { RaftState } from './state.ts';
+import type { NodeStatus } from './status/node-status.ts';
 import type { Timeout } from './timeout.ts';
 
 /** One node of a cluster. Made by {@link newRaft}; {@link RaftNode} documents it. Go: `Raft`. */
@@ -237,6 +239,10 @@ export class Raft implements RaftNode {
 
   stats(): Record<string, string> {
     return statsOf(this.#runner, this.#runner.fsm.pendingBatches);
+  }
+
+  status(): NodeStatus {
+    return statusOf(this.#runner);
   }
 
   clusterID(): string {

@@ -69,7 +69,7 @@ const ARROWS: Record<string, readonly string[]> = {
   core: ['internal', 'words', 'core'],
   runtime: ['internal', 'words', 'core', 'runtime'],
   face: ['internal', 'words', 'core', 'runtime', 'face'],
-  // A network transport also answers the request for the status.
+  // A network transport also answers an operator's requests.
   transport: ['internal', 'words', 'transport', 'requests'],
   // The body of a request is a value, packed as the values of snapshots are.
   requests: ['internal', 'words', 'transport', 'snapshot', 'requests'],
@@ -91,7 +91,7 @@ export function zoneOf(path: string): string {
   const folders = path.split('/').slice(0, -1);
   const [top, second] = folders;
   if (top === undefined) return /^(index|browser)\.ts$/.test(path) ? 'front' : 'settings';
-  if (top === 'transport' && second === 'requests') return second;
+  if (top === 'transport' && (second === 'requests' || second === 'admin')) return 'requests';
   if (top === 'store' && second === 'indexeddb') return second;
   if (top === 'examples' && second === 'playground') return second;
   if (top !== 'raft') return top;

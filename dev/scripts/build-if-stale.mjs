@@ -61,5 +61,7 @@ if (JSON.stringify(now) !== JSON.stringify(built)) {
     console.error('the build failed; see above');
     process.exit(1);
   }
+  const { bundleCommand } = await import('./bundle-command.mjs');
+  await bundleCommand(root);
   writeFileSync(stampFile, JSON.stringify(now));
 }

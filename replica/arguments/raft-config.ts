@@ -1,10 +1,10 @@
 import { describe, readOptions } from '../../internal/checks.ts';
 import { newLineLogger } from '../../internal/log/line-logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import type { Reader } from '../../internal/readers.ts';
 import { CONFIG_KEYS, type Config, defaultConfig, validateConfig } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { ReplicaOptions } from '../options.ts';
-import type { Reader } from './readers.ts';
 
 /** The entries of sessions and locks count as commands, and hold names of up to 512 bytes. */
 const MIN_COMMAND_BYTES = 4096;

@@ -2,6 +2,18 @@ import { LAN_PROFILE } from '../../gossip/core/config.ts';
 import { checkMethods, readOptions, throwInvalid } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import {
+  fieldsOf,
+  listOf,
+  oneOf,
+  type Reader,
+  readCount,
+  readFlag,
+  readNumber,
+  readString,
+  readText,
+  recordOf,
+} from '../../internal/readers.ts';
 import { checkName, checkParts } from '../../raft/arguments.ts';
 import { MAX_SERVERS } from '../../raft/configuration.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
@@ -14,18 +26,6 @@ import type { DiscoverOptions } from '../membership/discovery.ts';
 import type { ReplicaOptions, ReplicaStore } from '../options.ts';
 import { isClusterName } from '../peers/cluster-name.ts';
 import { readConfig } from './raft-config.ts';
-import {
-  fieldsOf,
-  listOf,
-  oneOf,
-  type Reader,
-  readCount,
-  readFlag,
-  readNumber,
-  readString,
-  readText,
-  recordOf,
-} from './readers.ts';
 
 /** The options of a replica, without the types of its state machines. */
 export type AnyOptions = ReplicaOptions<StateMachine, Record<string, StateMachine>>;

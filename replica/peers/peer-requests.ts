@@ -2,13 +2,14 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { EMPTY_STATUS, type NodeStatus, nodeStatusOf } from '../../raft/node-status.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
+import { AdminServer } from '../../transport/admin/admin-server.ts';
+import { type AdminTarget, FIRST_ADMIN_KIND } from '../../transport/admin/request.ts';
 import { shortened } from '../../transport/requests/frames.ts';
 import { RequestClient } from '../../transport/requests/request-client.ts';
 import { RequestServer } from '../../transport/requests/request-server.ts';
-import { encodeStatus, STATUS_KIND } from '../../transport/requests/status.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
@@ -41,7 +42,7 @@ interface Removal {
 }
 
 /** What {@link PeerRequests} need. */
-export interface PeerRequestsOptions {
+export interface PeerRequestsOptions extends Pick<AdminTarget, 'logs' | 'snapshots'> {
   readonly layer: StreamLayer;
   readonly greetings: Greetings;
   readonly clock: Clock;
@@ -80,10 +81,17 @@ export class PeerRequests {
       greeter: options.greetings,
       introductionKind: RequestKind.Hello,
     });
+    const admin = new AdminServer({
+      ...options,
+      status: () => this.#status(),
+      raft: () => this.#raft,
+    });
     this.#server = new RequestServer({
       ...options,
-      maxRequestBytes,
-      handle: (kind, body) => this.#handle(kind, body),
+      maxRequestBytes: (kind) =>
+        kind < FIRST_ADMIN_KIND ? maxRequestBytes(kind) : admin.maxRequestBytes(kind),
+      handle: (kind, body, stream) =>
+        kind < FIRST_ADMIN_KIND ? this.#handle(kind, body) : admin.handle(kind, body, stream),
     });
   }
 
@@ -245,7 +253,6 @@ export class PeerRequests {
   }
 
   async #handle(kind: number, body: unknown): Promise<unknown> {
-    if (kind === STATUS_KIND) return encodeStatus(this.#status());
     if (kind === RequestKind.Greet) return this.#options.greetings.answer(body);
     if (kind === RequestKind.Hello) return this.#options.introduce(askerOf(body));
     if (kind === RequestKind.Invite) {
@@ -283,8 +290,8 @@ export class PeerRequests {
 
   #status(): NodeStatus {
     const { id, hasData, cluster: clusterName } = this.#options.introduce({ process: '' });
-    if (this.#raft === null) return { ...EMPTY_STATUS, id, hasData, clusterName };
-    return { ...nodeStatusOf(id, this.#raft), clusterName };
+    const node = this.#raft?.status() ?? { ...EMPTY_STATUS, id, address: this.address, hasData };
+    return { ...node, isReplica: true, clusterName, waitsFor: this.#options.waitsFor() };
   }
 
   /** Stops this replica. Refuses a request for another server, which had this address before. */

@@ -55,6 +55,7 @@ import type { FSM } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
 import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
 import { afterwards, applyEntry } from './fake-calls.ts';
@@ -305,6 +306,15 @@ export class FakeRaft implements RaftNode {
       applied_index: String(this.#log.applied.index),
       last_snapshot_index: String(this.#snapshotIndex),
     };
+  }
+
+  status(): NodeStatus {
+    const { id: leader } = this.leaderWithID();
+    const [lastIndex, commitIndex] = [this.lastIndex(), this.commitIndex()];
+    const { state: role = '' } = this.stats();
+    const members = this.getConfiguration().configuration().servers;
+    const log = { lastIndex, commitIndex, finishedIndex: this.appliedIndex() };
+    return { ...EMPTY_STATUS, ...log, role, leader, term: this.currentTerm(), members };
   }
 
   /** Always `fake`. */

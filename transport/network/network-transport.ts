@@ -39,6 +39,8 @@ import type {
   WithDisconnectHandler,
   WithPreVote,
 } from '../../raft/ports/transport.ts';
+import { AdminServer } from '../admin/admin-server.ts';
+import type { AdminTarget } from '../admin/request.ts';
 import { Inbox } from '../inbox.ts';
 import { newNetLogger } from '../loggers.ts';
 import { newMux } from '../stream/mux.ts';
@@ -195,9 +197,9 @@ export class NetworkTransport
     if (supportsLogger(this.#stream)) this.#stream.useLogger(logger);
   }
 
-  /** @internal Answers requests for the status from now on. A node calls this when it starts. */
-  useStatus(status: RPCServer['status']): void {
-    this.#server.status = status;
+  /** @internal Answers an operator's requests from now on. A node calls this when it starts. */
+  useAdmin(target: AdminTarget): void {
+    this.#server.admin = new AdminServer(target);
   }
 
   /** True from the call of {@link NetworkTransport.close} on. Go: `IsShutdown`. */

@@ -1,7 +1,6 @@
-import type { NodeStatus } from '../../raft/node-status.ts';
 import type { PeerName } from '../../raft/ports/transport.ts';
+import type { AdminServer } from '../admin/admin-server.ts';
 import { PROTOCOL_HEADER } from '../requests/frames.ts';
-import { answerStatus } from '../requests/status.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
 import { ServerConnection, type ServerContext } from './server-connection.ts';
@@ -14,8 +13,8 @@ export interface RPCServerOptions extends ServerContext {
 
 /** Accepts connections of a stream layer and serves each of them. */
 export class RPCServer {
-  /** Answers requests for the status; without it their connections are closed. */
-  status: (() => NodeStatus) | null = null;
+  /** Answers an operator's requests; without it their connections are closed. */
+  admin: AdminServer | null = null;
   readonly #layer: StreamLayer;
   readonly #context: RPCServerOptions;
   readonly #accepting: AcceptLoop<ServerConnection>;
@@ -50,9 +49,9 @@ export class RPCServer {
   }
 
   #protocolOf(firstByte: number) {
-    const { status } = this;
-    if (firstByte !== PROTOCOL_HEADER || status === null) return null;
-    return (stream: StreamConnection) => answerStatus(stream, this.#context, status);
+    const { admin } = this;
+    if (firstByte !== PROTOCOL_HEADER || admin === null) return null;
+    return (stream: StreamConnection) => admin.serve(stream, this.#context.limits);
   }
 
   #closed({ peer }: ServerConnection): void {

@@ -23,7 +23,11 @@ import {
 const ITEM_OVERHEAD_BYTES = 256;
 
 /** Answers a request; what it throws becomes the error of the caller. */
-export type RequestHandler = (kind: number, body: unknown) => Promise<unknown>;
+export type RequestHandler = (
+  kind: number,
+  body: unknown,
+  stream: StreamConnection,
+) => Promise<unknown>;
 
 /** Limits on what a {@link RequestServer} holds at once. */
 export interface RequestLimits {
@@ -194,7 +198,7 @@ export class AnsweringConnection implements StreamHandler, LimitedConnection {
     this.#unansweredBytes += costBytes;
     let answer: Uint8Array;
     try {
-      const result = await this.#options.handle(kind, body);
+      const result = await this.#options.handle(kind, body, this.#stream);
       answer = encodeFrame({ id, kind: AnswerKind.Result, body: result ?? null });
     } catch (thrown) {
       const error: Error & { readonly code?: unknown } = asError(thrown);

@@ -1,4 +1,4 @@
-import { describe, readOptions, throwInvalid } from '../../internal/checks.ts';
+import { describe, readOptions, throwInvalid } from './checks.ts';
 
 /**
  * Checks what a caller gave, and returns it in a form that the caller cannot change. Throws

@@ -1,0 +1,50 @@
+import process from 'node:process';
+import { styleText } from 'node:util';
+import { confirm, isCancel, text } from '../libraries.ts';
+import { Exit, Failure } from './exit.ts';
+
+/** How a verb talks to the person who runs it. Tests bring their own. */
+export interface Terminal {
+  /** Writes a line of the result to standard output. */
+  print(line: string): void;
+  /** Writes a line about the run to standard error. */
+  note(line: string): void;
+  /** Colours text, if standard output is a terminal that wants colours. */
+  style(format: Parameters<typeof styleText>[0], content: string): string;
+  /** Asks for yes or no; `null` without a terminal. */
+  confirm(question: string): Promise<boolean | null>;
+  /** Asks for a line; `null` without a terminal. */
+  ask(question: string): Promise<string | null>;
+}
+
+const canAsk = (): boolean => process.stdin.isTTY && process.stderr.isTTY;
+
+/** The terminal of this process. */
+export const processTerminal: Terminal = {
+  print: (line) => console.log(line),
+  note: (line) => console.error(line),
+  style: (format, content) =>
+    process.stdout.isTTY && process.stdout.hasColors() ? styleText(format, content) : content,
+  async confirm(message) {
+    if (!canAsk()) return null;
+    return (await confirm({ message, initialValue: false, output: process.stderr })) === true;
+  },
+  async ask(message) {
+    if (!canAsk()) return null;
+    const answer = await text({ message, output: process.stderr });
+    return isCancel(answer) ? '' : answer;
+  },
+};
+
+/** Returns if `--yes` was given or the person says yes. Throws a {@link Failure} otherwise. */
+export async function expectYes(
+  terminal: Terminal,
+  { yes }: { readonly yes?: boolean },
+  question: string,
+): Promise<void> {
+  const answer = yes === true || (await terminal.confirm(question));
+  if (answer === null) {
+    throw new Failure(Exit.CouldNotAsk, 'there is no terminal to ask: add --yes to go on');
+  }
+  if (!answer) throw new Failure(Exit.Problem, 'Nothing was changed.');
+}

@@ -1,0 +1,24 @@
+import { importDirectory } from '../import/import.ts';
+import { DamagedSource } from '../import/source-file.ts';
+import { Exit, Failure } from '../terminal/exit.ts';
+import { addVerb, type Program } from './verb.ts';
+
+const REPLACE_GO_SERVER =
+  'Remove the server from the cluster, start it on an empty directory and add it again ' +
+  '(docs/mixed-clusters.md).';
+
+/** Adds `quorate import`. */
+export function addImport({ command, terminal }: Program): void {
+  const description = 'convert the data of a stopped Go server into a new directory';
+  const verb = addVerb(command, 'import <from> <to>', description, 'import /go-data /data');
+  verb.action(async (from, to) => {
+    try {
+      await importDirectory(from, to, terminal.print);
+    } catch (error) {
+      if (!(error instanceof DamagedSource)) throw error;
+      const text = `${error.message}\nNothing was imported. ${REPLACE_GO_SERVER}`;
+      throw new Failure(Exit.Problem, text);
+    }
+    terminal.print(`ok: start the server on ${to}, and never again on ${from}`);
+  });
+}

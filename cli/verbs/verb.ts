@@ -1,0 +1,23 @@
+import type { Command } from '../libraries.ts';
+import type { Exit } from '../terminal/exit.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+/** What a verb gets to add itself to the command. */
+export interface Program {
+  readonly command: Command;
+  readonly terminal: Terminal;
+  /** Sets the exit code, which is 0 otherwise. */
+  exit(code: Exit): void;
+}
+
+/** Adds a verb, with examples at the end of its help. */
+export function addVerb(
+  parent: Command,
+  usage: string,
+  description: string,
+  ...examples: readonly [string, ...string[]]
+): Command {
+  const lines = examples.map((example) => `  npx quorate ${example}`);
+  const help = `\nExample:\n${lines.join('\n')}`;
+  return parent.command(usage).description(description).addHelpText('after', help);
+}

@@ -1,0 +1,80 @@
+import { throwInvalid } from '../../internal/checks.ts';
+import { listOf, type Reader, readFlag, readNumber } from '../../internal/readers.ts';
+import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
+import {
+  EMPTY_STATUS,
+  type FollowerStatus,
+  type NodeFailure,
+  type NodeStatus,
+} from '../../raft/status/node-status.ts';
+import { objectOf, orNull, readNothing, readShown } from './bodies.ts';
+import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
+
+const readSuffrage: Reader<ServerSuffrage> = (name, value) =>
+  Object.values(ServerSuffrage).find((suffrage) => suffrage === value) ??
+  throwInvalid(name, 'a suffrage', value);
+
+/** Reads a member of a configuration. */
+export const readServer = objectOf<Server>({
+  id: readShown,
+  address: readShown,
+  suffrage: readSuffrage,
+});
+
+const readFollower = objectOf<FollowerStatus>({
+  id: readShown,
+  matchIndex: readNumber,
+  silenceMs: readNumber,
+  failure: orNull(readShown),
+});
+
+const readFailure = objectOf<NodeFailure>({
+  code: readShown,
+  message: readShown,
+  timeMs: readNumber,
+});
+
+const readStatus = objectOf<NodeStatus>(
+  {
+    id: readShown,
+    address: readShown,
+    isReplica: readFlag,
+    clusterID: readShown,
+    clusterName: readShown,
+    role: readShown,
+    waitsFor: orNull(readShown),
+    leader: readShown,
+    leaderlessMs: orNull(readNumber),
+    term: readNumber,
+    lastIndex: readNumber,
+    lastTerm: readNumber,
+    commitIndex: readNumber,
+    finishedIndex: readNumber,
+    hasData: readFlag,
+    members: listOf(readServer),
+    configurationIndex: readNumber,
+    followers: listOf(readFollower),
+    applyMs: readNumber,
+    applyLagMs: readNumber,
+    commitLatencyMs: orNull(readNumber),
+    eventLoopDelayMs: readNumber,
+    diskFreeBytes: orNull(readNumber),
+    certificateEndMs: orNull(readNumber),
+    failure: orNull(readFailure),
+  },
+  EMPTY_STATUS,
+);
+
+/** Asks a server what it says of itself. It needs no leader. */
+export const STATUS: AdminRequest<null, NodeStatus> = {
+  kind: 32,
+  name: 'status',
+  right: 'status',
+  question: readNothing,
+  answer: readStatus,
+};
+
+/** Answers {@link STATUS}. */
+export function statusHandlers(target: AdminTarget): Handler[] {
+  return [handlerOf(STATUS, () => target.status())];
+}
