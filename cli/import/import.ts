@@ -8,7 +8,7 @@ import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { syncDirectory } from '../../store/data-files.ts';
 import { dataBytes } from '../../store/store-telemetry.ts';
 import { newWALStore, type WALStore } from '../../store/wal/index.ts';
-import { copySnapshot } from '../backup.ts';
+import { copySnapshot } from '../backup/copy-snapshot.ts';
 import { NotADataDirectory } from '../places.ts';
 import { readSnapshots } from '../read-snapshots.ts';
 import { verify } from '../verify.ts';

@@ -1,4 +1,4 @@
-import { backUp } from '../backup.ts';
+import { backUp } from '../backup/copy-snapshot.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate backup`. */

@@ -1,5 +1,5 @@
 import { asError, hasCode } from '../../raft/errors.ts';
-import { requestRestore } from '../restore.ts';
+import { requestRestore } from '../backup/restore-directory.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 

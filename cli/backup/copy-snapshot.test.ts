@@ -1,15 +1,15 @@
 import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
-import { utf8 } from '../internal/bytes.ts';
-import { silentLogger } from '../internal/log/logger.ts';
-import { Configuration } from '../raft/configuration.ts';
-import { newFileSnapshotStoreWithLogger } from '../snapshot/file/new-file-snapshot-store.ts';
-import { newWALStore } from '../store/wal/index.ts';
-import { addressTransport } from '../testing/conformance/snapshot-store.ts';
-import { backUp } from './backup.ts';
-import { verify } from './verify.ts';
+import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { Configuration } from '../../raft/configuration.ts';
+import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
+import { newWALStore } from '../../store/wal/index.ts';
+import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
+import { backUp } from './copy-snapshot.ts';
+import { verify } from '../verify.ts';
 
 let base = '';
 let node = '';

@@ -1,12 +1,12 @@
 import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { asError } from '../raft/errors.ts';
-import type { SnapshotMeta } from '../raft/ports/snapshot.ts';
-import { newestFirst } from '../snapshot/snapshot-name.ts';
-import { syncDirectory } from '../store/data-files.ts';
-import { throwUnlessDamage } from './findings.ts';
-import { findPlaces, findStores, LOST_AND_FOUND, NotADataDirectory } from './places.ts';
-import { checkState, readMeta } from './read-snapshots.ts';
+import { asError } from '../../raft/errors.ts';
+import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { newestFirst } from '../../snapshot/snapshot-name.ts';
+import { syncDirectory } from '../../store/data-files.ts';
+import { throwUnlessDamage } from '../findings.ts';
+import { findPlaces, findStores, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
+import { checkState, readMeta } from '../read-snapshots.ts';
 
 /** A running node may delete a snapshot during the copy; then there is a newer one. */
 const MAX_ATTEMPTS = 3;

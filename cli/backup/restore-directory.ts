@@ -1,21 +1,21 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { backupState } from '../replica/backup/backup-state.ts';
-import { REQUEST_FILE } from '../replica/backup/restore-request.ts';
-import { archiveOfNewest } from '../replica/backup/take-backup.ts';
-import { writeArchive } from '../snapshot/archive/archive.ts';
+import { backupState } from '../../replica/backup/backup-state.ts';
+import { REQUEST_FILE } from '../../replica/backup/restore-request.ts';
+import { archiveOfNewest } from '../../replica/backup/take-backup.ts';
+import { writeArchive } from '../../snapshot/archive/archive.ts';
 import {
   checkBackup,
   readArchiveFile,
   writeArchiveFile,
-} from '../snapshot/archive/archive-file.ts';
-import type { BackupInfo } from '../snapshot/archive/backup.ts';
-import { badArchive } from '../snapshot/archive/tar.ts';
-import { ageOf } from '../snapshot/snapshot-name.ts';
-import { nullIfMissing, syncDirectory } from '../store/data-files.ts';
-import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from './places.ts';
-import { readSnapshots } from './read-snapshots.ts';
+} from '../../snapshot/archive/archive-file.ts';
+import type { BackupInfo } from '../../snapshot/archive/backup.ts';
+import { badArchive } from '../../snapshot/archive/tar.ts';
+import { ageOf } from '../../snapshot/snapshot-name.ts';
+import { nullIfMissing, syncDirectory } from '../../store/data-files.ts';
+import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
+import { readSnapshots } from '../read-snapshots.ts';
 
 /** A backup that was checked, and how to get its archive. */
 interface Source {
