@@ -14,6 +14,7 @@ import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Timeout } from '../raft/timeout.ts';
+import { newReplicaAdmin } from './admin/admin-server.ts';
 import { takeBackup } from './backup/take-backup.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM } from './commands/replicated-fsm.ts';
@@ -249,9 +250,12 @@ export class ReplicaRunner {
   }
 
   #newPeerRequests(process: string): PeerRequests {
+    const parts = { ...this.#parts, clock: this.#clock };
+    const [fsm, joining] = [() => this.#fsm, () => this.#joining];
+    const requests = () => this.#peerRequests;
     return new PeerRequests({
-      ...this.#parts,
-      clock: this.#clock,
+      ...parts,
+      admin: newReplicaAdmin({ ...parts, runner: this, fsm, joining, requests }),
       process,
       introduce: (asker) => this.#joining.introduce(asker),
       waitsFor: () => this.#joining.waitsFor,

@@ -4,9 +4,8 @@ import type { Clock } from '../../internal/time/clock.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
-import { AdminServer } from '../../transport/admin/admin-server.ts';
-import { type AdminTarget, FIRST_ADMIN_KIND } from '../../transport/admin/request.ts';
+import type { AdminServer } from '../../transport/admin/admin-server.ts';
+import { FIRST_ADMIN_KIND } from '../../transport/admin/request.ts';
 import { shortened } from '../../transport/requests/frames.ts';
 import { RequestClient } from '../../transport/requests/request-client.ts';
 import { RequestServer } from '../../transport/requests/request-server.ts';
@@ -42,7 +41,8 @@ interface Removal {
 }
 
 /** What {@link PeerRequests} need. */
-export interface PeerRequestsOptions extends Pick<AdminTarget, 'logs' | 'snapshots'> {
+export interface PeerRequestsOptions {
+  readonly admin: AdminServer;
   readonly layer: StreamLayer;
   readonly greetings: Greetings;
   readonly clock: Clock;
@@ -81,11 +81,7 @@ export class PeerRequests {
       greeter: options.greetings,
       introductionKind: RequestKind.Hello,
     });
-    const admin = new AdminServer({
-      ...options,
-      status: () => this.#status(),
-      raft: () => this.#raft,
-    });
+    const { admin } = options;
     this.#server = new RequestServer({
       ...options,
       maxRequestBytes: (kind) =>
@@ -98,6 +94,11 @@ export class PeerRequests {
   /** Where the others reach this replica. */
   get address(): ServerAddress {
     return this.#options.layer.addr();
+  }
+
+  /** What this replica does when it leads; `null` while its node has not started. */
+  get duties(): LeaderDuties | null {
+    return this.#duties;
   }
 
   /** Uses the node, which has started. */
@@ -286,12 +287,6 @@ export class PeerRequests {
     this.#checkCluster(cluster);
     const refusal = await duties.propose(entriesOf(entries));
     return refusal && { place: refusal.place, message: shortened(refusal.error.message) };
-  }
-
-  #status(): NodeStatus {
-    const { id, hasData, cluster: clusterName } = this.#options.introduce({ process: '' });
-    const node = this.#raft?.status() ?? { ...EMPTY_STATUS, id, address: this.address, hasData };
-    return { ...node, isReplica: true, clusterName, waitsFor: this.#options.waitsFor() };
   }
 
   /** Stops this replica. Refuses a request for another server, which had this address before. */
