@@ -1,3 +1,4 @@
+import { wellFormed } from '../../internal/bytes.ts';
 import { listOf, oneOf, readNumber } from '../../internal/readers.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { objectOf, orNull, readNothing, readShown } from '../../transport/admin/bodies.ts';
@@ -48,7 +49,7 @@ function listLocks(table: Pick<LockTable, 'list'>): LockList {
   const requests = [...holders, ...waiting]
     .slice(0, MAX_REQUESTS)
     .map(({ name, mode, server, token }) => {
-      return { name: name.slice(0, MAX_NAME_LENGTH).toWellFormed(), mode, server, token };
+      return { name: wellFormed(name.slice(0, MAX_NAME_LENGTH)), mode, server, token };
     });
   return { requests, count: all.length };
 }
