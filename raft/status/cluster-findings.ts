@@ -1,0 +1,117 @@
+import { shownCount, shownDuration } from '../../internal/log/units.ts';
+import { addCommand, command } from './advice.ts';
+import { byNewestLog, type ClusterView, type ServerView } from './cluster-view.ts';
+import { toleranceOf } from './summary.ts';
+import type { Finding } from './verdict-types.ts';
+
+const namesOf = (servers: readonly ServerView[]): string => servers.map(({ id }) => id).join(', ');
+
+/** Says for how long at least there has been no leader. */
+function noLeaderSince({ servers }: ClusterView): string {
+  const times = servers.flatMap(({ isWorking, status }) =>
+    isWorking ? (status?.leaderlessMs ?? []) : [],
+  );
+  if (times.length === 0) return 'There is no leader';
+  return `There has been no leader for ${shownDuration(Math.min(...times))}`;
+}
+
+/** The last resort. It is advised only if no running server can have a newer log. */
+function recovery({ servers }: ClusterView): string[] {
+  const unread = servers.filter(({ condition }) =>
+    ['starting', 'refused', 'other-cluster'].includes(condition),
+  );
+  if (unread.length > 0) return [`first do what is said of ${namesOf(unread)}, then ask again`];
+  if (servers.some(({ condition }) => condition === 'raft-only')) {
+    return ['if they are gone for good, see "When a majority is lost" in docs/mixed-clusters.md'];
+  }
+  const running = servers.filter(({ isWorking, isMember }) => isWorking && isMember);
+  const [newest] = running.flatMap(({ status }) => status ?? []).toSorted(byNewestLog);
+  const survivor = running.find(({ status }) => status === newest);
+  if (newest === undefined || survivor === undefined) {
+    return ['if all data is gone for good, restore a backup: see docs/backup.md'];
+  }
+  const { id, address } = survivor;
+  const others = servers.filter((one) => one.isMember && one !== survivor);
+  const restart = `stop ${namesOf(others)}; move any old data away; start with empty directories`;
+  return [
+    `only if they are gone for good, go on from ${id}, which has the newest log (entry ` +
+      `${shownCount(newest.lastIndex)}). Writes that ${id} lacks are then lost:`,
+    `stop ${id}, run ${command('recover', 'DIR')} there with its data directory, and start it`,
+    ...(newest.isReplica
+      ? [`${restart}: they join by themselves`]
+      : [restart, ...others.map((other) => addCommand(address, other))]),
+  ];
+}
+
+function majorityLost(cluster: ClusterView): Finding {
+  const missing = cluster.servers.filter(({ isVoter, isWorking }) => isVoter && !isWorking);
+  const needed = -toleranceOf(cluster.counts);
+  const which = needed < missing.length ? `${needed} of ${namesOf(missing)}` : namesOf(missing);
+  return {
+    code: 'majority-lost',
+    id: '',
+    cause: `${noLeaderSince(cluster)}: too many servers are missing.`,
+    advice: [
+      `if their disks still exist, start ${which} with the old data. Nothing is lost then`,
+      ...recovery(cluster),
+    ],
+  };
+}
+
+function noLeader(cluster: ClusterView): Finding {
+  const addresses = cluster.servers.flatMap(({ isVoter, address }) => (isVoter ? address : []));
+  return {
+    code: 'no-leader',
+    id: '',
+    cause: `${noLeaderSince(cluster)}, although enough servers run. No data is lost.`,
+    advice: [
+      'ask again in ten seconds: an election takes a few',
+      `if it lasts, check that each server reaches ${addresses.join(', ')}, and read their logs`,
+    ],
+  };
+}
+
+function notFounded({ reference }: ClusterView): Finding {
+  const found = reference?.isReplica
+    ? `if the cluster is new, start all of its servers (${reference.waitsFor ?? 'they found it'})`
+    : `if it is new, call bootstrapCluster on one server, or use ${command('members', 'add')}`;
+  return {
+    code: 'no-cluster',
+    id: '',
+    cause: 'No server that answers has data.',
+    advice: ['if there was data, check the data directories, and ask another server', found],
+  };
+}
+
+function noStatus({ servers }: ClusterView): Finding {
+  if (servers.some(({ answer }) => answer.kind === 'raft')) {
+    const cause = 'This server speaks only Raft: it is written in Go, or has `admin: false`.';
+    return { code: 'no-status', id: '', cause, advice: ['ask a quorate server of the cluster'] };
+  }
+  const advice = ['check that this is the Raft port, or ask another server of the cluster'];
+  return { code: 'no-answer', id: '', cause: 'No server has given its status.', advice };
+}
+
+function formerLeaders({ servers, reference }: ClusterView): Finding[] {
+  return servers.flatMap(({ id, status, condition }) => {
+    if (status?.role !== 'Leader' || condition === 'other-cluster') return [];
+    if (reference === null || id === reference.id) return [];
+    const { leader, term } = reference;
+    const cause = `${id} leads in term ${status.term}, and ${leader} in term ${term}.`;
+    const advice =
+      status.term < term
+        ? `ask again: ${id} cannot commit, and steps down. If it lasts, check its network`
+        : 'stop the clients, keep all data, and see "Two leaders in one term" in ' +
+          'docs/when-things-go-wrong.md';
+    return { code: 'two-leaders', id, cause, advice: [advice] };
+  });
+}
+
+/** What is wrong with the cluster as a whole. */
+export function clusterFindings(cluster: ClusterView): Finding[] {
+  const { reference, leader, counts } = cluster;
+  if (reference === null) return [noStatus(cluster)];
+  if (counts.voters === 0) return reference.hasData ? [] : [notFounded(cluster)];
+  if (leader !== null) return formerLeaders(cluster);
+  return [toleranceOf(counts) < 0 ? majorityLost(cluster) : noLeader(cluster)];
+}
