@@ -8,11 +8,11 @@ import {
   type StableStore,
   writeRecoveryRequest,
 } from '../raft/ports/stable.ts';
-import { askStatus } from './ask-status.ts';
 import type { ConnectionFlags } from './connection.ts';
 import { REMEDIES } from './findings.ts';
 import { findPlaces, type Places } from './places.ts';
 import { type Answer, validateRecovery } from './recovery-checks.ts';
+import { askFormerMembers } from './survey/former-members.ts';
 import { readSurvivor, type Stores, withStores } from './survivor.ts';
 import { verify } from './verify.ts';
 
@@ -90,7 +90,7 @@ async function request(
   operator.tell(
     `${id || 'this server'}: last entry ${lastIndex} of term ${lastTerm}, from ${time}`,
   );
-  const answers = await askStatus(members, flags);
+  const answers = await askFormerMembers(members, flags);
   const others = answers.filter(({ member }) => member.id !== id);
   for (const answer of others) operator.tell(describe(answer));
   const objection = validateRecovery(survivor, answers);

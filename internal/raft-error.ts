@@ -123,6 +123,9 @@ export type RaftErrorCode =
   | 'ERR_TRANSPORT_TIMEOUT'
   | 'ERR_UNEXPECTED_COMMAND'
   | 'ERR_UNEXPECTED_RESPONSE'
+  // Requests of an operator
+  | 'ERR_NOT_ALLOWED'
+  | 'ERR_TOKEN_NEEDED'
   // Replicas
   | 'ERR_ID_IN_USE'
   | 'ERR_LOCK_LOST'

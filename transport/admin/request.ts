@@ -32,6 +32,8 @@ export interface AdminTarget {
   status(): NodeStatus;
   /** `null` while the node of a replica has not started. */
   raft(): RaftNode | null;
+  /** Servers that a replica knows before it has a configuration: addresses by id. */
+  readonly peers?: Readonly<Record<string, string>>;
   readonly logs: LogStore;
   readonly snapshots: SnapshotStore;
   readonly logger: Logger;

@@ -179,7 +179,7 @@ export interface Greeter {
 /** What a {@link RequestClient} needs. */
 export interface RequestClientOptions {
   /** Connections that begin with the header of the protocol. */
-  readonly layer: StreamLayer;
+  readonly layer: Pick<StreamLayer, 'dial'>;
   readonly clock: Clock;
   /** The request that asks a server who it is. Its answer closes an old idle connection. */
   readonly introductionKind?: number;

@@ -178,7 +178,8 @@ export async function openSocket(
     const abort = (): void => fail(new Error('operation was canceled'));
     const closed = (): void => fail(new Error('connection closed by the peer'));
     const expire = (): void => {
-      fail(new Error(isFound ? 'i/o timeout' : `lookup ${host}: i/o timeout`));
+      const error = new Error(isFound ? 'i/o timeout' : `lookup ${host}: i/o timeout`);
+      fail(Object.assign(error, { code: 'ETIMEDOUT' }));
     };
     const timer = timeoutMs > 0 ? setTimeout(expire, timeoutMs) : null;
     const settle = (): void => {
