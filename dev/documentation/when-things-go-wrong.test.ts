@@ -40,14 +40,8 @@ it('the messages that it explains are those of the program', () => {
   expect(quoted.filter((quote) => !text.includes(quote))).toEqual([]);
 });
 
-it('requests to the example are those of the README, which is tried', () => {
-  const curls = (document: string) =>
-    codeBlocks(document, readText(document))
-      .flatMap((block) => block.text.split('\n'))
-      .map((line) => line.trim())
-      .filter((line) => line.startsWith('curl '));
-  expect(curls(PAGE)).not.toEqual([]);
-  expect(curls('README.md')).toEqual(expect.arrayContaining(curls(PAGE)));
+it('begins with the command that finds the cause', () => {
+  expect(codeBlocks(PAGE, page)[0]?.text).toMatch(/^npx quorate status /);
 });
 
 it('every entry is in the contents', () => {
