@@ -130,6 +130,7 @@ export type {
 export {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
+  type DiskReport,
   type Log,
   type LogStore,
   LogType,
@@ -193,6 +194,7 @@ export { Raft } from './raft/raft.ts';
 export { getConfiguration } from './raft/read-configuration.ts';
 export { recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
+export type { FollowerStatus, NodeFailure, NodeStatus } from './raft/status/node-status.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
 export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 export type { SnapshotItems } from './raft/typed/snapshot-items.ts';

@@ -24,7 +24,8 @@ const REPLACE =
 /** Advice for an operator. */
 export const REMEDIES: Readonly<Record<Remedy, string>> = {
   'replace-node':
-    `Do not start a node on this data: ${REPLACE}. The leader sends all that it needs. ` +
+    'A replica (startReplica) repairs itself: start it while the others run. ' +
+    `Do not start a plain node on this data: ${REPLACE}. The leader sends all that it needs. ` +
     'Without a quorum of healthy nodes: restore a backup, or see recoverCluster.',
   'drop-snapshot':
     'Move the directory of that snapshot away: the node starts from its log, and from an older ' +

@@ -180,7 +180,7 @@ describe('verify', () => {
     await writeFile(dataFile(), whole);
     await damage(dataFile(), mark);
     expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 1"/m);
-    expect(await text()).toMatch(/^do: Do not start a node/m);
+    expect(await text()).toMatch(/^do: A replica .* repairs itself.* Do not start a plain node/m);
   });
 
   it('reads what was written last', async () => {

@@ -1,8 +1,10 @@
 import { dirname } from 'node:path';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
+import { printable } from '../internal/log/printable.ts';
 import { DAMAGE_ADVICE } from '../raft/errors.ts';
 import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
+import { readFailure } from './read-failure.ts';
 import { readLog, type StoredLog } from './read-log.ts';
 import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
@@ -125,6 +127,15 @@ function describe(log: StoredLog | null, { good, bad, unfinished }: StoredSnapsh
   ];
 }
 
+/** Why the last node has stopped. That is no damage: the data may be intact. */
+async function describeFailure(directory: string): Promise<string[]> {
+  const failure = await readFailure(directory);
+  if (failure === null) return [];
+  const { timeMs, code, message } = failure;
+  const reason = printable(code === '' ? message : `${message} (${code})`);
+  return [`last run: failed at ${new Date(timeMs).toISOString()}: ${reason}`];
+}
+
 /** Reads the store of a node, or joins its two: one has the entries, the other term and vote. */
 async function readStores(
   directory: string,
@@ -194,6 +205,7 @@ export async function verify(directory: string): Promise<Verdict> {
   }
   const isGood = findings.length === 0;
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
-  const lines = [...describe(log, snapshots), ...linesOf(judged), ...(isGood ? ['ok'] : [])];
+  const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
+  const lines = [...facts, ...linesOf(judged), ...(isGood ? ['ok'] : [])];
   return { isGood, lines: store === null ? [NO_STORE, ...lines] : lines };
 }

@@ -341,7 +341,17 @@ export interface RaftNode {
   /** The node's state as strings, under hashicorp's keys. Go: `Raft.Stats`. */
   stats(): Record<string, string>;
 
-  /** What the node tells `npx quorate status`. It needs no leader. Beyond Go. */
+  /**
+   * What the node tells `npx quorate status`, as a copy: see {@link NodeStatus}. It needs no
+   * leader and no meter, never throws, and also works after the node has stopped. Beyond Go.
+   *
+   * @example
+   * ```ts
+   * import { makeCluster } from 'quorate/testing';
+   * await using cluster = await makeCluster(3);
+   * console.log((await cluster.leader()).status().followers.length); // 2
+   * ```
+   */
   status(): NodeStatus;
 
   /**

@@ -20,7 +20,7 @@ export interface ReplicaStatus {
   readonly term: number;
   /** The newest entry of the log that is committed. */
   readonly committed: number;
-  /** The newest entry that was given to the state machines. */
+  /** The newest entry that the state machines have finished. */
   readonly applied: number;
   /** The members, as this replica knows them. */
   readonly members: readonly Server[];

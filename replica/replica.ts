@@ -342,7 +342,7 @@ export class Replica<
       leader: raft?.leaderWithID().id ?? '',
       term: raft?.currentTerm() ?? 0,
       committed: raft?.commitIndex() ?? 0,
-      applied: raft?.appliedIndex() ?? 0,
+      applied: raft?.status().finishedIndex ?? 0,
       members: configuration.servers,
       failureTolerance: this.#runner.failureTolerance,
       certificateEnd: this.#secrets.certificateEnd,

@@ -13,6 +13,7 @@ import {
 import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
+import { failureOf } from '../raft/status/failure.ts';
 import type { Timeout } from '../raft/timeout.ts';
 import { newReplicaAdmin } from './admin/admin-server.ts';
 import { takeBackup } from './backup/take-backup.ts';
@@ -371,6 +372,9 @@ export class ReplicaRunner {
     this.#session.close(reason);
     this.#closing.abort(reason);
     await this.#joining.diskWork;
+    // Only now: a node that starts would erase it. Closing the stores waits for the write.
+    if (cause !== null)
+      void this.#parts.logs.diskReport?.keepFailure(failureOf(cause, this.#clock));
     const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;
     if (error !== null) this.#logger.error({ error }, 'the node did not shut down in order');
     await this.#peerRequests.close();

@@ -43,6 +43,8 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   readonly getCommitIndex?: CommitTrackingLogStore['getCommitIndex'];
   /** Set when the wrapped store knows where the configurations are. */
   readonly getTrackedIndexes?: ConfigurationTrackingLogStore['getTrackedIndexes'];
+  /** That of the wrapped store. */
+  readonly diskReport: LogStore['diskReport'];
   readonly #store: LogStore;
   readonly #slots: (Log | undefined)[];
   /** Counts deletions: a write that started before a deletion must not fill the cache. */
@@ -53,6 +55,7 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
     if (!Number.isSafeInteger(capacity) || capacity <= 0) throwInvalid('capacity must be positive');
     checkParts({ store });
     this.#store = store;
+    this.diskReport = store.diskReport;
     this.#slots = new Array<Log | undefined>(capacity).fill(undefined);
     if (isTailReplacing(store)) {
       this.replaceTail = (from, logs) => {

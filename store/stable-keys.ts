@@ -1,7 +1,7 @@
 import { utf8ToString } from '../internal/bytes.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { asError, ErrKeyNotFound, hasCode, wrapError } from '../raft/errors.ts';
-import type { Log } from '../raft/ports/log.ts';
+import type { DiskReport, Log } from '../raft/ports/log.ts';
 import { type Meter, silentMeter, type WithMeter } from '../raft/ports/metrics.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
 import { checkInteger, throwInvalid } from './arguments.ts';
@@ -21,6 +21,8 @@ const MAX_KEY_BYTES = 511;
 export interface KeyRecords {
   /** The directory or the name of the store. */
   readonly path: string;
+  /** Set if it is in a directory. */
+  readonly diskReport?: DiskReport;
   /** The record of a key, `undefined` if there is none; `what` names it in the error. */
   getRecord(key: Uint8Array, what: string): Uint8Array | undefined;
   /** Stores all records or none. Resolves when they are durable. */
@@ -58,6 +60,8 @@ function nameOf(key: Uint8Array): string {
  * are performed one at a time, in the order of the calls.
  */
 export abstract class StableKeys implements AtomicStableStore, WithMeter {
+  /** Free space, and why the last node has stopped; `undefined` in a browser. */
+  readonly diskReport: DiskReport | undefined;
   readonly #database: KeyRecords;
   /** The last write that was called; never rejects. */
   #lastWrite: Promise<void> = Promise.resolve();
@@ -69,6 +73,7 @@ export abstract class StableKeys implements AtomicStableStore, WithMeter {
   /** @internal */
   constructor(database: KeyRecords) {
     this.#database = database;
+    this.diskReport = database.diskReport;
   }
 
   /** Records metrics with `meter` from now on. A node calls this when it starts. */

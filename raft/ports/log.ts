@@ -1,5 +1,6 @@
 import { hasMethod } from '../../internal/has-method.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
+import type { NodeFailure } from '../status/node-status.ts';
 
 /**
  * The type of a log entry. The numbers are Go's; they are in messages and on disk. Go: `LogType`.
@@ -87,6 +88,16 @@ export function copyLog({ index, term, type, data, extensions, appendedAt }: Log
 /** A result, now or later. Synchronous results are not delayed. */
 export type MaybePromise<T> = T | Promise<T>;
 
+/** What a store on a disk adds to `raft.status()`. No method throws or rejects. Beyond Go. */
+export interface DiskReport {
+  /** Free bytes on the disk; `null` if the system does not say. */
+  freeBytes(): number | null;
+  /** What was kept last, also by an earlier process; `null` for nothing. */
+  lastFailure(): NodeFailure | null;
+  /** Keeps why the node stops, even if the disk is full. A node that starts passes `null`. */
+  keepFailure(failure: NodeFailure | null): Promise<void>;
+}
+
 /**
  * Stores the log. A write must be durable (fsynced) when the call has returned or its promise has
  * resolved. Calls may overlap: the store performs writes in the order of the calls. A write that
@@ -94,6 +105,8 @@ export type MaybePromise<T> = T | Promise<T>;
  * `quorate/testing`. Go: `LogStore`.
  */
 export interface LogStore {
+  /** Optional ability: free space, and why the last node has stopped. Beyond Go. */
+  readonly diskReport?: DiskReport | undefined;
   /** The lowest index stored; 0 when the log is empty. Go: `LogStore.FirstIndex`. */
   firstIndex(): MaybePromise<number>;
   /** The highest index stored; 0 when the log is empty. Go: `LogStore.LastIndex`. */

@@ -106,6 +106,8 @@ export class RPC {
  * transport's own timeout. Go: `Transport`.
  */
 export interface Transport {
+  /** When its certificate ends, if it has one; for `raft.status()`. Beyond Go. */
+  readonly certificateEnd?: Date | undefined;
   /** Requests from peers; the same channel at every call. Go: `Transport.Consumer`. */
   consumer(): Channel<RPC>;
   /** The address that peers use for this node. Go: `Transport.LocalAddr`. */

@@ -12,6 +12,8 @@ import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown } from '../errors.ts';
 import { supportsClose, supportsPreVote } from '../ports/transport.ts';
 import { RaftState } from '../state.ts';
+import { failureOf } from '../status/failure.ts';
+import type { NodeFailure } from '../status/node-status.ts';
 import type { NodeContext } from './context.ts';
 import { FsmLoop } from './fsm/fsm-loop.ts';
 import { SnapshotLoop } from './fsm/snapshot-loop.ts';
@@ -29,6 +31,7 @@ import { MainLane } from './main-lane/main-lane.ts';
 import { NodeTimers } from './main-lane/node-timers.ts';
 import { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
 import { Requests } from './main-lane/requests.ts';
+import { PeerFailures } from './metrics/peer-failures.ts';
 import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';
 import { coreConfigOf, type Parts, selfOf } from './parts.ts';
@@ -56,6 +59,7 @@ export class NodeRunner implements NodeContext {
   readonly watchdog: Watchdog;
   readonly entries: Entries;
   readonly observers = new Observers();
+  readonly peerFailures = new PeerFailures();
   readonly fsm: FsmLoop;
   readonly snapshots: SnapshotLoop;
   readonly requests: Requests;
@@ -72,6 +76,8 @@ export class NodeRunner implements NodeContext {
   readonly #owner: () => unknown;
   #published: Published;
   readonly #publishWaiters: (() => void)[] = [];
+  #leaderLostMs: number;
+  #failure: NodeFailure | null;
   #isStopped = false;
   #fatal: Error | null = null;
   #stopping: Promise<void> | null = null;
@@ -85,6 +91,9 @@ export class NodeRunner implements NodeContext {
     this.telemetry = telemetry;
     this.#owner = owner;
     this.#published = published(node);
+    this.#leaderLostMs = this.clock.monotonicMs();
+    this.#failure = given.logs.diskReport?.lastFailure() ?? null;
+    void given.logs.diskReport?.keepFailure(null);
     this.pendingReplies = new PendingReplies(given.limits);
     this.#leadershipNotifier = new LeadershipNotifier(this);
     this.#timers = new NodeTimers(this);
@@ -180,6 +189,16 @@ export class NodeRunner implements NodeContext {
     return this.#leadershipNotifier.leaderCh;
   }
 
+  /** When the node has started, or last lost its leader. */
+  get leaderLostMs(): number {
+    return this.#leaderLostMs;
+  }
+
+  /** Why the node has stopped, or else why the one before it on this store has. */
+  get failure(): NodeFailure | null {
+    return this.#failure;
+  }
+
   /** The error that stopped the node. */
   get fatal(): Error | null {
     return this.#fatal;
@@ -204,6 +223,7 @@ export class NodeRunner implements NodeContext {
   readonly fail = (error: Error): void => {
     if (this.#isStopped) return;
     this.#fatal = error;
+    this.#failure = failureOf(error, this.clock);
     this.#stopSoon();
     this.#attempt(() => this.node.log.error({ error }, 'node has failed and stops'));
   };
@@ -232,6 +252,7 @@ export class NodeRunner implements NodeContext {
       const { currentTerm, vote } = node;
       const { lastIndex } = node.terms;
       const out = new Effects();
+      this.peerFailures.note(input);
       stepPeer(node, input, out);
       assert(
         node.currentTerm === currentTerm &&
@@ -274,6 +295,8 @@ export class NodeRunner implements NodeContext {
   }
 
   #publish(state: Published): void {
+    const losesLeader = state.leaderAddress === '' && this.#published.leaderAddress !== '';
+    if (losesLeader) this.#leaderLostMs = this.clock.monotonicMs();
     this.#published = state;
     if (this.#publishWaiters.length === 0) return;
     for (const wake of this.#publishWaiters.splice(0)) wake();
@@ -311,6 +334,8 @@ export class NodeRunner implements NodeContext {
     const { trans, fsm, logs, stable } = this.#given;
     this.#isStopped = true;
     const reason = this.#fatal ?? ErrRaftShutdown;
+    const hasFailed = this.#fatal !== null;
+    const keeping = hasFailed ? logs.diskReport?.keepFailure(this.#failure) : undefined;
     this.#writer.close(reason);
     this.#timers.close();
     if (this.#fatal !== null) this.inFlight.failAfter(0, this.#fatal);
@@ -331,6 +356,9 @@ export class NodeRunner implements NodeContext {
     ]);
     this.#attempt(() => this.pendingReplies.failAll(reason));
     this.inFlight.failAfter(0, reason);
+    if (keeping !== undefined) ends.set('the write of the failure', keeping);
+    // The transport sends the answers above in a microtask: they tell the leader the reason.
+    if (hasFailed) await null;
     if (supportsClose(trans)) ends.set('the transport', (async () => trans.close())());
     await untilEnded(this.clock, ends, SHUTDOWN_LIMIT_MS);
   }

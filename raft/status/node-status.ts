@@ -14,7 +14,7 @@ export interface FollowerStatus {
 
 /** Why a server stopped by itself. */
 export interface NodeFailure {
-  /** The code of the error, such as `ERR_STORE_FAILED`. */
+  /** The code of the error, such as `ERR_STORE_FAILED`; empty if it has none. */
   readonly code: string;
   /** The text of the error, with its causes. */
   readonly message: string;
@@ -54,7 +54,7 @@ export interface NodeStatus {
   readonly finishedIndex: number;
   /** It has entries or a snapshot, even if it has not read them yet. */
   readonly hasData: boolean;
-  /** The latest configuration that it has. */
+  /** The latest configuration that it has; a replica without one names those that it expects. */
   readonly members: readonly Server[];
   /** The entry of that configuration. */
   readonly configurationIndex: number;
@@ -62,11 +62,17 @@ export interface NodeStatus {
   readonly followers: readonly FollowerStatus[];
   /** Milliseconds that its state machine has recently needed for one entry. */
   readonly applyMs: number;
-  /** Milliseconds that the oldest committed entry has waited for its state machine. */
+  /**
+   * Milliseconds that the oldest committed entry has waited for its state machine; if that is less,
+   * the wait of the last one that was finished within a second.
+   */
   readonly applyLagMs: number;
   /** Milliseconds from append to commit of recent entries; `null` unless it leads and has some. */
   readonly commitLatencyMs: number | null;
-  /** The longest recent delay of its event loop, in milliseconds. */
+  /**
+   * The longest delay of one of its timers in the last 5 to 10 s, in milliseconds. A follower has
+   * few timers, and can miss a pause that is shorter than two heartbeat timeouts.
+   */
   readonly eventLoopDelayMs: number;
   /** Free bytes on the disk of its log; `null` if its store does not say. */
   readonly diskFreeBytes: number | null;

@@ -1,19 +1,14 @@
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
 import { AdminServer } from '../../transport/admin/admin-server.ts';
 import type { AdminTarget } from '../../transport/admin/request.ts';
 import type { AdminParts } from './admin-parts.ts';
-
-function statusOf({ runner, layer, joining }: AdminParts): NodeStatus {
-  const { id, hasData, cluster: clusterName } = joining().introduce({ process: '' });
-  const node = runner.raft?.status() ?? { ...EMPTY_STATUS, id, address: layer.addr(), hasData };
-  return { ...node, isReplica: true, clusterName, waitsFor: joining().waitsFor };
-}
+import { statusOf } from './status.ts';
 
 /** Answers an operator's requests to a replica, also before its node has started. */
 export function newReplicaAdmin(parts: AdminParts): AdminServer {
+  const startMs = parts.clock.monotonicMs();
   const target: AdminTarget = {
     ...parts,
-    status: () => statusOf(parts),
+    status: () => statusOf(parts, startMs),
     raft: () => parts.runner.raft,
   };
   return new AdminServer(target, [

@@ -17,6 +17,9 @@ const LENGTH_BYTES = 2;
 export function greetedLayer(layer: StreamLayer, greetings: Greetings): StreamLayer {
   return {
     ...layer,
+    get certificateEnd() {
+      return layer.certificateEnd;
+    },
     accept: async () => greetedConnection(await layer.accept(), greetings),
     async dial(address, timeout, signal) {
       const stream = await layer.dial(address, timeout, signal);

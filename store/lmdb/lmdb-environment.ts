@@ -9,6 +9,7 @@ import { throwInvalid } from '../arguments.ts';
 import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
 import type { Pair } from '../entry-codec.ts';
+import { FailureFile } from '../failure-file.ts';
 import { checkKeys, type KeyDatabase, type SegmentEnd } from '../stable-keys.ts';
 import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
@@ -81,12 +82,19 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
 export class LMDBEnvironment implements KeyDatabase {
   readonly path: string;
   readonly logs: BinaryDatabase;
+  readonly diskReport: FailureFile;
   readonly #values: Bytes;
   readonly #root: Root;
   readonly #lock: DirectoryLock;
   readonly #watermark: WatermarkWriter;
 
-  private constructor(root: Root, lock: DirectoryLock, watermark: WatermarkWriter) {
+  private constructor(
+    root: Root,
+    lock: DirectoryLock,
+    watermark: WatermarkWriter,
+    failure: FailureFile,
+  ) {
+    this.diskReport = failure;
     this.#watermark = watermark;
     this.path = lock.path;
     this.#lock = lock;
@@ -129,6 +137,7 @@ export class LMDBEnvironment implements KeyDatabase {
       ...BINARY,
     });
     let watermark: WatermarkWriter | null = null;
+    let failure: FailureFile | null = null;
     try {
       checkAlone(root);
       await lock.claim();
@@ -137,12 +146,14 @@ export class LMDBEnvironment implements KeyDatabase {
       await growTo(path, pages * statistic(stats, 'pageSize'));
       await checkFormat(root, path, opener);
       watermark = await WatermarkWriter.open(path, found);
-      const environment = new LMDBEnvironment(root, lock, watermark);
+      failure = await FailureFile.open(path, () => lock.isOurs());
+      const environment = new LMDBEnvironment(root, lock, watermark, failure);
       await syncDirectory(path);
       await syncDirectory(dirname(path));
       return environment;
     } catch (error) {
       await watermark?.close();
+      await failure?.close();
       await root.close();
       throw error;
     }
@@ -209,6 +220,7 @@ export class LMDBEnvironment implements KeyDatabase {
   /** Closes the files. No write may be in progress. */
   async close(): Promise<void> {
     await this.#watermark.close();
+    await this.diskReport.close();
     // Closing the environment of a new owner would also remove its entry in the table of readers.
     if (this.#lock.isOurs()) await this.#root.close();
     await this.#lock.release();

@@ -153,6 +153,10 @@ export class NetworkTransport
     });
   }
 
+  get certificateEnd(): Date | undefined {
+    return this.#stream.certificateEnd;
+  }
+
   consumer(): Channel<RPC> {
     return this.#inbox;
   }

@@ -48,6 +48,9 @@ export class Mux {
     const port = this.#port;
     return {
       maxConnections: this.#maxConnections,
+      get certificateEnd() {
+        return port.certificateEnd;
+      },
       accept: () => {
         this.#accept();
         return accepted.next();

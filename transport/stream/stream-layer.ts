@@ -50,6 +50,8 @@ export interface StreamLayer {
    * useful ones above it. Default: no limit. Beyond Go.
    */
   readonly maxConnections?: number;
+  /** When its certificate ends, if it has one; for `raft.status()`. Beyond Go. */
+  readonly certificateEnd?: Date | undefined;
   /**
    * The next connection that comes in; rejects when accepting failed and after `close`.
    * Go: `StreamLayer.Accept`.

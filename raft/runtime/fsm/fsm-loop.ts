@@ -170,6 +170,7 @@ export class FsmLoop {
       this.#enqueued = index;
       this.#lastIndex = index;
       this.#lastTerm = term;
+      this.#telemetry.delays.finished(index);
       this.#finish(index);
     });
   }
@@ -283,8 +284,7 @@ export class FsmLoop {
     if (wanted.length === 0) return this.#finishBatch(logs, [], []);
     const startMs = this.#telemetry.nowMs();
     const finish = (results: readonly unknown[]): undefined => {
-      this.#telemetry.took('raft.fsm.applyBatch', startMs);
-      this.#telemetry.record('raft.fsm.applyBatchNum', logs.length);
+      this.#telemetry.appliedBatch(wanted.length, logs.length, startMs);
       return this.#finishBatch(logs, wanted, results);
     };
     const failed = (thrown: unknown): never => {
@@ -347,7 +347,7 @@ export class FsmLoop {
   }
 
   #measure(log: Log, durationMs: number): void {
-    if (log.type === LogCommand) this.#telemetry.record('raft.fsm.apply', durationMs);
+    if (log.type === LogCommand) this.#telemetry.appliedCommand(durationMs);
     else if (log.type === LogConfiguration && this.#seesConfigurations) {
       this.#telemetry.record('raft.fsm.store_config', durationMs);
     }

@@ -46,10 +46,12 @@ export class CheckedLogs implements LogStore, MonotonicLogStore {
   readonly stageCommitIndex?: CommitTrackingLogStore['stageCommitIndex'];
   readonly getCommitIndex?: CommitTrackingLogStore['getCommitIndex'];
   readonly getTrackedIndexes?: ConfigurationTrackingLogStore['getTrackedIndexes'];
+  readonly diskReport: LogStore['diskReport'];
   readonly #store: LogStore;
 
   constructor(store: LogStore) {
     this.#store = store;
+    this.diskReport = store.diskReport;
     if (isTailReplacing(store)) this.replaceTail = (from, logs) => store.replaceTail(from, logs);
     if (isRangeReading(store)) {
       this.getLogRange = (first, last, maxBytes) =>

@@ -60,6 +60,7 @@ export class NodeTimers {
   }
 
   #expired(request: TimerRequest, lateMs: number): void {
+    this.#context.telemetry.delays.timerExpired(lateMs);
     if ('peer' in request) {
       const { peer, timer } = request;
       this.#context.stepPeer({ kind: 'peerTimer', peer, timer });

@@ -3,6 +3,7 @@ import { clockOf, loggerOf } from '../../config.ts';
 import type { ServerID } from '../../configuration.ts';
 import type { MetricName, MetricSink, MetricSpecs } from '../../ports/metrics.ts';
 import type { Parts } from '../parts.ts';
+import { Delays } from './delays.ts';
 import { ProposalLog, type ProposalTimes } from './proposal-log.ts';
 import { SATURATION_INTERVAL_MS, Saturation } from './saturation.ts';
 
@@ -28,6 +29,7 @@ export interface Dispatched extends ProposalTimes {
 export class Telemetry {
   /** The current time, to measure durations. */
   readonly nowMs: () => number;
+  readonly delays: Delays;
   readonly #sink: MetricSink;
   readonly #proposals: ProposalLog | undefined;
   #mainSaturation: Saturation | null = null;
@@ -40,6 +42,7 @@ export class Telemetry {
   constructor(sink: MetricSink, nowMs: () => number, proposals?: ProposalLog) {
     this.#sink = sink;
     this.nowMs = nowMs;
+    this.delays = new Delays(nowMs);
     this.#proposals = proposals;
   }
 
@@ -87,6 +90,7 @@ export class Telemetry {
 
   /** This leadership cannot tell whether the entries above `after` will be committed. */
   forgetDispatched(after: number): void {
+    this.delays.commitMs.clear();
     for (;;) {
       const batch = this.#dispatched.pop();
       if (batch === undefined) return;
@@ -103,6 +107,7 @@ export class Telemetry {
    */
   committed(upTo: number, nowMs: number): number {
     const { isRecording } = this.#sink;
+    this.delays.committed(upTo, nowMs);
     let count = 0;
     for (let batch = this.#dispatched.at(0); batch !== undefined; batch = this.#dispatched.at(0)) {
       const last = Math.min(batch.lastIndex, upTo);
@@ -116,6 +121,7 @@ export class Telemetry {
       }
       this.#dispatched.shift();
       batch.committedMs = nowMs;
+      this.delays.commitMs.add(nowMs - batch.appendedMs);
       if (batch.proposedMs <= nowMs) this.#committed.push(batch);
     }
     return count;
@@ -134,8 +140,23 @@ export class Telemetry {
     this.record('raft.commitNumLogs', own);
   }
 
+  /** The FSM has needed `durationMs` for one command. */
+  appliedCommand(durationMs: number): void {
+    this.record('raft.fsm.apply', durationMs);
+    this.delays.applyMs.add(durationMs);
+  }
+
+  /** The FSM has got `given` of `read` entries in one call, which began at `startMs`. */
+  appliedBatch(given: number, read: number, startMs: number): void {
+    const durationMs = this.nowMs() - startMs;
+    this.record('raft.fsm.applyBatch', durationMs);
+    this.record('raft.fsm.applyBatchNum', read);
+    this.delays.applyMs.add(durationMs / given, given);
+  }
+
   /** The FSM has applied everything up to `index`. Called for each entry. */
   applied(index: number): void {
+    this.delays.finished(index);
     const batch = this.#committed.at(0);
     if (batch === undefined || batch.lastIndex > index) return;
     this.#committed.shift();

@@ -1,0 +1,53 @@
+import { expect, it } from 'vitest';
+import { firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { Gate, ListFSM } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+
+it('a slow apply shows as lag, and as the time for one entry', async () => {
+  const [fsm, gate] = [new ListFSM(), new Gate()];
+  fsm.onApply = gate.pass;
+  const { nodes, time, raft } = await led(1, { fsm });
+  const applying = raft.apply(utf8('x'), 0);
+  await time.until(() => gate.waiting === 1);
+  await time.pass(300);
+  const waiting = raft.status();
+  expect(waiting.commitIndex - waiting.finishedIndex).toBe(1);
+  expect(waiting.applyLagMs).toBeCloseTo(300, -1);
+  gate.open();
+  await time.result(applying);
+  await time.pass(1100);
+  expect(raft.status()).toMatchObject({ applyLagMs: 0, finishedIndex: waiting.commitIndex });
+  expect(raft.status().applyMs).toBeCloseTo(300, -1);
+  await nodes.close();
+});
+
+it('a leader keeps the first error of a follower, which counts its time without one', async () => {
+  const { nodes, time, leader, raft, others } = await led(3);
+  const [away] = firstOf(others, 1);
+  const seen = () => raft.status().followers.find(({ id }) => id === away.id);
+  await time.result(raft.apply(utf8('x'), 0));
+  await nodes.agree(1);
+  expect(seen()).toMatchObject({ matchIndex: raft.lastIndex(), failure: null });
+  expect(raft.status().commitLatencyMs).not.toBeNull();
+  const following = { leaderlessMs: null, commitLatencyMs: null, followers: [] };
+  expect(away.raft.status()).toMatchObject(following);
+
+  nodes.isolate(away);
+  await time.pass(200);
+  const [first, { leaderlessMs }] = [seen()?.failure, away.raft.status()];
+  expect(first).toEqual(expect.any(String));
+  expect(leaderlessMs).toBeLessThan(200);
+  const { transport } = leader;
+  const send = transport.appendEntries.bind(transport);
+  transport.appendEntries = (id, ...rest) =>
+    id === away.id ? Promise.reject(new Error('a later error')) : send(id, ...rest);
+  await time.pass(1000);
+  expect(seen()?.failure).toBe(first);
+  expect(seen()?.silenceMs).toBeGreaterThanOrEqual(1200);
+  expect(away.raft.status().leaderlessMs).toBeCloseTo((leaderlessMs ?? 0) + 1000, -1);
+
+  transport.appendEntries = send;
+  nodes.connect();
+  await time.until(() => seen()?.failure === null, 'the follower works');
+  await nodes.close();
+});

@@ -1,0 +1,39 @@
+import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
+import type { AdminParts } from './admin-parts.ts';
+
+/** Gossip may know thousands, and an operator's command asks each one that is named. */
+const MAX_DISCOVERED = 16;
+
+/**
+ * The replicas that the options, gossip or damaged data name, so that an operator needs only one
+ * address. Those of which only the address is known have an empty id, and count for no majority.
+ */
+function expectedMembers({ peers, discovery, join, damage }: AdminParts): Server[] {
+  const discovered = [...(discovery?.others() ?? [])].slice(0, MAX_DISCOVERED);
+  const known = new Map([...discovered, ...peers]);
+  const unnamed = new Set([...(join ?? []), ...(damage?.members ?? [])]);
+  for (const address of known.values()) unnamed.delete(address);
+  return [
+    ...Array.from(known, ([id, address]) => ({ id, address, suffrage: ServerSuffrage.Voter })),
+    ...Array.from(unnamed, (address) => ({ id: '', address, suffrage: ServerSuffrage.Nonvoter })),
+  ];
+}
+
+/** @param startMs when the replica has started, by its monotonic clock */
+export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
+  const { runner, layer, joining, clock, logs } = parts;
+  const { id, hasData, cluster: clusterName } = joining().introduce({ process: '' });
+  const node = runner.raft?.status() ?? {
+    ...EMPTY_STATUS,
+    id,
+    address: layer.addr(),
+    hasData,
+    leaderlessMs: clock.monotonicMs() - startMs,
+    diskFreeBytes: logs.diskReport?.freeBytes() ?? null,
+    certificateEndMs: layer.certificateEnd?.getTime() ?? null,
+    failure: logs.diskReport?.lastFailure() ?? null,
+  };
+  const members = node.members.length > 0 ? node.members : expectedMembers(parts);
+  return { ...node, members, isReplica: true, clusterName, waitsFor: joining().waitsFor };
+}

@@ -1,0 +1,105 @@
+import { statfsSync } from 'node:fs';
+import { constants, type FileHandle, open, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { utf8 } from '../internal/bytes.ts';
+import type { DiskReport } from '../raft/ports/log.ts';
+import type { NodeFailure } from '../raft/status/node-status.ts';
+
+/** Says why the node has stopped, in the directory of the store. */
+export const FAILURE_FILE = 'failure';
+
+/** The file always has this size, so a full disk has room for the reason. */
+const FILE_BYTES = 4096;
+const MAX_CODE_LENGTH = 64;
+const SPACE = 0x20;
+
+/** One line of JSON, filled with spaces; a message that does not fit loses its end. */
+function encode(failure: NodeFailure | null): Uint8Array {
+  const bytes = new Uint8Array(FILE_BYTES).fill(SPACE);
+  if (failure === null) return bytes;
+  const code = failure.code.slice(0, MAX_CODE_LENGTH);
+  for (let length = FILE_BYTES; ; length >>= 1) {
+    const message = failure.message.slice(0, length);
+    const line = utf8(`${JSON.stringify({ code, message, timeMs: failure.timeMs })}\n`);
+    if (line.length > FILE_BYTES) continue;
+    bytes.set(line);
+    return bytes;
+  }
+}
+
+/** The failure in the directory of a store; `null` if the file is blank, missing or damaged. */
+export async function readFailureFile(directory: string): Promise<NodeFailure | null> {
+  try {
+    const text = await readFile(join(directory, FAILURE_FILE), 'utf8');
+    const { code, message, timeMs }: Record<string, unknown> = JSON.parse(text);
+    if (typeof code !== 'string' || typeof message !== 'string') return null;
+    const isTime = typeof timeMs === 'number' && !Number.isNaN(new Date(timeMs).getTime());
+    return isTime ? { code, message, timeMs } : null;
+  } catch {
+    return null;
+  }
+}
+
+/** The {@link DiskReport} of a store in a directory. */
+export class FailureFile implements DiskReport {
+  readonly #directory: string;
+  readonly #file: FileHandle;
+  readonly #isOurs: () => boolean;
+  #failure: NodeFailure | null = null;
+  #writing: Promise<void> = Promise.resolve();
+
+  private constructor(directory: string, file: FileHandle, isOurs: () => boolean) {
+    this.#directory = directory;
+    this.#file = file;
+    this.#isOurs = isOurs;
+  }
+
+  /**
+   * Opens the file, or makes it at its full size.
+   *
+   * @param isOurs false once another process has opened the directory
+   */
+  static async open(directory: string, isOurs: () => boolean): Promise<FailureFile> {
+    const found = await readFailureFile(directory);
+    const handle = await open(join(directory, FAILURE_FILE), constants.O_RDWR | constants.O_CREAT);
+    const file = new FailureFile(directory, handle, isOurs);
+    file.#failure = found;
+    if (found === null) await file.#write(null).catch(() => {});
+    return file;
+  }
+
+  freeBytes(): number | null {
+    try {
+      const { bavail, blocks, bsize } = statfsSync(this.#directory);
+      return blocks === 0 ? null : bavail * bsize;
+    } catch {
+      return null;
+    }
+  }
+
+  lastFailure(): NodeFailure | null {
+    return this.#failure && { ...this.#failure };
+  }
+
+  keepFailure(failure: NodeFailure | null): Promise<void> {
+    if (failure === null && this.#failure === null) return this.#writing;
+    const kept = failure && { ...failure };
+    this.#failure = kept;
+    // A disk that takes no write at all loses the reason; the log of the process still has it.
+    this.#writing = this.#writing
+      .then(() => this.#write(kept))
+      .then(() => this.#file.datasync())
+      .catch(() => {});
+    return this.#writing;
+  }
+
+  /** Waits for the write in progress, and closes the file. */
+  async close(): Promise<void> {
+    await this.#writing;
+    await this.#file.close();
+  }
+
+  async #write(failure: NodeFailure | null): Promise<void> {
+    if (this.#isOurs()) await this.#file.write(encode(failure), 0, FILE_BYTES, 0);
+  }
+}
