@@ -223,7 +223,11 @@ export class NodeRunner implements NodeContext {
   readonly fail = (error: Error): void => {
     if (this.#isStopped) return;
     this.#fatal = error;
-    this.#failure = failureOf(error, this.clock);
+    // The clock is the user's, and may be what has failed.
+    this.#failure = null;
+    this.#attempt(() => {
+      this.#failure = failureOf(error, this.clock);
+    });
     this.#stopSoon();
     this.#attempt(() => this.node.log.error({ error }, 'node has failed and stops'));
   };
