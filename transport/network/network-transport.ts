@@ -33,7 +33,6 @@ import type {
   AppendPipeline,
   PeerName,
   RPC,
-  ServerAddressProvider,
   Transport,
   WithClose,
   WithDisconnectHandler,
@@ -63,6 +62,7 @@ import {
 } from './network-transport-config.ts';
 import { BoundedPipeline } from './pipeline.ts';
 import { endsUnanswered } from './probe.ts';
+import { ProvidedAddresses } from './provided-addresses.ts';
 import { RPCServer } from './rpc-server.ts';
 import { sendSnapshot } from './snapshot-stream.ts';
 import {
@@ -100,9 +100,7 @@ export class NetworkTransport
   readonly #timeoutMs: number;
   readonly #maxInFlight: number;
   readonly #timeFormat: TimeFormat;
-  readonly #provider: ServerAddressProvider | undefined;
-  /** The provider's last answers, for synchronous callers. */
-  readonly #provided = new Map<ServerID, ServerAddress>();
+  readonly #addresses: ProvidedAddresses;
   readonly #pool: ConnectionPool;
   readonly #connections = new Set<ClientConnection>();
   readonly #dialling = new Set<AbortController>();
@@ -130,7 +128,7 @@ export class NetworkTransport
     const inFlight = wholeNumber('maxRPCsInFlight', config.maxRPCsInFlight ?? 0);
     this.#maxInFlight = inFlight === 0 ? DEFAULT_RPCS_IN_FLIGHT : inFlight;
     this.#timeFormat = config.msgpackUseNewTimeFormat === true ? 'compact' : 'binary';
-    this.#provider = config.serverAddressProvider;
+    this.#addresses = new ProvidedAddresses(config.serverAddressProvider, this.#logger);
     this.#pool = new ConnectionPool(wholeNumber('maxPool', config.maxPool));
     this.#inbox = new Inbox(own.maxWaiting);
     const { maxConnections = own.maxConnections } = this.#stream;
@@ -181,7 +179,7 @@ export class NetworkTransport
     const abort = new AbortController();
     this.#dialling.add(abort);
     try {
-      const stream = await this.#dial(await this.#lookUp(id, target));
+      const stream = await this.#dial(await this.#addresses.lookUp(id, target));
       return await endsUnanswered(stream, this.#clock, abort.signal);
     } catch (error) {
       return isRefusal(error);
@@ -221,8 +219,7 @@ export class NetworkTransport
    * Go: `NetworkTransport.EncodePeer`.
    */
   encodePeer(id: ServerID, addr: ServerAddress): Uint8Array {
-    const found = this.#lookUp(id, addr);
-    const address = isPromiseLike(found) ? (this.#provided.get(id) ?? addr) : found;
+    const address = this.#addresses.lookUpNow(id, addr);
     // A leader encodes its own address for every request.
     if (address !== this.#encoded.address) this.#encoded = { address, bytes: utf8(address) };
     return this.#encoded.bytes;
@@ -343,7 +340,7 @@ export class NetworkTransport
 
   /** Opens or reuses a connection that no other call uses. */
   async #connect(id: ServerID, target: ServerAddress): Promise<ClientConnection> {
-    const found = this.#lookUp(id, target);
+    const found = this.#addresses.lookUp(id, target);
     const address = isPromiseLike(found) ? await found : found;
     if (this.isShutdown()) throw ErrTransportShutdown;
     const pooled = this.#pool.take(address);
@@ -370,27 +367,6 @@ export class NetworkTransport
       this.#dialling.delete(abort);
     }
     throw ErrTransportShutdown;
-  }
-
-  #lookUp(id: ServerID, fallback: ServerAddress): ServerAddress | Promise<ServerAddress> {
-    if (this.#provider === undefined) return fallback;
-    const failed = (error: unknown): ServerAddress => {
-      this.#logger.warn(
-        { id, fallback, error },
-        'unable to get address for server, using fallback address',
-      );
-      return fallback;
-    };
-    try {
-      const found = this.#provider.serverAddr(id);
-      if (!isPromiseLike(found)) return found;
-      return found.then((address) => {
-        this.#provided.set(id, address);
-        return address;
-      }, failed);
-    } catch (error) {
-      return failed(error);
-    }
   }
 
   async #close(): Promise<void> {
