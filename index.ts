@@ -31,6 +31,7 @@ import { named } from './internal/log/logger.ts';
 import { supportsLogger } from './internal/log/part-logger.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
+import { Signals } from './observer/signals/signals.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, clockOf, validateConfig } from './raft/config.ts';
 import type { FSM } from './raft/ports/fsm.ts';
@@ -241,7 +242,9 @@ export async function newRaft(
   if (supportsLogger(snaps)) snaps.useLogger(named(logger, 'snapshot'));
   const meter = conf.meter ?? openTelemetryMeter();
   const config = { ...conf, logger, meter };
-  const raft = await startRaft(config, fsm, logs, stable, snaps, trans, newMeterSink);
+  const raft = await Signals.of(config, logger).watch(logger, (quiet) =>
+    startRaft({ ...config, logger: quiet }, fsm, logs, stable, snaps, trans, newMeterSink),
+  );
   if (config.admin !== false && supportsAdmin(trans)) {
     const parts = { logs, snapshots: snaps, logger, clock: clockOf(config) };
     trans.useAdmin({ ...parts, status: () => raft.status(), raft: () => raft });

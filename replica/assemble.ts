@@ -33,6 +33,7 @@ import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
+import { openWithSignals } from './open-with-signals.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
 import { greetedLayer } from './peers/greeted-layer.ts';
@@ -41,7 +42,7 @@ import { RAFT_HEADER } from './peers/replica-protocol.ts';
 import { type DamagedData, openData } from './repair/open-data.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
-import { ReplicaRunner } from './runner.ts';
+import type { ReplicaRunner } from './runner.ts';
 import type { RunnerParts } from './runner-parts.ts';
 import { Secrets } from './secrets.ts';
 
@@ -212,7 +213,7 @@ export async function assembleReplica<
   const claim = new Claim();
   claimParts(claim, given);
   let { store, stream } = given;
-  const { newTransport = newNetworkTransportWithConfig, openRunner = ReplicaRunner.open } =
+  const { newTransport = newNetworkTransportWithConfig, openRunner = openWithSignals } =
     platform;
   let layer: StreamLayer | null = null;
   let discovery: Awaited<ReturnType<Platform['openDiscovery']>> | null = null;
