@@ -75,7 +75,13 @@ install() {
   for program in "$@"; do command -v "$program" >/dev/null || missing+=("$program"); done
   ((${#missing[@]} > 0)) || return 0
   ((EUID == 0)) || sudo='sudo '
-  step "${sudo}apt-get update -qq && ${sudo}apt-get install -qq -y ${missing[*]} >/dev/null"
+  # Debian starts the service of a package at once, unless this file forbids it.
+  local policy=/usr/sbin/policy-rc.d forbids=''
+  [[ -e $policy ]] || forbids=1
+  [[ -z $forbids ]] || printf '#!/bin/sh\nexit 101\n' | ${sudo}env install -m 755 /dev/stdin $policy
+  local get="${sudo}apt-get -qq -y --no-install-recommends"
+  step "$get update && $get install ${missing[*]} >/dev/null"
+  [[ -z $forbids ]] || ${sudo}rm -f $policy
 }
 
 close() {

@@ -3,7 +3,8 @@ import { printable } from '../../internal/log/printable.ts';
 import { shownDuration } from '../../internal/log/units.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/status/node-status.ts';
-import { majorityOf, votersOf } from './voters.ts';
+import { toleranceOf } from '../../raft/status/summary.ts';
+import { votersOf } from './voters.ts';
 
 /** Servers never start at the same moment, so for this long one that is missing is no problem. */
 const START_MS = 10_000;
@@ -93,9 +94,10 @@ export class Changes {
     const voters = this.#voters;
     if (!voters.includes(self)) return 'this server has no vote, and hears no leader';
     const silent = voters.filter((id) => id !== self && !this.#heard.has(id));
-    const [running, needed] = [voters.length - silent.length, majorityOf(voters)];
-    const count = `${running} of ${voters.length} servers in reach`;
-    if (running >= needed) return `${count}, but they have elected no leader`;
+    const working = voters.length - silent.length;
+    const needed = working - toleranceOf({ voters: voters.length, working });
+    const count = `${working} of ${voters.length} servers in reach`;
+    if (working >= needed) return `${count}, but they have elected no leader`;
     return `${count}, ${needed} are needed (no answer from ${printable(silent.join(', '))})`;
   }
 

@@ -2,7 +2,8 @@ import { hasMethod } from '../../internal/has-method.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { Meter, MetricLabels } from '../../raft/ports/metrics.ts';
 import { type NodeStatus, WAITING } from '../../raft/status/node-status.ts';
-import { majorityOf, votersOf } from './voters.ts';
+import { toleranceOf } from '../../raft/status/summary.ts';
+import { votersOf } from './voters.ts';
 
 /** What the gauges of one server are computed from. */
 export interface Reading {
@@ -24,7 +25,8 @@ function failureTolerance({ status, silenceMs }: Reading): number | null {
   const failed = status.followers.filter(
     (peer) => voters.includes(peer.id) && (peer.silenceMs >= silenceMs || peer.matchIndex === 0),
   );
-  return Math.max(voters.length - failed.length - majorityOf(voters), 0);
+  const working = voters.length - failed.length;
+  return Math.max(toleranceOf({ voters: voters.length, working }), 0);
 }
 
 /** The gauges that are read at each scrape. docs/metrics.md explains them. */

@@ -5,8 +5,3 @@ import type { NodeStatus } from '../../raft/status/node-status.ts';
 export function votersOf({ members }: NodeStatus): ServerID[] {
   return members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter).map(({ id }) => id);
 }
-
-/** How many of the voters are a majority. */
-export function majorityOf(voters: readonly ServerID[]): number {
-  return Math.floor(voters.length / 2) + 1;
-}

@@ -1,0 +1,137 @@
+# Each alert is silent, then fires, then ends. A series has one value a minute.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'raft_running{server_id="a",instance="a:9464"}'
+        values: 1x5 0x5 1x5
+    alert_rule_test:
+      - { alertname: QuorateNotRunning, eval_time: 5m }
+      - alertname: QuorateNotRunning
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a', instance: 'a:9464' }
+            exp_annotations:
+              summary: 'The server at a:9464 does not run.'
+              do: 'Run "npx quorate status ADDRESS" with any member. It says why, and what to do.'
+      - { alertname: QuorateNotRunning, eval_time: 13m }
+  - interval: 1m
+    input_series:
+      - series: 'up{job="quorate",instance="a:9464"}'
+        values: 1x5 0x5 1x5
+    alert_rule_test:
+      - { alertname: QuorateNotRunning, eval_time: 5m }
+      - alertname: QuorateNotRunning
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', job: 'quorate', instance: 'a:9464' }
+            exp_annotations:
+              summary: 'The server at a:9464 does not run.'
+              do: 'Run "npx quorate status ADDRESS" with any member. It says why, and what to do.'
+      - { alertname: QuorateNotRunning, eval_time: 13m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_has_leader{server_id="a"}'
+        values: 1x5 0x5 1x5
+      - series: 'raft_running{server_id="a"}'
+        values: 1x20
+      - series: 'raft_has_leader{server_id="stopped"}'
+        values: 0x20
+      - series: 'raft_running{server_id="stopped"}'
+        values: 0x20
+    alert_rule_test:
+      - { alertname: QuorateNoLeader, eval_time: 6m }
+      - alertname: QuorateNoLeader
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: 'critical', server_id: 'a' }
+            exp_annotations:
+              summary: 'a has no leader, so it refuses writes.'
+              do: 'Run "npx quorate status ADDRESS". Start the servers that are down, or mend the network.'
+      - { alertname: QuorateNoLeader, eval_time: 13m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_failure_tolerance{server_id="a"}'
+        values: 1x5 0x7 NaN NaN NaN
+    alert_rule_test:
+      - { alertname: QuorateNoFailureTolerance, eval_time: 10m }
+      - alertname: QuorateNoFailureTolerance
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'Writes stop if one more server fails.'
+              do: 'Run "npx quorate status ADDRESS", and start the server that is down. Restart no other.'
+      - { alertname: QuorateNoFailureTolerance, eval_time: 15m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_follower_lag_entries{server_id="a",peer_id="c"}'
+        values: 1000x5 2000x7 0x5
+    alert_rule_test:
+      - { alertname: QuorateLag, eval_time: 10m }
+      - alertname: QuorateLag
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a', peer_id: 'c' }
+            exp_annotations:
+              summary: 'c is 2000 entries behind.'
+              do: 'Run "npx quorate status ADDRESS". Look at disk and network, and at the time of apply().'
+      - { alertname: QuorateLag, eval_time: 15m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_commit_index{server_id="a"}'
+        values: 3000x20
+      - series: 'raft_finished_index{server_id="a"}'
+        values: 2000x5 1000x7 3000x5
+    alert_rule_test:
+      - { alertname: QuorateLag, eval_time: 10m }
+      - alertname: QuorateLag
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'a is 2000 entries behind.'
+              do: 'Run "npx quorate status ADDRESS". Look at disk and network, and at the time of apply().'
+      - { alertname: QuorateLag, eval_time: 15m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_leader_changes{server_id="a"}'
+        values: 1x20 2 3 4 5x30
+    alert_rule_test:
+      - { alertname: QuorateLeaderChanges, eval_time: 23m }
+      - alertname: QuorateLeaderChanges
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'a has seen 4 or more leaders in 15 minutes.'
+              do: 'Search the logs for "the event loop was blocked". Then look at disks and network.'
+      - { alertname: QuorateLeaderChanges, eval_time: 45m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_disk_free_bytes{server_id="a"}'
+        values: 2000000000x5 900000000x7 2000000000x5
+    alert_rule_test:
+      - { alertname: QuorateDiskAlmostFull, eval_time: 10m }
+      - alertname: QuorateDiskAlmostFull
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'a has less than 1 GB of disk left, and stops when it is full.'
+              do: 'Free space or enlarge the disk. Delete nothing in the data directory.'
+      - { alertname: QuorateDiskAlmostFull, eval_time: 15m }
+  - interval: 1m
+    input_series:
+      - series: 'raft_certificate_end_seconds{server_id="a"}'
+        values: 1210000x10 9000000x5
+    alert_rule_test:
+      - { alertname: QuorateCertificateEnds, eval_time: 6m }
+      - alertname: QuorateCertificateEnds
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: 'warning', server_id: 'a' }
+            exp_annotations:
+              summary: 'The certificate of a ends in less than 14 days.'
+              do: 'Renew it now. After its end, the server gets no new connections.'
+      - { alertname: QuorateCertificateEnds, eval_time: 12m }
