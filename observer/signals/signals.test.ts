@@ -37,9 +37,12 @@ async function startCluster() {
   };
   const nodes = await Promise.all(servers.map(({ id }) => start(id)));
   const connect = (...ids: string[]): void => {
-    for (const { trans } of nodes) trans.disconnectAll();
-    const linked = nodes.filter(({ id }) => ids.includes(id));
-    for (const from of linked) for (const to of linked) from.trans.connect(to.id, to.trans);
+    for (const from of nodes) {
+      for (const to of nodes) {
+        if (ids.includes(from.id) && ids.includes(to.id)) from.trans.connect(to.id, to.trans);
+        else from.trans.disconnect(to.id);
+      }
+    }
   };
   connect('a', 'b', 'c');
   await nodes[0]?.raft.bootstrapCluster(new Configuration(servers));
@@ -78,7 +81,6 @@ describe('the log of a node', () => {
     connect(leader.id, other.id);
     await clock.sleep(20_000);
     const lines = take(leader.log);
-    console.log(lines);
     expect(lines.filter((line) => line.startsWith(`warn ${follower.id} is down (`))).toHaveLength(1);
     expect(lines.length).toBeLessThanOrEqual(6);
     await clock.sleep(45_000);
@@ -96,7 +98,6 @@ describe('the log of a node', () => {
     connect();
     await clock.sleep(20_000);
     const lines = take(leader.log);
-    console.log(lines);
     const silent = `no answer from ${follower.id}, ${other.id}`;
     expect(lines.filter((line) => line.includes('writes'))).toEqual([
       `error writes are refused: 1 of 3 servers in reach, 2 are needed (${silent})`,
@@ -104,7 +105,6 @@ describe('the log of a node', () => {
     expect(lines.length).toBeLessThanOrEqual(22);
     connect('a', 'b', 'c');
     await clock.sleep(10_000);
-    console.log(take({...leader.log, lines: [...leader.log.lines]} as KeptLog));
     expect(take(leader.log).filter((line) => /writes|is the leader/.test(line))).toEqual([
       expect.stringMatching(/^info . is the leader$/),
       expect.stringMatching(/^info writes work again after 2\d s$/),
@@ -124,7 +124,9 @@ describe('the log of a node', () => {
   it('says that a backup was restored', async () => {
     const { leader } = await startCluster();
     await leader.raft.apply(Uint8Array.of(1), 0);
-    const { meta, reader } = await (await leader.raft.snapshot()).open();
+    const snapshot = leader.raft.snapshot();
+    await snapshot;
+    const { meta, reader } = await snapshot.open();
     await leader.raft.restore(meta, reader, 0);
     expect(take(leader.log).filter((line) => line.includes('restored a backup'))).toHaveLength(1);
   });

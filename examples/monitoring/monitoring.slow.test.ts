@@ -1,0 +1,65 @@
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { TestAuthority } from '../../dev/fixtures/certificates.ts';
+import { needs } from '../../dev/fixtures/needs.ts';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
+import { FOUNDERS, replicaCluster } from '../../dev/processes/cluster/admin-cluster.ts';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { ROOT } from '../../dev/root.ts';
+import { replicatedMap, startReplica } from '../../replica/index.ts';
+
+const HERE = join(ROOT, 'examples/monitoring');
+const read = (name: string): string => readFileSync(join(HERE, name), 'utf8');
+
+const exporter = await freeAddress();
+vi.stubEnv('OTEL_EXPORTER_PROMETHEUS_HOST', '127.0.0.1');
+vi.stubEnv('OTEL_EXPORTER_PROMETHEUS_PORT', exporter.split(':')[1]);
+await import('./exporter.ts');
+const scrape = async (): Promise<string> => (await fetch(`http://${exporter}/metrics`)).text();
+
+it('promtool sees each alert fire and end', (context) => {
+  needs(context, 'prometheus');
+  for (const [, name] of read('alerts.yml').matchAll(/alert: (\w+)/g)) {
+    expect(read('alerts.test.yml')).toContain(`- alertname: ${name}\n`);
+  }
+  for (const command of ['check config prometheus.yml', 'test rules alerts.test.yml']) {
+    const result = spawnSync('promtool', command.split(' '), { cwd: HERE, encoding: 'utf8' });
+    expect(result.status, result.stdout + result.stderr).toBe(0);
+  }
+});
+
+it('three replicas start without a warning, and have all that board and alerts name', async () => {
+  const logger = new KeptLog();
+  const tls = await (await TestAuthority.create('test')).issue('replica');
+  const cluster = await replicaCluster(() => ({ logger, tls, config: {} }));
+  const leader = await cluster.leader();
+  // Only a slow machine writes these.
+  const slow = /event loop|took too long|thread pool/;
+  const problems = logger.lines.filter(({ level }) => level === 'warn' || level === 'error');
+  expect(problems.filter(({ message }) => !slow.test(message))).toEqual([]);
+  expect(logger.of(`${leader} is the leader`).length).toBeGreaterThanOrEqual(FOUNDERS.length);
+
+  await cluster.server(leader).replica.apply({ set: ['key', 1] }, GENEROUS_MS);
+  const text = await scrape();
+  console.log('SERIES', text.match(/^raft_/gm)?.length, text.match(/^raft_.*server_id/gm)?.length);
+  const names = new Set(text.match(/^raft_\w+/gm));
+  for (const file of ['grafana.json', 'alerts.yml']) {
+    const used = read(file).match(/raft_\w+/g) ?? [];
+    expect(used).not.toEqual([]);
+    expect(used.filter((name) => !names.has(name))).toEqual([]);
+  }
+});
+
+it('a replica that waits for the others has gauges', async () => {
+  const peers = { x: await freeAddress(), y: await freeAddress() };
+  const data = await temporaryDirectory(onTestFinished);
+  const [machine, logger] = [replicatedMap(), new KeptLog()];
+  const replica = await startReplica({ id: 'x', peers, data, machine, logger });
+  onTestFinished(() => replica.close());
+  const text = await scrape();
+  expect(text).toMatch(/^raft_running\{server_id="x".* 0$/m);
+  expect(text).toMatch(/^raft_disk_free_bytes\{server_id="x".* \d+$/m);
+});
