@@ -213,8 +213,7 @@ export async function assembleReplica<
   const claim = new Claim();
   claimParts(claim, given);
   let { store, stream } = given;
-  const { newTransport = newNetworkTransportWithConfig, openRunner = openWithSignals } =
-    platform;
+  const { newTransport = newNetworkTransportWithConfig, openRunner = openWithSignals } = platform;
   let layer: StreamLayer | null = null;
   let discovery: Awaited<ReturnType<Platform['openDiscovery']>> | null = null;
   const closeStores = async (): Promise<void> => {

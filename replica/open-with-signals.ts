@@ -1,4 +1,5 @@
 import { Signals } from '../observer/signals/signals.ts';
+import { EMPTY_STATUS } from '../raft/status/node-status.ts';
 import { ReplicaRunner } from './runner.ts';
 import type { RunnerParts } from './runner-parts.ts';
 
@@ -7,7 +8,11 @@ import type { RunnerParts } from './runner-parts.ts';
  * replica's own logger, because that of its node writes only warnings by default.
  */
 export async function openWithSignals(parts: RunnerParts): Promise<ReplicaRunner> {
-  const signals = new Signals(parts.config, parts.logger);
+  const signals = new Signals(parts.config, parts.logger, () => ({
+    ...EMPTY_STATUS,
+    diskFreeBytes: parts.logs.diskReport?.freeBytes() ?? null,
+    certificateEndMs: parts.layer.certificateEnd?.getTime() ?? null,
+  }));
   const runner = await ReplicaRunner.open({ ...parts, config: signals.carriedBy(parts.config) });
   signals.start();
   void runner.stopped.then(() => signals.stop());

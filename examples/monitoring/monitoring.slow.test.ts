@@ -33,7 +33,7 @@ it('promtool sees each alert fire and end', (context) => {
 
 it('three replicas start without a warning, and have all that board and alerts name', async () => {
   const logger = new KeptLog();
-  const tls = await (await TestAuthority.create('test')).issue('replica');
+  const tls = await (await TestAuthority.create('test')).member();
   const cluster = await replicaCluster(() => ({ logger, tls, config: {} }));
   const leader = await cluster.leader();
   // Only a slow machine writes these.
@@ -44,7 +44,6 @@ it('three replicas start without a warning, and have all that board and alerts n
 
   await cluster.server(leader).replica.apply({ set: ['key', 1] }, GENEROUS_MS);
   const text = await scrape();
-  console.log('SERIES', text.match(/^raft_/gm)?.length, text.match(/^raft_.*server_id/gm)?.length);
   const names = new Set(text.match(/^raft_\w+/gm));
   for (const file of ['grafana.json', 'alerts.yml']) {
     const used = read(file).match(/raft_\w+/g) ?? [];

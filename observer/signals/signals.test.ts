@@ -28,7 +28,11 @@ async function startCluster() {
   const meter = new MeterProvider({ readers: [reader] }).getMeter('test');
   const servers = ['a', 'b', 'c'].map((id) => ({ id, address: id }));
   const start = async (id: string) => {
-    const [log, store, [, trans]] = [new KeptLog(), newInmemStore(), newInmemTransport(id, { clock })];
+    const [log, store, [, trans]] = [
+      new KeptLog(),
+      newInmemStore(),
+      newInmemTransport(id, { clock }),
+    ];
     const own = { localID: id, logger: log, clock, meter, random: seededRandom(id.charCodeAt(0)) };
     const config = { ...defaultConfig(), ...own };
     const raft = await newRaft(config, new ListFSM(), store, store, newInmemSnapshotStore(), trans);
@@ -81,7 +85,9 @@ describe('the log of a node', () => {
     connect(leader.id, other.id);
     await clock.sleep(20_000);
     const lines = take(leader.log);
-    expect(lines.filter((line) => line.startsWith(`warn ${follower.id} is down (`))).toHaveLength(1);
+    expect(lines.filter((line) => line.startsWith(`warn ${follower.id} is down (`))).toHaveLength(
+      1,
+    );
     expect(lines.length).toBeLessThanOrEqual(6);
     await clock.sleep(45_000);
     const [again, ...more] = leader.log.of('failed to heartbeat to');

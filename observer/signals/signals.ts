@@ -41,6 +41,7 @@ export class Signals {
   readonly #id: ServerID;
   readonly #clock: Clock;
   readonly #log: Logger;
+  readonly #waiting: () => NodeStatus;
   readonly #blockedLog: LimitedLogger;
   readonly #meter: Meter;
   readonly #limits: ChangeLimits;
@@ -50,13 +51,17 @@ export class Signals {
   #node: WatchedNode | null = null;
   #timer: TimerHandle | null = null;
 
-  /** @param log gets the lines about changes; it must not throw */
-  constructor(config: Config, log: Logger) {
-    const { heartbeatTimeout, electionTimeout, electionTimeoutMax = 0 } = config;
-    const roundMs = Math.max(2 * heartbeatTimeout, 2 * electionTimeout, electionTimeoutMax);
+  /**
+   * @param log gets the lines about changes; it must not throw
+   * @param waiting gives the status while there is no node
+   */
+  constructor(config: Config, log: Logger, waiting = () => EMPTY_STATUS) {
+    const { heartbeatTimeout, electionTimeout, electionTimeoutMax } = config;
+    const roundMs = Math.max(2 * heartbeatTimeout, electionTimeoutMax ?? 2 * electionTimeout);
     this.#id = config.localID;
     this.#clock = clockOf(config);
     this.#log = log;
+    this.#waiting = waiting;
     this.#blockedLog = new LimitedLogger(log, BLOCKED_LINES_A_MINUTE);
     this.#meter = config.meter ?? openTelemetryMeter();
     this.#limits = { silenceMs: 2 * heartbeatTimeout, leaderlessMs: 1.5 * roundMs };
@@ -105,7 +110,7 @@ export class Signals {
 
   #read(): Reading {
     const leaderChanges = this.#changes?.leaderChanges ?? 0;
-    const status = this.#node?.status() ?? EMPTY_STATUS;
+    const status = this.#node?.status() ?? this.#waiting();
     return { status, leaderChanges, silenceMs: this.#limits.silenceMs };
   }
 
