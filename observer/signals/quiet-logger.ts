@@ -53,7 +53,7 @@ export class QuietLogger implements Logger {
 
   #write(level: keyof Logger, fields: LogFields, message: string): void {
     // No observation tells of a vote that was granted, or of a restore.
-    if (GRANTED.has(message)) this.#changes.heard(String(fields.from));
+    if (GRANTED.has(message)) this.#changes.heard(String(fields['from']));
     if (message === 'restored user snapshot') this.#changes.restored();
     const isRepeating =
       REPEATING.has(message) ||
@@ -63,7 +63,7 @@ export class QuietLogger implements Logger {
     const nowMs = this.#clock.monotonicMs();
     const isProblem = level === 'warn' || level === 'error';
     const shown = isProblem && this.#changes.isStarting(nowMs) ? 'info' : level;
-    const peer = fields.peer ?? fields.target ?? fields['server-id'] ?? fields.from ?? '';
+    const peer = fields['peer'] ?? fields['target'] ?? fields['server-id'] ?? fields['from'] ?? '';
     this.#limited.write(shown, `${shown} ${message} ${peer}`, nowMs, fields, message);
   }
 }

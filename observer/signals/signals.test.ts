@@ -21,12 +21,16 @@ class JumpingClock extends VirtualClock {
   }
 }
 
-/** Three nodes with the default timeouts and one meter, 15 virtual seconds after their start. */
-async function startCluster() {
+/**
+ * Three nodes with the default timeouts and one meter, 15 virtual seconds after their start.
+ *
+ * @param absent further voters, which never start
+ */
+async function startCluster(absent: readonly string[] = []) {
   const clock = new JumpingClock();
   const reader = new PrometheusExporter({ preventServerStart: true, withoutScopeInfo: true });
   const meter = new MeterProvider({ readers: [reader] }).getMeter('test');
-  const servers = ['a', 'b', 'c'].map((id) => ({ id, address: id }));
+  const servers = ['a', 'b', 'c', ...absent].map((id) => ({ id, address: id }));
   const start = async (id: string) => {
     const [log, store, [, trans]] = [
       new KeptLog(),
@@ -39,7 +43,7 @@ async function startCluster() {
     onTestFinished(() => raft.shutdown({ transferLeadership: false }));
     return { id, raft, log, trans };
   };
-  const nodes = await Promise.all(servers.map(({ id }) => start(id)));
+  const nodes = await Promise.all(['a', 'b', 'c'].map(start));
   const connect = (...ids: string[]): void => {
     for (const from of nodes) {
       for (const to of nodes) {
@@ -91,7 +95,7 @@ describe('the log of a node', () => {
     expect(lines.length).toBeLessThanOrEqual(6);
     await clock.sleep(45_000);
     const [again, ...more] = leader.log.of('failed to heartbeat to');
-    expect([Number(again?.fields.suppressed) > 50, more]).toEqual([true, []]);
+    expect([Number(again?.fields['suppressed']) > 50, more]).toEqual([true, []]);
     connect('a', 'b', 'c');
     await clock.sleep(2000);
     const back = take(leader.log).filter((line) => line.includes('is back'));
@@ -115,6 +119,17 @@ describe('the log of a node', () => {
       expect.stringMatching(/^info . is the leader$/),
       expect.stringMatching(/^info writes work again after 2\d s$/),
     ]);
+  });
+
+  it('counts the servers that it hears while there is no majority', async () => {
+    const { clock, leader, follower, connect } = await startCluster(['d']);
+    connect(leader.id, follower.id);
+    await clock.sleep(10_000);
+    for (const { log } of [leader, follower]) {
+      expect(take(log).filter((line) => line.includes('writes'))).toEqual([
+        expect.stringContaining('writes are refused: 2 of 4 servers in reach, 3 are needed'),
+      ]);
+    }
   });
 
   it('names a blocked event loop, and does not blame the followers', async () => {
