@@ -71,7 +71,8 @@ in_background() {
 
 # install PROGRAM...: installs Debian's packages of these names, unless the programs are there.
 install() {
-  local program missing=() sudo=''
+  local program missing=() sudo='' option=''
+  [[ $1 != --* ]] || { option=" $1" && shift; }
   for program in "$@"; do command -v "$program" >/dev/null || missing+=("$program"); done
   ((${#missing[@]} > 0)) || return 0
   ((EUID == 0)) || sudo='sudo '
@@ -79,7 +80,7 @@ install() {
   local policy=/usr/sbin/policy-rc.d forbids=''
   [[ -e $policy ]] || forbids=1
   [[ -z $forbids ]] || printf '#!/bin/sh\nexit 101\n' | ${sudo}env install -m 755 /dev/stdin $policy
-  local get="${sudo}apt-get -qq -y --no-install-recommends"
+  local get="${sudo}apt-get -qq -y$option"
   step "$get update && $get install ${missing[*]} >/dev/null"
   [[ -z $forbids ]] || ${sudo}rm -f $policy
 }
