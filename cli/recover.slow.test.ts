@@ -4,6 +4,7 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { ListFSM } from '../dev/fixtures/runtime.ts';
+import { quorateAnswering } from '../dev/processes/cluster/admin-cluster.ts';
 import { freeAddress } from '../dev/processes/cluster/ports.ts';
 import { Configuration, defaultConfig, newRaft, silentLogger, systemClock } from '../index.ts';
 import { utf8 } from '../internal/bytes.ts';
@@ -16,7 +17,6 @@ import { newMux, newTCPStreamLayer, newTCPTransport } from '../transport/index.t
 import { PROTOCOL_HEADER } from '../transport/requests/frames.ts';
 import { RequestClient } from '../transport/requests/request-client.ts';
 import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
-import { run as runCommand } from './run.ts';
 
 const SOON = { timeout: GENEROUS_MS };
 const FAST = { heartbeatTimeout: 300, electionTimeout: 300, leaderLeaseTimeout: 300 };
@@ -32,13 +32,9 @@ beforeEach(async () => {
 
 /** Runs the command; `typed` is null if there is no terminal. */
 async function run(id: Name, flags: string[] = [], typed: string | null = null) {
-  const lines: string[] = [];
-  const operator = { tell: (line: string) => void lines.push(line), ask: async () => typed };
-  const style = (_: unknown, text: string) => text;
-  const confirm = async () => null;
-  const terminal = { print: operator.tell, note: operator.tell, ask: operator.ask, style, confirm };
-  const code = await runCommand(['recover', join(directory, id), ...flags], terminal);
-  return `${code}: ${lines.join('\n')}`;
+  const args = ['recover', join(directory, id), ...flags];
+  const { code, out, err } = await quorateAnswering(typed === null ? [] : [typed], ...args);
+  return `${code}: ${[out, err].join('\n').trim()}`;
 }
 
 async function startNode(id: Name, admin = true) {
@@ -73,7 +69,7 @@ describe('quorate recover', () => {
     await expect.poll(write, SOON).toBeDefined();
     await expect.poll(() => a.fsm.applied, SOON).toContain('kept');
     const oldID = a.raft.clusterID();
-    await expect(run('a', ['--yes'])).rejects.toThrow(/already open|stop it first/);
+    expect(await run('a', ['--yes'])).toMatch(/^2: .*(already open|stop it first)/s);
     await a.stop();
     expect(await run('a', ['--yes'])).toMatch(/^1: .*refused: .*start this server as it is/s);
     await Promise.all([b.stop(), c.stop()]);
@@ -95,7 +91,7 @@ describe('quorate recover', () => {
 
   it('refuses a directory without data', async () => {
     await mkdir(join(directory, 'a'));
-    await expect(run('a', ['--yes'])).rejects.toThrow('found neither');
+    expect(await run('a', ['--yes'])).toMatch(/^2: .*found neither/);
     await (await startNode('a')).stop();
     expect(await run('a', ['--yes'])).toBe('1: refused: this server has no data of a cluster');
   });

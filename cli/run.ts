@@ -8,8 +8,11 @@ import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup } from './verbs/backup.ts';
 import { addImport } from './verbs/import.ts';
+import { addMembers } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
 import { addRestore } from './verbs/restore.ts';
+import { addSnapshot } from './verbs/snapshot.ts';
+import { addTransfer } from './verbs/transfer.ts';
 import { addVerify } from './verbs/verify.ts';
 
 /** In the order of the help. */
@@ -17,6 +20,9 @@ const VERBS = [
   // To see.
 
   // To steer.
+  addMembers,
+  addTransfer,
+  addSnapshot,
 
   // To save.
   addBackup,

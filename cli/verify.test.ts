@@ -377,19 +377,6 @@ describe('npx quorate', () => {
     const bad = await run('verify', directory);
     expect(bad).toMatchObject({ code: 1, stderr: '' });
     expect(bad.stdout).toMatch(/index 6: missing/);
-    const usage =
-      'usage: quorate verify DIR | quorate backup DIR TARGET | quorate import FROM TO | ' +
-      'quorate restore FILE DIR | quorate recover DIR, got ';
-    expect(await run()).toMatchObject({ code: 2, stdout: '', stderr: `${usage}nothing\n` });
-    expect(await run('dance', 'x')).toMatchObject({ code: 2, stderr: `${usage}dance x\n` });
-    for (const args of [['--help'], ['-h'], ['verify', '--help']]) {
-      const { code, stdout, stderr } = await run(...args);
-      expect([code, stdout.split('\n')[0], stderr]).toEqual([
-        0,
-        expect.stringMatching(/^usage: quorate verify DIR/),
-        '',
-      ]);
-    }
     const nowhere = join(directory, 'none');
     const stderr = `expected a directory, got ${nowhere}\n`;
     expect(await run('verify', nowhere)).toMatchObject({ code: 2, stderr });

@@ -1,3 +1,5 @@
+import { printable } from '../../internal/log/printable.ts';
+
 /** The exit codes of all verbs. */
 export const Exit = Object.freeze({
   Good: 0,
@@ -22,4 +24,10 @@ export class Failure extends Error {
     super(message);
     this.exit = exit;
   }
+}
+
+/** A check has failed, and nothing was changed. */
+export function refusal(reason: string, advice = '', exit: Exit = Exit.Problem): Failure {
+  const lines = [`refused: ${reason}`, ...(advice === '' ? [] : [`do: ${advice}`])];
+  return new Failure(exit, lines.map(printable).join('\n'));
 }

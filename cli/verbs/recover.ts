@@ -1,16 +1,12 @@
 import { withConnectionFlags } from '../connection.ts';
 import { recover } from '../recover.ts';
-import { Exit } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate recover`. */
-export function addRecover({ command, terminal, exit }: Program): void {
+export function addRecover({ command, terminal }: Program): void {
   const description = 'make a new cluster of one stopped server, after a majority is lost for good';
   withConnectionFlags(addVerb(command, 'recover <dir>', description, 'recover /data'))
     .option('-y, --yes', 'silent members are lost for good')
     .option('--cancel', 'take the request back before the next start')
-    .action(async (directory, flags) => {
-      const code = await recover(directory, flags, { tell: terminal.print, ask: terminal.ask });
-      exit(Object.values(Exit).find((known) => known === code) ?? Exit.Problem);
-    });
+    .action((directory, flags) => recover(directory, flags, terminal));
 }

@@ -139,7 +139,7 @@ async function checkAll(folder: string): Promise<void> {
   await step('attw', () => run(bin('attw'), [tarball, '--profile', 'esm-only', '--no-color']));
   await step('npx quorate', async () => {
     const { stderr } = await run('npx', ['quorate', 'verify'], { cwd: folder }).catch(Object);
-    if (!/^usage: quorate verify DIR/m.test(stderr)) throw new Error(`it said ${stderr}`);
+    if (!/missing required argument 'dir'/.test(stderr)) throw new Error(`it said ${stderr}`);
   });
   await step('smoke', () => run(process.execPath, ['smoke.js'], { cwd: folder }));
 }

@@ -4,6 +4,7 @@ import type { Timeout } from '../../raft/timeout.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { LockRunner } from '../locks/lock-runner.ts';
 import type { Joining } from '../membership/joining.ts';
+import type { MembershipChanges } from '../membership/membership-changes.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
 import type { RunnerParts } from '../runner-parts.ts';
 
@@ -17,6 +18,7 @@ export interface AdminParts extends RunnerParts {
     /** `null` while the node has not started. */
     readonly raft: Raft | null;
     readonly locks: LockRunner;
+    readonly membership: MembershipChanges;
     backup(timeout: Timeout): Promise<AsyncIterable<Uint8Array>>;
   };
   fsm(): ReplicatedFSM;

@@ -1,6 +1,8 @@
 import { AdminServer } from '../../transport/admin/admin-server.ts';
 import type { AdminTarget } from '../../transport/admin/request.ts';
 import type { AdminParts } from './admin-parts.ts';
+
+import { replicaChangeHandler } from './members.ts';
 import { statusOf } from './status.ts';
 
 /** Answers an operator's requests to a replica, also before its node has started. */
@@ -13,5 +15,6 @@ export function newReplicaAdmin(parts: AdminParts): AdminServer {
   };
   return new AdminServer(target, [
     // What a replica does otherwise than a plain node.
+    replicaChangeHandler(parts, target),
   ]);
 }

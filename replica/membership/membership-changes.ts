@@ -1,6 +1,11 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { inConfiguration, type ServerAddress, votersOf } from '../../raft/configuration.ts';
+import {
+  inConfiguration,
+  type Server,
+  type ServerAddress,
+  votersOf,
+} from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
@@ -66,14 +71,23 @@ export class MembershipChanges {
       const text = `${server.id} is the last one with a vote: close it to end the cluster`;
       throw new RaftError('ERR_INVALID_CONFIGURATION', text);
     }
-    const remove = (): Promise<void> => peerRequests.remove(server);
-    await this.#repeat(timeout, `${server.id} was not removed`, remove);
-    if (address === peerRequests.address) return;
-    // A nonvoter, or a replica with `discover`, joins again when it finds itself removed. So it is
-    // told to stop, and then removed once more, in case it has joined in between. A replica that
-    // does not answer is taken to be down.
-    const isTold = await peerRequests.tellToLeave(server).catch(() => false);
-    if (isTold) await this.#repeat(timeout, `${server.id} was not removed`, remove);
+    await this.#remove(server, timeout);
+    if (address !== peerRequests.address) await this.dismiss(server, timeout);
+  }
+
+  /**
+   * Stops another replica that was just removed. A nonvoter, or a replica with `discover`, joins
+   * again when it finds itself removed. So it is told to stop, and then removed once more, in case
+   * it has joined in between. A replica that does not answer is taken to be down.
+   */
+  async dismiss(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
+    const isTold = await this.#options.peerRequests.tellToLeave(server).catch(() => false);
+    if (isTold) await this.#remove(server, timeout);
+  }
+
+  #remove(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
+    const remove = (): Promise<void> => this.#options.peerRequests.remove(server);
+    return this.#repeat(timeout, `${server.id} was not removed`, remove);
   }
 
   /** Asks the replica at an address to join. Rejects until it is a member. */

@@ -147,14 +147,14 @@ export class PeerRequests {
   }
 
   /** Tells a replica that it was removed for good. */
-  async tellToLeave({ id, address }: Server): Promise<boolean> {
+  async tellToLeave({ id, address }: Pick<Server, 'id' | 'address'>): Promise<boolean> {
     const removal: Removal = { clusterID: this.#ownCluster(), id, address };
     await this.#ask({ id, address }, RequestKind.Leave, removal);
     return true;
   }
 
   /** Asks the leader to remove a member. */
-  async remove({ id, address }: Server): Promise<void> {
+  async remove({ id, address }: Pick<Server, 'id' | 'address'>): Promise<void> {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
     const removal: Removal = { clusterID: this.#ownCluster(), id, address };

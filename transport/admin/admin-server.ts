@@ -2,8 +2,10 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ConnectionLimiter } from '../network/connection-limiter.ts';
 import { AnsweringConnection } from '../requests/request-server.ts';
 import type { StreamConnection } from '../stream/stream-layer.ts';
+import { membersHandlers } from './members.ts';
 import type { AdminTarget, Handler } from './request.ts';
 import { statusHandlers } from './status.ts';
+import { takeSnapshotHandler } from './take-snapshot.ts';
 
 const DEFAULT_MAX_BYTES = 4096;
 /** One request at a time, so that a caller leaves the node time for its own work. */
@@ -19,6 +21,8 @@ export class AdminServer {
     this.#target = target;
     const handlers = [
       ...statusHandlers(target),
+      ...membersHandlers(target),
+      takeSnapshotHandler(target),
       // What a replica does otherwise.
       ...more,
     ];

@@ -1,0 +1,51 @@
+import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
+import { type Command, InvalidArgumentError } from '../libraries.ts';
+import { expectYes, type Terminal } from '../terminal/terminal.ts';
+import { Session } from './session.ts';
+
+const DEFAULT_TIMEOUT_SECONDS = 30;
+const MAX_TIMEOUT_SECONDS = 86_400;
+
+/** How a change is shown and confirmed. */
+export interface Dialogue {
+  print(line: string): void;
+  /** Throws unless the operator agrees. */
+  expectYes(question: string): Promise<void>;
+}
+
+/** The flags of the verbs that change a running cluster. */
+export interface ChangeFlags extends ConnectionFlags {
+  readonly yes?: boolean;
+  /** In seconds. */
+  readonly timeout: number;
+}
+
+function parseSeconds(text: string): number {
+  const seconds = Number(text);
+  if (seconds > 0 && seconds <= MAX_TIMEOUT_SECONDS) return seconds;
+  throw new InvalidArgumentError(`Expected seconds above 0, at most ${MAX_TIMEOUT_SECONDS}.`);
+}
+
+/** Adds the {@link ChangeFlags} to a verb. */
+export function withChangeFlags(verb: Command): Command {
+  const wait = 'how long to wait for the outcome';
+  verb.option('-y, --yes', 'do not ask');
+  verb.option('--timeout <seconds>', wait, parseSeconds, DEFAULT_TIMEOUT_SECONDS);
+  return withConnectionFlags(verb);
+}
+
+/** Calls `change` with a session for the cluster at `address`, and closes it afterwards. */
+export function steer(
+  terminal: Terminal,
+  address: string,
+  flags: ChangeFlags,
+  change: (session: Session, dialogue: Dialogue) => Promise<void>,
+): Promise<void> {
+  const dialogue: Dialogue = {
+    print: terminal.print,
+    expectYes: (question) => expectYes(terminal, flags, question),
+  };
+  return Connection.use(flags, (connection) =>
+    change(new Session(connection, address, flags.timeout * 1000), dialogue),
+  );
+}

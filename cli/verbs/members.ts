@@ -1,0 +1,32 @@
+import { changeMembers } from '../members/change.ts';
+import { type ChangeFlags, steer, withChangeFlags } from '../members/dialogue.ts';
+import type { Wish } from '../members/plan.ts';
+import { addVerb, type Program } from './verb.ts';
+
+const ADD_EXAMPLE = 'members add 10.0.0.1:7000 d 10.0.0.4:7000';
+const OF_A_MEMBER = [
+  ['remove', 'remove a member, running or dead'],
+  ['promote', 'give a member a vote'],
+  ['demote', 'take the vote of a member, which still gets all writes'],
+] as const;
+
+/** Adds `quorate members` with its four verbs. */
+export function addMembers({ command, terminal }: Program): void {
+  const change = (address: string, flags: ChangeFlags, wish: Wish): Promise<void> =>
+    steer(terminal, address, flags, (session, dialogue) => changeMembers(session, dialogue, wish));
+  const description = 'add, remove, promote or demote a member';
+  const members = addVerb(command, 'members', description, ADD_EXAMPLE);
+  const usage = 'add <address> <id> <new-address>';
+  withChangeFlags(addVerb(members, usage, 'add a server that runs', ADD_EXAMPLE))
+    .option('--nonvoter', 'it gets all writes, but counts for no majority')
+    .action((address, id, newAddress, flags) => {
+      const action = flags.nonvoter ? 'addNonvoter' : 'add';
+      return change(address, flags, { action, id, address: newAddress });
+    });
+  for (const [action, what] of OF_A_MEMBER) {
+    const example = `members ${action} 10.0.0.1:7000 c`;
+    withChangeFlags(addVerb(members, `${action} <address> <id>`, what, example)).action(
+      (address, id, flags) => change(address, flags, { action, id }),
+    );
+  }
+}
