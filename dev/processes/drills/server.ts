@@ -17,7 +17,7 @@ const SLOW_APPLY_MS = 300;
 const [id = '', firstPort = '', directory = ''] = process.argv.slice(2);
 const port = Number(firstPort);
 const file = await readFile(join(directory, `${id}.json`), 'utf8').catch(() => '{}');
-const { bug, tls, skipEntries = [] }: Settings = JSON.parse(file);
+const { bug, tls }: Settings = JSON.parse(file);
 
 const values = new Map<string, number>();
 const machine = {
@@ -42,7 +42,6 @@ const replica = await startReplica({
   machine,
   // The drills break a follower, so they must know who leads.
   priority: id === 'a' ? 1 : 0,
-  config: { skipEntries },
   ...(tls && { tls }),
 });
 

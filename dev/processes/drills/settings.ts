@@ -5,5 +5,4 @@ export interface Settings {
   /** What is wrong with its `apply`: it is slow, reads the clock, or throws for "poison". */
   readonly bug?: 'slow' | 'clock' | 'throws';
   readonly tls?: TLSCredentials;
-  readonly skipEntries?: readonly string[];
 }

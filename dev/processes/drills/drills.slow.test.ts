@@ -1,0 +1,130 @@
+import { rename, writeFile } from 'node:fs/promises';
+import { beforeAll, expect, it } from 'vitest';
+import { TestAuthority } from '../../fixtures/certificates.ts';
+import { buildFirst } from '../cluster/program.ts';
+import { waitFor } from '../cluster/wait.ts';
+import { SmallDisk } from '../torture/small-disk.ts';
+import { Drill, NAMES } from './drill.ts';
+
+// Each drill breaks a cluster, expects the cause and the advice, and does what the advice says.
+
+const MIB = 1024 * 1024;
+
+beforeAll(buildFirst);
+
+it('a dead follower', async () => {
+  await using drill = await Drill.start();
+  await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
+  await drill.service.end('c', 'SIGKILL');
+  await drill.write(5);
+  const said = await drill.untilStatus(/^AT RISK .* c is down: /);
+  expect(said).toContain('start c again');
+  drill.service.start('c');
+  expect(await drill.lostKeys()).toEqual([]);
+});
+
+it('a slow apply', async () => {
+  await using drill = await Drill.start((early) => early.configure('c', { bug: 'slow' }));
+  await drill.untilStatus(/ a \S+ leader/);
+  await drill.write(400);
+  const said = await drill.untilStatus(/c applies slowly \(.* a write\), and is .* behind/);
+  expect(said).toContain('make apply() and its listeners faster on c');
+  await drill.restart('c', {});
+  expect(await drill.lostKeys()).toEqual([]);
+});
+
+it('two of three disks lost', async () => {
+  await using drill = await Drill.start();
+  await drill.untilStatus(/^HEALTHY/);
+  // The survivor has all that was acknowledged.
+  await drill.service.ask('a', '/');
+  await Promise.all([drill.loseDisk('b'), drill.loseDisk('c')]);
+  drill.service.start('b');
+  const said = await drill.untilStatus(/^DOWN .*b runs, but its data directory is empty/);
+  expect((await drill.quorate('status', drill.address('a'))).code).toBe(3);
+  expect(said).toContain('stop a, run `npx quorate recover DIR` there');
+  await drill.service.end('a', 'SIGTERM');
+  expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
+  drill.service.start('a');
+  expect(said).toContain('stop b, c; move any old data away; start with empty directories');
+  await drill.loseDisk('b');
+  for (const name of ['b', 'c']) drill.service.start(name);
+  expect(await drill.lostKeys()).toEqual([]);
+});
+
+it('a machine that is not deterministic', async () => {
+  await using drill = await Drill.start((early) => early.configure('c', { bug: 'clock' }));
+  await drill.put('stamp');
+  await drill.untilStatus(/^HEALTHY/);
+  const { code, text } = await drill.quorate('compare', drill.address('a'));
+  expect(text).toContain('stamp');
+  expect(text).toMatch(/do: .*stop c\b.*empty/s);
+  expect(code).toBe(1);
+  const backup = await drill.quorate('backup', drill.address('a'), `${drill.data('a')}.snap`);
+  expect(backup).toMatchObject({ code: 0 });
+  await drill.service.end('c', 'SIGTERM');
+  await rename(drill.data('c'), drill.data('old c'));
+  await drill.configure('c', {});
+  drill.service.start('c');
+  expect(await drill.lostKeys()).toEqual([]);
+  expect(await drill.quorate('compare', drill.address('a'))).toMatchObject({ code: 0 });
+});
+
+it('a command that makes apply throw', async () => {
+  await using drill = await Drill.start(async (early) => {
+    for (const name of NAMES) await early.configure(name, { bug: 'throws' });
+  });
+  await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
+  await fetch(drill.service.url('a'), { method: 'POST', body: 'poison' }).catch(() => {});
+  await drill.untilStatus(/run `npx quorate status DIR` on its machine/);
+  const said = await drill.untilStatus(/the order has no customer/, drill.data('a'));
+  expect(said).toContain('mend apply(): it must return an error for this command, not throw');
+  await Promise.all(NAMES.map((name) => drill.restart(name, {})));
+  expect(await drill.lostKeys()).toEqual([]);
+});
+
+it('a full disk', async ({ skip }) => {
+  await using drill = await Drill.start();
+  await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
+  await drill.loseDisk('c');
+  const disk = await SmallDisk.mount(drill.data('c'), 512 * MIB);
+  if (disk === null) return skip('this process may not mount a disk');
+  try {
+    drill.service.start('c');
+    await drill.untilStatus(/^HEALTHY/);
+    await disk.fill();
+    await waitFor('c to stop', async () => {
+      await drill.write(1, MIB / 2);
+      return /\bc +\S+ +DOWN/.test((await drill.quorate('status', drill.address('a'))).text);
+    });
+    // The leader knows the cause only if c could still answer a request with it.
+    await drill.untilStatus(/its disk is full|run `npx quorate status DIR` on its machine/);
+    const said = await drill.untilStatus(/its disk is full/, drill.data('c'));
+    expect(said).toMatch(/free space on .*; start it/);
+    await drill.service.end('c', 'SIGTERM');
+    await disk.drain();
+    drill.service.start('c');
+    expect(await drill.lostKeys()).toEqual([]);
+  } finally {
+    await drill.service.end('c', 'SIGKILL');
+    await disk.unmount();
+  }
+});
+
+it('a certificate about to end', async () => {
+  const authority = await TestAuthority.create('drill');
+  await using drill = await Drill.start(async (early) => {
+    for (const name of NAMES) {
+      const tls = await authority.member({ validDays: name === 'b' ? 6 : 90 });
+      await early.configure(name, { tls });
+    }
+    for (const [part, pem] of Object.entries(await authority.member())) {
+      await writeFile(early.data(part), String(pem));
+      early.flags = [...early.flags, `--tls-${part}`, early.data(part)];
+    }
+  });
+  const said = await drill.untilStatus(/b's certificate ends on \d{4}-\d\d-\d\d/);
+  expect(said).toContain('renew it; then call replica.setTLS(), or restart b while the others run');
+  await drill.restart('b', { tls: await authority.member() });
+  expect(await drill.lostKeys()).toEqual([]);
+});
