@@ -1,5 +1,4 @@
-import { statfsSync } from 'node:fs';
-import { constants, type FileHandle, open, readFile } from 'node:fs/promises';
+import { constants, type FileHandle, open, readFile, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '../internal/bytes.ts';
 import type { DiskReport } from '../raft/ports/log.ts';
@@ -11,6 +10,7 @@ export const FAILURE_FILE = 'failure';
 /** The file always has this size, so a full disk has room for the reason. */
 const FILE_BYTES = 4096;
 const MAX_CODE_LENGTH = 64;
+const MEASUREMENT_INTERVAL_MS = 1000;
 const SPACE = 0x20;
 
 /** One line of JSON, filled with spaces; a message that does not fit loses its end. */
@@ -46,6 +46,8 @@ export class FailureFile implements DiskReport {
   readonly #file: FileHandle;
   readonly #isOurs: () => boolean;
   #failure: NodeFailure | null = null;
+  #freeBytes: number | null = null;
+  #nextMeasurementMs = 0;
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(directory: string, file: FileHandle, isOurs: () => boolean) {
@@ -65,16 +67,21 @@ export class FailureFile implements DiskReport {
     const file = new FailureFile(directory, handle, isOurs);
     file.#failure = found;
     if (found === null) await file.#write(null).catch(() => {});
+    await file.#measure();
     return file;
   }
 
+  /** The last measurement; the next one runs in the background, because a disk may hang. */
   freeBytes(): number | null {
-    try {
-      const { bavail, blocks, bsize } = statfsSync(this.#directory);
-      return blocks === 0 ? null : bavail * bsize;
-    } catch {
-      return null;
-    }
+    if (performance.now() >= this.#nextMeasurementMs) void this.#measure();
+    return this.#freeBytes;
+  }
+
+  async #measure(): Promise<void> {
+    this.#nextMeasurementMs = Number.POSITIVE_INFINITY;
+    const disk = await statfs(this.#directory).catch(() => null);
+    this.#freeBytes = disk === null || disk.blocks === 0 ? null : disk.bavail * disk.bsize;
+    this.#nextMeasurementMs = performance.now() + MEASUREMENT_INTERVAL_MS;
   }
 
   lastFailure(): NodeFailure | null {
