@@ -246,7 +246,7 @@ export async function newRaft(
     startRaft({ ...config, logger: quiet }, fsm, logs, stable, snaps, trans, newMeterSink),
   );
   if (config.admin !== false && supportsAdmin(trans)) {
-    const parts = { logs, snapshots: snaps, logger, clock: clockOf(config) };
+    const parts = { logs, snapshots: snaps, transport: trans, logger, clock: clockOf(config) };
     trans.useAdmin({ ...parts, status: () => raft.status(), raft: () => raft });
   }
   return raft;

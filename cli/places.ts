@@ -125,3 +125,8 @@ export async function lastWrites({ store, secondStore, snapshots }: Places): Pro
   const found = await Promise.all(paths.map((path) => stat(path).catch(() => null)));
   return found.map((one) => one?.mtimeMs).join();
 }
+
+/** True for `host:port`. A directory with such a name is given as `./host:port`. */
+export function isAddress(argument: string): boolean {
+  return /^[^/\\]*:\d+$/.test(argument);
+}

@@ -8,6 +8,7 @@ import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup } from './verbs/backup.ts';
 import { addImport } from './verbs/import.ts';
+import { addInspect } from './verbs/inspect.ts';
 import { addMembers } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
 import { addRestore } from './verbs/restore.ts';
@@ -27,6 +28,7 @@ const VERBS = [
   // To save.
   addBackup,
   addRestore,
+  addInspect,
 
   // For a stopped server.
   addVerify,

@@ -65,6 +65,7 @@ export type RaftErrorCode =
   | 'ERR_MALFORMED_COMMAND'
   // Snapshots and restores
   | 'ERR_ABORTED_BY_RESTORE'
+  | 'ERR_BACKUP_STREAM'
   | 'ERR_BAD_BACKUP'
   | 'ERR_MALFORMED_SNAPSHOT'
   | 'ERR_MALFORMED_SNAPSHOT_META'

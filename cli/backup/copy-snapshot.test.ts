@@ -8,8 +8,8 @@ import { Configuration } from '../../raft/configuration.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
-import { backUp } from './copy-snapshot.ts';
 import { verify } from '../verify.ts';
+import { backUp } from './copy-snapshot.ts';
 
 let base = '';
 let node = '';
@@ -33,8 +33,9 @@ it('copies the newest snapshot of a node that has its store open', async () => {
     await snapshot(4);
     const id = await snapshot(7);
     const told = `copied snapshot ${id}: the state up to entry 7, 10 bytes`;
-    expect(await backUp(node, target)).toBe(told);
-    expect(await backUp(join(node, 'raft'), target)).toBe(told);
+    expect(await backUp(node, target)).toMatch(told);
+    expect(await backUp(node, target)).toMatch(/\nit was taken 2\S+Z \(.+ ago\); later writes/);
+    expect(await backUp(join(node, 'raft'), target)).toMatch(told);
     expect(await readdir(join(target, 'snapshots'))).toEqual([id]);
     expect((await verify(target)).isGood).toBe(true);
     const [found] = await (await newFileSnapshotStoreWithLogger(target, 1, silentLogger)).list();

@@ -2,11 +2,12 @@ import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { asError } from '../../raft/errors.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
-import { newestFirst } from '../../snapshot/snapshot-name.ts';
+import { ageOf, newestFirst } from '../../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../../store/data-files.ts';
 import { throwUnlessDamage } from '../findings.ts';
 import { findPlaces, findStores, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
 import { checkState, readMeta } from '../read-snapshots.ts';
+import { shownAge } from './inspect.ts';
 
 /** A running node may delete a snapshot during the copy; then there is a newer one. */
 const MAX_ATTEMPTS = 3;
@@ -53,7 +54,7 @@ export async function copySnapshot(from: string, to: string, id: string): Promis
  * Copies the newest whole snapshot of a node into `target`/snapshots. The node may run: the files
  * of its store are not touched.
  *
- * @returns what was copied, in one line
+ * @returns what was copied, and how old it is
  * @throws NotADataDirectory when there is no snapshot, or `target` has the store of a node; the
  *   error of the system if a file may not be read or written
  */
@@ -72,7 +73,10 @@ export async function backUp(directory: string, target: string): Promise<string>
       await mkdir(to, { recursive: true });
       try {
         await copySnapshot(snapshots, to, id);
-        return `copied snapshot ${id}: the state up to entry ${index}, ${size} bytes`;
+        const takenMs = ageOf(id)?.wallMs;
+        const taken = takenMs === undefined ? 'at an unknown time' : shownAge(takenMs);
+        const copied = `copied snapshot ${id}: the state up to entry ${index}, ${size} bytes`;
+        return `${copied}\nit was taken ${taken}; later writes are not in it`;
       } catch (error) {
         throwUnlessDamage(error);
         failure = asError(error).message;

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { printable } from '../../internal/log/printable.ts';
 import { backupState } from '../../replica/backup/backup-state.ts';
 import { REQUEST_FILE } from '../../replica/backup/restore-request.ts';
 import { archiveOfNewest } from '../../replica/backup/take-backup.ts';
@@ -76,8 +77,9 @@ export async function requestRestore(backup: string, directory: string): Promise
   const { index, clusterID = 'unknown' } = info.meta;
   const cluster = info.cluster === '' ? clusterID : `${info.cluster} (${clusterID})`;
   return [
-    `the backup is whole: cluster ${cluster}, up to entry ${index}`,
+    `the backup is whole: cluster ${printable(cluster)}, up to entry ${index}`,
     `writes after ${info.time.toISOString()} are lost; jobs of once since then may run again`,
+    ...(info.isStale === true ? ['the backup is STALE: the same may hold for earlier ones'] : []),
     `ok: start the replica on ${directory}, and all others on empty directories`,
   ];
 }

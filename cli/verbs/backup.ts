@@ -1,9 +1,29 @@
 import { backUp } from '../backup/copy-snapshot.ts';
+import { download, reach } from '../backup/download.ts';
+import { PIPE } from '../backup/pipes.ts';
+import { Connection, withConnectionFlags } from '../connection.ts';
+import { isAddress } from '../places.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate backup`. */
 export function addBackup({ command, terminal }: Program): void {
-  const description = 'copy the newest snapshot of a server';
-  const verb = addVerb(command, 'backup <dir> <target>', description, 'backup /data /backups');
-  verb.action(async (directory, target) => terminal.print(await backUp(directory, target)));
+  const verb = addVerb(
+    command,
+    'backup <address|dir> <file>',
+    'save the state of a running cluster, or copy the newest snapshot from a disk',
+    'backup 10.0.0.1:7000 monday.tar.gz',
+    'backup 10.0.0.1:7000 - | aws s3 cp - s3://backups/monday.tar.gz',
+    'backup /data /backups/monday',
+  );
+  withConnectionFlags(verb)
+    .option('--stale', 'ask no leader: save what this server has, which may lack writes')
+    .action(async (source, file, flags) => {
+      if (!isAddress(source)) return terminal.print(await backUp(source, file));
+      const line = await Connection.use(flags, async (connection) => {
+        const server = await reach(connection, { id: '', address: source });
+        return download(connection, server, file, flags.stale === true);
+      });
+      if (file === PIPE) terminal.note(line);
+      else terminal.print(line);
+    });
 }

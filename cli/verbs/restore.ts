@@ -1,20 +1,36 @@
-import { asError, hasCode } from '../../raft/errors.ts';
+import { failOnDamage } from '../backup/damage.ts';
+import { withFile } from '../backup/pipes.ts';
+import { restoreCluster } from '../backup/restore-cluster.ts';
 import { requestRestore } from '../backup/restore-directory.ts';
-import { Exit, Failure } from '../terminal/exit.ts';
+import { Connection, withConnectionFlags } from '../connection.ts';
+import { isAddress } from '../places.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate restore`. */
 export function addRestore({ command, terminal }: Program): void {
-  const description = 'prepare a new cluster of replicas from a backup';
-  const verb = addVerb(command, 'restore <file> <dir>', description, 'restore backup.snap /data');
-  verb.action(async (backup, directory) => {
-    try {
-      for (const line of await requestRestore(backup, directory)) terminal.print(line);
-    } catch (error) {
-      const isBad = hasCode(error, 'ERR_BAD_BACKUP') || hasCode(error, 'ERR_MALFORMED_SNAPSHOT');
-      if (!isBad) throw error;
-      const text = `${backup}: ${asError(error).message}\nNothing was changed.`;
-      throw new Failure(Exit.Problem, text);
-    }
-  });
+  const verb = addVerb(
+    command,
+    'restore <file> <address|dir>',
+    'replace the state of running plain nodes, or prepare a new cluster of replicas',
+    'restore monday.tar.gz 10.0.0.1:7000',
+    'restore monday.tar.gz /data',
+    'restore - /data < monday.tar.gz',
+  );
+  withConnectionFlags(verb)
+    .option('--from-cluster <id>', 'accept a backup of this other cluster')
+    .option(
+      '--save-to <file>',
+      'where the present state goes (default: before-restore-TIME.tar.gz)',
+    )
+    .option('-y, --yes', 'do not ask')
+    .action(async (file, target, flags) => {
+      const restore = async (path: string): Promise<void> => {
+        if (isAddress(target)) {
+          await Connection.use(flags, (open) =>
+            restoreCluster(open, terminal, path, target, flags),
+          );
+        } else for (const line of await requestRestore(path, target)) terminal.print(line);
+      };
+      await failOnDamage(file, 'Nothing was changed.', withFile(file, restore));
+    });
 }

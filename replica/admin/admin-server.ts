@@ -1,5 +1,6 @@
 import { AdminServer } from '../../transport/admin/admin-server.ts';
 import type { AdminTarget } from '../../transport/admin/request.ts';
+import { backupState } from '../backup/backup-state.ts';
 import type { AdminParts } from './admin-parts.ts';
 
 import { replicaChangeHandler } from './members.ts';
@@ -11,6 +12,7 @@ export function newReplicaAdmin(parts: AdminParts): AdminServer {
   const target: AdminTarget = {
     ...parts,
     status: () => statusOf(parts, startMs),
+    backupState,
     raft: () => parts.runner.raft,
   };
   return new AdminServer(target, [

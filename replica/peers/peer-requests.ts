@@ -184,7 +184,7 @@ export class PeerRequests {
 
   /** Closes all connections. */
   async close(): Promise<void> {
-    await this.#server.close();
+    await Promise.all([this.#server.close(), this.#options.admin.close()]);
     await this.#client.close();
   }
 

@@ -101,20 +101,22 @@ async function* checkedState(
   await tar.expectEnd();
 }
 
-/** Go's `SnapshotMeta` as JSON, with three more keys that Go skips. */
-function encodeInfo({ meta, cluster, time }: BackupInfo): string {
+/** Go's `SnapshotMeta` as JSON, with a few more keys that Go skips. */
+function encodeInfo({ meta, cluster, time, isStale }: BackupInfo): string {
   const { CRC: _, MetaCRC: __, ...fields } = JSON.parse(encodeSnapshotMeta({ meta, crc: null }));
-  return `${JSON.stringify({ ...fields, ClusterName: cluster, Time: time })}\n`;
+  const stale = isStale === true && { Stale: true };
+  return `${JSON.stringify({ ...fields, ClusterName: cluster, Time: time, ...stale })}\n`;
 }
 
 function decodeInfo(text: string): BackupInfo {
   try {
     const { meta } = decodeSnapshotMeta(text);
-    const { ClusterName: cluster = '', Time } = JSON.parse(text);
+    const { ClusterName: cluster = '', Time, Stale } = JSON.parse(text);
     // Archives of Consul and Nomad do not say their time.
     const time = new Date(Time ?? 0);
-    if (typeof cluster === 'string' && !Number.isNaN(time.getTime()))
-      return { meta, cluster, time };
+    if (typeof cluster === 'string' && !Number.isNaN(time.getTime())) {
+      return { meta, cluster, time, ...(Stale === true && { isStale: true }) };
+    }
   } catch (error) {
     throw badArchive(asError(error).message, error);
   }

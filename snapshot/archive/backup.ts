@@ -8,6 +8,8 @@ export interface BackupInfo {
   readonly cluster: string;
   /** It has all that was written before this time. */
   readonly time: Date;
+  /** True if no leader has confirmed that: it may lack earlier writes, too. */
+  readonly isStale?: boolean;
 }
 
 /** A backup that is being written or read. */

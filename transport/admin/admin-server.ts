@@ -2,9 +2,12 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ConnectionLimiter } from '../network/connection-limiter.ts';
 import { AnsweringConnection } from '../requests/request-server.ts';
 import type { StreamConnection } from '../stream/stream-layer.ts';
+import { backupHandlers } from './backup.ts';
 import { membersHandlers } from './members.ts';
 import type { AdminTarget, Handler } from './request.ts';
+import { restoreHandlers } from './restore.ts';
 import { statusHandlers } from './status.ts';
+import { StreamSlot } from './stream-slot.ts';
 import { takeSnapshotHandler } from './take-snapshot.ts';
 
 const DEFAULT_MAX_BYTES = 4096;
@@ -15,14 +18,18 @@ const LIMITS = { startedAtOnce: 1, unanswered: 1, unansweredBytes: DEFAULT_MAX_B
 export class AdminServer {
   readonly #target: AdminTarget;
   readonly #handlers: ReadonlyMap<number, Handler>;
+  readonly #slot: StreamSlot;
 
   /** @param more handlers of a replica, which replace those of a plain node of the same kind */
   constructor(target: AdminTarget, more: readonly Handler[] = []) {
     this.#target = target;
+    this.#slot = new StreamSlot(target.clock);
     const handlers = [
       ...statusHandlers(target),
       ...membersHandlers(target),
       takeSnapshotHandler(target),
+      ...backupHandlers(target, this.#slot),
+      ...restoreHandlers(target, this.#slot),
       // What a replica does otherwise.
       ...more,
     ];
@@ -52,5 +59,10 @@ export class AdminServer {
     const maxRequestBytes = this.maxRequestBytes.bind(this);
     const options = { clock, logger, handle, maxRequestBytes, limits: LIMITS };
     return new AnsweringConnection(stream, options, limiter);
+  }
+
+  /** Releases what requests have left open. */
+  async close(): Promise<void> {
+    await this.#slot.close();
   }
 }

@@ -6,6 +6,7 @@ import type { Clock } from '../../internal/time/clock.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../raft/ports/snapshot.ts';
+import type { Transport } from '../../raft/ports/transport.ts';
 import type { NodeStatus } from '../../raft/status/node-status.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 
@@ -36,6 +37,10 @@ export interface AdminTarget {
   readonly peers?: Readonly<Record<string, string>>;
   readonly logs: LogStore;
   readonly snapshots: SnapshotStore;
+  /** Of a plain node: its snapshot store needs it to take an upload. */
+  readonly transport?: Transport;
+  /** What a backup keeps of a snapshot. Default: all. */
+  readonly backupState?: (snapshot: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
   readonly logger: Logger;
   readonly clock: Clock;
 }

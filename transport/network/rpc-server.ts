@@ -36,8 +36,8 @@ export class RPCServer {
   }
 
   /** Stops listening and closes every connection; resolves when all are closed. */
-  close(): Promise<void> {
-    return this.#accepting.close();
+  async close(): Promise<void> {
+    await Promise.all([this.#accepting.close(), this.admin?.close()]);
   }
 
   #serve(stream: StreamConnection): ServerConnection {

@@ -1,0 +1,144 @@
+import { HeldReader } from '../../internal/held-reader.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { readNumber, readText } from '../../internal/readers.ts';
+import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
+import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { objectOf, orNull, readBytes, readNothing, readShown } from './bodies.ts';
+import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';
+
+/** How long a server may need to apply the leader's barrier. */
+const CATCH_UP_MS = 30_000;
+
+/** What a server says of the state that it is about to send. */
+export type OpenedBackup = Pick<SnapshotMeta, 'version' | 'id' | 'index' | 'term' | 'size'>;
+
+/** Asks the leader of the cluster with this ID to commit a barrier. Answers with its index. */
+export const BARRIER: AdminRequest<string, number> = {
+  kind: 50,
+  name: 'barrier',
+  right: 'admin',
+  question: readShown,
+  answer: readNumber,
+};
+
+/** Takes a snapshot that has the entry `index`; for `null`, of whatever the server has. */
+export const OPEN_BACKUP: AdminRequest<{ stream: string; index: number | null }, OpenedBackup> = {
+  kind: 51,
+  name: 'backup',
+  right: 'admin',
+  question: objectOf({ stream: readText, index: orNull(readNumber) }),
+  answer: objectOf<OpenedBackup>({
+    version: readNumber,
+    id: readShown,
+    index: readNumber,
+    term: readNumber,
+    size: readNumber,
+  }),
+};
+
+/** Asks for the next chunk of the state. An empty one is its end. */
+export const READ_BACKUP: AdminRequest<{ stream: string; offset: number }, Uint8Array> = {
+  kind: 52,
+  name: 'read backup',
+  right: 'admin',
+  question: objectOf({ stream: readText, offset: readNumber }),
+  answer: readBytes,
+};
+
+/** Ends the download or upload of this name. */
+export const END_STREAM: AdminRequest<string, null> = {
+  kind: 53,
+  name: 'end stream',
+  right: 'admin',
+  question: readText,
+  answer: readNothing,
+};
+
+class Download implements Stream {
+  readonly meta: OpenedBackup;
+  readonly #snapshot: HeldReader;
+  readonly #chunks: AsyncIterator<Uint8Array, void>;
+  #offset = 0;
+
+  constructor(meta: OpenedBackup, snapshot: HeldReader, state: AsyncIterable<Uint8Array>) {
+    this.meta = meta;
+    this.#snapshot = snapshot;
+    this.#chunks = inChunks(state);
+  }
+
+  async read(offset: number): Promise<Uint8Array> {
+    if (offset !== this.#offset) throw streamError(`expected byte ${this.#offset}, got ${offset}`);
+    const next = await this.#chunks.next();
+    if (next.done === true) return new Uint8Array();
+    this.#offset += next.value.length;
+    return next.value;
+  }
+
+  release(): Promise<void> {
+    return this.#snapshot.release();
+  }
+}
+
+/** Throws `ERR_OTHER_CLUSTER` unless the server is of this cluster. */
+export function expectOwnCluster(target: AdminTarget, clusterID: string): void {
+  const own = target.status().clusterID;
+  if (own === clusterID) return;
+  const text = `expected a server of cluster ${clusterID}, got one of cluster ${own}`;
+  throw new RaftError('ERR_OTHER_CLUSTER', text);
+}
+
+async function takeSnapshot(target: AdminTarget, index: number | null): Promise<void> {
+  const raft = nodeOf(target);
+  if (index !== null) await raft.untilApplied(index, CATCH_UP_MS);
+  const error = await raft.snapshot().error();
+  // No new snapshot is possible now, but the newest one in the store may be new enough.
+  if (error === ErrNothingNewToSnapshot || hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) {
+    const [newest] = await target.snapshots.list();
+    if (newest !== undefined && newest.index >= (index ?? 0)) return;
+  }
+  if (error !== null) throw error;
+}
+
+async function openNewest({ snapshots, backupState }: AdminTarget): Promise<Download> {
+  const [newest] = await snapshots.list();
+  if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
+  const open = async () => new HeldReader((await snapshots.open(newest.id)).reader);
+  const { version, id, index, term, size } = newest;
+  const meta = { version, id, index, term, size };
+  const snapshot = await open();
+  if (backupState === undefined) return new Download(meta, snapshot, snapshot);
+  try {
+    // An archive says the size of the state first.
+    meta.size = 0;
+    for await (const chunk of backupState(await open())) meta.size += chunk.length;
+    return new Download(meta, snapshot, backupState(snapshot));
+  } catch (error) {
+    await snapshot.release();
+    throw error;
+  }
+}
+
+/** Answers the requests of `quorate backup`. */
+export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[] {
+  return [
+    handlerOf(BARRIER, async (clusterID) => {
+      expectOwnCluster(target, clusterID);
+      await nodeOf(target).barrier(CATCH_UP_MS);
+      return target.status().finishedIndex;
+    }),
+    handlerOf(OPEN_BACKUP, async ({ stream, index }, caller) => {
+      const { meta } = await slot.open(stream, caller.name, async () => {
+        await takeSnapshot(target, index);
+        return await openNewest(target);
+      });
+      const fields = { caller: caller.name, index: meta.index, bytes: meta.size };
+      target.logger.info(fields, 'sending a backup');
+      return meta;
+    }),
+    handlerOf(READ_BACKUP, ({ stream, offset }) =>
+      slot.use(stream, Download, (download) => download.read(offset)),
+    ),
+    handlerOf(END_STREAM, (stream) => slot.end(stream).then(() => null)),
+  ];
+}
