@@ -7,8 +7,11 @@ import { NotADataDirectory } from './places.ts';
 import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup } from './verbs/backup.ts';
+import { addCompare } from './verbs/compare.ts';
 import { addImport } from './verbs/import.ts';
 import { addInspect } from './verbs/inspect.ts';
+import { addLocks } from './verbs/locks.ts';
+import { addLog } from './verbs/log.ts';
 import { addMembers } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
 import { addRestore } from './verbs/restore.ts';
@@ -19,6 +22,9 @@ import { addVerify } from './verbs/verify.ts';
 /** In the order of the help. */
 const VERBS = [
   // To see.
+  addCompare,
+  addLog,
+  addLocks,
 
   // To steer.
   addMembers,

@@ -1,6 +1,7 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkBytes, checkStream } from '../internal/checks.ts';
 import { checkedMeta, copyConfiguration, readLogInput, wantsTransfer } from './arguments.ts';
+import type { Comparer } from './compare/comparer.ts';
 import {
   type Config,
   guardTimers,
@@ -31,6 +32,7 @@ import { type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
+import { comparerOf } from './runtime/fsm/comparisons.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
 import { statusOf } from './runtime/metrics/status.ts';
 import { NODE_LIMITS } from './runtime/node-limits.ts';
@@ -92,6 +94,20 @@ export class Raft implements RaftNode {
    */
   untilDurable(index: number): Promise<void> {
     return this.#runner.untilDurable(index);
+  }
+
+  /**
+   * The part of this node in `quorate compare`.
+   *
+   * @internal
+   */
+  comparer(): Comparer {
+    const { fsm, requests } = this.#runner;
+    return comparerOf(fsm.comparisons, async (extensions) => {
+      const barrier = requests.propose({ type: LogType.LogBarrier, data: null, extensions }, 0);
+      await barrier;
+      return barrier.index();
+    });
   }
 
   getConfiguration(): ConfigurationFuture {

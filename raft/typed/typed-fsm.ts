@@ -2,6 +2,7 @@ import { checkMethods } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../arguments.ts';
+import { type StateItem, stateItemOf } from '../compare/state-item.ts';
 import type { Configuration } from '../configuration.ts';
 import { asError, wrapError } from '../errors.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
@@ -156,6 +157,15 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   /** Decodes and parses all items of a snapshot, and keeps none. See `FSM.checkRestore`. */
   async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     for await (const value of this.#format.read(reader)) this.#parseItem(value);
+  }
+
+  /**
+   * The items of a snapshot, for `quorate compare`.
+   *
+   * @internal
+   */
+  async *stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
+    for await (const value of this.#format.read(reader)) yield stateItemOf('', value);
   }
 
   #parseItem(value: unknown): Item {

@@ -2,7 +2,7 @@ import { AdminServer } from '../../transport/admin/admin-server.ts';
 import type { AdminTarget } from '../../transport/admin/request.ts';
 import { backupState } from '../backup/backup-state.ts';
 import type { AdminParts } from './admin-parts.ts';
-
+import { lockHandlers } from './locks.ts';
 import { replicaChangeHandler } from './members.ts';
 import { statusOf } from './status.ts';
 
@@ -18,5 +18,6 @@ export function newReplicaAdmin(parts: AdminParts): AdminServer {
   return new AdminServer(target, [
     // What a replica does otherwise than a plain node.
     replicaChangeHandler(parts, target),
+    ...lockHandlers(() => parts.runner.locks.table),
   ]);
 }

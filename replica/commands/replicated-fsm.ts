@@ -1,6 +1,7 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import type { StateItem } from '../../raft/compare/state-item.ts';
 import { type Configuration, type ServerID, votersOf } from '../../raft/configuration.ts';
 import { wrapError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
@@ -13,6 +14,7 @@ import type { CommandOutcome, MachineVersions, SessionInput } from './client-ses
 import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
 import { SessionTable } from './session-table.ts';
 import { captureSnapshot, restoreMachine, SnapshotReader } from './snapshot-format.ts';
+import { stateItemsOfReplica } from './state-items.ts';
 import { commandOf, type StateMachine, versionsOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
@@ -145,6 +147,11 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     const time = this.time.snapshot();
     const header = { sessions: this.#sessions.entries(), voters, time, machines };
     return captureSnapshot(header, (name) => this.#machineOf(name));
+  }
+
+  /** The items of a snapshot, for `quorate compare`. */
+  stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
+    return stateItemsOfReplica(reader, (name) => this.#machineOf(name));
   }
 
   async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {

@@ -1,4 +1,7 @@
+import { shownValue } from '../../internal/log/shown-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { SHOWN_ITEM_LENGTH, type StateItem, stateItemOf } from '../../raft/compare/state-item.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type MapKey, textOf } from './map-key.ts';
 import { MapStore, type Stored } from './map-store.ts';
 import { type PackedBytes, pack, unpackInto } from './packed-bytes.ts';
@@ -7,6 +10,8 @@ import { type PackedBytes, pack, unpackInto } from './packed-bytes.ts';
 const PAGE_BYTES = 64 * 1024;
 /** About what an entry takes in a page beside its key and value. */
 const ENTRY_BYTES = 16;
+/** A comparison decodes no larger value to show it. */
+const MAX_SHOWN_BYTES = 1024;
 
 /** The first item of a snapshot of a map. */
 export interface MapHeader {
@@ -98,6 +103,23 @@ function readPage(store: MapStore, page: Page): void {
     store.set(key, { bytes, revision, endsMs: page.endsMs[at] ?? null });
     start += sizeBytes;
   });
+}
+
+/** Divides an item of a snapshot into its keys: servers with other keys have other pages. */
+export function* stateItemsOfMap(machine: string, item: unknown): Generator<StateItem, void> {
+  if (!isPage(item)) return yield stateItemOf(machine, item);
+  let end = 0;
+  for (const [at, key] of item.keys.entries()) {
+    const bytes = item.values.subarray(end, end + (item.sizesBytes[at] ?? 0));
+    end += bytes.length;
+    const shown =
+      bytes.length > MAX_SHOWN_BYTES
+        ? `${bytes.length} bytes`
+        : shownValue(msgpackCodec.decode(bytes), SHOWN_ITEM_LENGTH / 2);
+    const revision = item.revisions[at];
+    const text = `key ${shownValue(key, SHOWN_ITEM_LENGTH)} = ${shown} (revision ${revision})`;
+    yield { machine, key, value: [key, bytes, revision, item.endsMs[at]], text };
+  }
 }
 
 function isPage(item: unknown): item is Page {

@@ -3,7 +3,9 @@ import type { ConnectionLimiter } from '../network/connection-limiter.ts';
 import { AnsweringConnection } from '../requests/request-server.ts';
 import type { StreamConnection } from '../stream/stream-layer.ts';
 import { backupHandlers } from './backup.ts';
+import { compareHandlers } from './compare.ts';
 import { membersHandlers } from './members.ts';
+import { logHandlers } from './read-log.ts';
 import type { AdminTarget, Handler } from './request.ts';
 import { restoreHandlers } from './restore.ts';
 import { statusHandlers } from './status.ts';
@@ -30,6 +32,8 @@ export class AdminServer {
       takeSnapshotHandler(target),
       ...backupHandlers(target, this.#slot),
       ...restoreHandlers(target, this.#slot),
+      ...compareHandlers(target),
+      ...logHandlers(target),
       // What a replica does otherwise.
       ...more,
     ];

@@ -7,6 +7,7 @@ import { importDirectory } from '../../../cli/import/import.ts';
 import { DamagedSource } from '../../../cli/import/source-file.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
+import { quorate } from '../../processes/cluster/admin-cluster.ts';
 import { dump, goStores, node, QUORATE, STORES } from './programs.ts';
 
 const SEGMENT = 'raft/00000000000000000001-0000000000000000.wal';
@@ -149,4 +150,11 @@ it('refuses a directory whose log it does not recognize, though it has a snapsho
   await (await startLoad('v1+v1'))();
   await change('raft.dat', (bytes) => bytes.fill(0, 16, 20));
   await expect(convert()).rejects.toThrow(/^expected entries beside/);
+});
+
+it.each(['v2', 'wal'])('quorate log shows the entries that Go wrote to %s', async (kind) => {
+  await goStores('fill', kind, from, '30');
+  const { code, out } = await quorate('log', from, '--from', '28', '--json');
+  const indexes = JSON.parse(out).entries.map(({ index }: { index: number }) => index);
+  expect([code, indexes]).toEqual([0, [28, 29, 30]]);
 });

@@ -21,6 +21,7 @@ import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
+import { Comparisons } from './comparisons.ts';
 import { restoreFsm } from './restore-fsm.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
@@ -67,6 +68,7 @@ interface IndexWaiter {
  * and takes snapshots in between. Go: `runFSM`.
  */
 export class FsmLoop {
+  readonly comparisons: Comparisons;
   readonly #context: NodeContext;
   readonly #ahead: ReadAhead;
   readonly #onProgress: () => void;
@@ -100,6 +102,7 @@ export class FsmLoop {
     this.#ahead = new ReadAhead(context.entries, parts.limits);
     this.#onProgress = onProgress;
     this.#fsm = parts.fsm;
+    this.comparisons = new Comparisons(parts.fsm, context.clock, () => this.#finished);
     this.#maxBatch = parts.config.maxAppendEntries;
     this.#log = node.log;
     this.#telemetry = telemetry;
@@ -197,7 +200,7 @@ export class FsmLoop {
     for (const { fail } of this.#indexWaiters) fail(ErrRaftShutdown);
     this.#indexWaiters.clear();
     for (const { drop } of this.#tasks.drain()) drop(ErrRaftShutdown);
-    return this.#run ?? Promise.resolve();
+    return this.comparisons.stop(this.#run);
   }
 
   #task<T>(after: number, work: () => Promise<T>): Promise<T> {
@@ -230,6 +233,7 @@ export class FsmLoop {
         } else if (this.#finished < this.#enqueued) {
           const pending = this.#applyBatch();
           if (pending !== undefined) await pending;
+          if (this.comparisons.isDue) await this.comparisons.capture();
         } else {
           break;
         }
@@ -262,7 +266,8 @@ export class FsmLoop {
     return Promise.resolve(logs).then((read) => this.#apply(read));
   }
 
-  #apply(logs: readonly Log[]): Promise<void> | undefined {
+  #apply(read: readonly Log[]): Promise<void> | undefined {
+    const logs = this.comparisons.cut(read);
     const expected = this.#finished + 1;
     assert(
       logs[0]?.index === expected,

@@ -1,0 +1,48 @@
+import { wellFormed } from '../bytes.ts';
+import { printable } from './printable.ts';
+
+/** Cuts text to `maxLength` characters and three dots, and removes its control characters. */
+export function shownText(text: string, maxLength: number): string {
+  const beginning = wellFormed(printable(text.slice(0, maxLength)));
+  return text.length > maxLength ? `${beginning}...` : beginning;
+}
+
+/** Bytes as text in quotes. What is no printable ASCII is written as `\x00`. */
+export function quotedBytes(bytes: Uint8Array, maxLength: number): string {
+  const characters = Array.from(bytes.subarray(0, maxLength), (byte) => {
+    const isPlain = byte >= 0x20 && byte < 0x7f && byte !== 0x5c;
+    return isPlain ? String.fromCharCode(byte) : `\\x${byte.toString(16).padStart(2, '0')}`;
+  });
+  return shownText(`"${characters.join('')}"`, maxLength);
+}
+
+/** A value for people, similar to JSON. It reads no more of the value than it shows. */
+export function shownValue(value: unknown, maxLength: number): string {
+  const pieces: string[] = [];
+  let length = 0;
+  for (const piece of piecesOf(value, maxLength)) {
+    pieces.push(piece);
+    length += piece.length;
+    if (length > maxLength) break;
+  }
+  return shownText(pieces.join(''), maxLength);
+}
+
+function* piecesOf(value: unknown, maxLength: number): Generator<string, void> {
+  if (typeof value === 'string') yield JSON.stringify(value.slice(0, maxLength));
+  else if (typeof value !== 'object' || value === null) yield String(value);
+  else if (value instanceof Uint8Array) yield `bytes ${quotedBytes(value, maxLength)}`;
+  else if (value instanceof Date) yield String(value.toJSON());
+  else {
+    const isList = Symbol.iterator in value;
+    const parts: Iterable<unknown> = isList ? Object(value) : Object.keys(value);
+    let separator = '';
+    yield isList ? '[' : '{';
+    for (const part of parts) {
+      yield isList ? separator : `${separator}${String(part).slice(0, maxLength)}: `;
+      yield* piecesOf(isList ? part : Reflect.get(value, String(part)), maxLength);
+      separator = ', ';
+    }
+    yield isList ? ']' : '}';
+  }
+}

@@ -1,0 +1,151 @@
+import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
+import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
+import type { Comparer, ComparisonProgress } from '../../compare/comparer.ts';
+import type { HashedItem, HashedState } from '../../compare/digest.ts';
+import { asError, ErrRaftShutdown } from '../../errors.ts';
+import { checkSnapshot, type FSM } from '../../ports/fsm.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { hashSnapshot } from './hash-snapshot.ts';
+
+/** A comparison ends when its caller has not asked for this long. */
+const EXPIRY_MS = 60_000;
+const FORGOTTEN = 'it has restarted, or another comparison has begun';
+const PASSED = 'it has received a snapshot in place of the entry';
+
+interface Comparison {
+  readonly name: string;
+  readonly ending: AbortController;
+  expiry: TimerHandle | null;
+  /** The index of its barrier; 0 until the FSM gets there. */
+  index: number;
+  state: HashedState | null;
+  failure: string | null;
+}
+
+/** The `extensions` of the barrier of a comparison. */
+export function markOf(name: string): Uint8Array {
+  return utf8(`quorate compare ${name}`);
+}
+
+/**
+ * Hashes the state at the barrier of a comparison; one is open at most. Its name is only in memory,
+ * so a replay of the log after a restart hashes nothing.
+ */
+export class Comparisons implements Omit<Comparer, 'mark'> {
+  readonly #fsm: FSM;
+  readonly #clock: Clock;
+  readonly #finishedIndex: () => number;
+  #open: Comparison | null = null;
+  /** The comparison whose barrier ends the batch that is being applied. */
+  #due: Comparison | null = null;
+  /** Resolves when all snapshots are released. */
+  #hashing: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(fsm: FSM, clock: Clock, finishedIndex: () => number) {
+    this.#fsm = fsm;
+    this.#clock = clock;
+    this.#finishedIndex = finishedIndex;
+  }
+
+  /** True if {@link capture} must be called before the next batch. */
+  get isDue(): boolean {
+    return this.#due !== null;
+  }
+
+  open(name: string): void {
+    if (this.#isStopped) throw ErrRaftShutdown;
+    this.#end();
+    const ending = new AbortController();
+    this.#open = { name, ending, expiry: null, index: 0, state: null, failure: null };
+    this.#renew(name);
+  }
+
+  progress(name: string, index: number): ComparisonProgress {
+    const open = this.#renew(name);
+    if (open === null) return { digest: null, failure: FORGOTTEN };
+    const isPassed = open.index !== index && this.#finishedIndex() >= index;
+    if (isPassed) return { digest: null, failure: PASSED };
+    return { digest: open.state?.digest() ?? null, failure: open.failure };
+  }
+
+  itemsOf(name: string, machine: string, bucket: number): HashedItem[] | null {
+    return this.#renew(name)?.state?.itemsOf(machine, bucket) ?? null;
+  }
+
+  close(name: string): void {
+    if (this.#open?.name === name) this.#end();
+  }
+
+  /** Ends a batch at the barrier of the open comparison. */
+  cut(logs: readonly Log[]): readonly Log[] {
+    const open = this.#open;
+    if (open === null || open.index !== 0) return logs;
+    const mark = markOf(open.name);
+    const barrier = logs.find(
+      ({ type, extensions }) => type === LogType.LogBarrier && bytesEqual(extensions, mark),
+    );
+    if (barrier === undefined) return logs;
+    open.index = barrier.index;
+    this.#due = open;
+    return logs.slice(0, logs.indexOf(barrier) + 1);
+  }
+
+  /** Takes a snapshot, and hashes it while the FSM goes on. Never rejects. */
+  async capture(): Promise<void> {
+    const due = this.#due;
+    this.#due = null;
+    if (due === null || due !== this.#open) return;
+    const [fsm, clock] = [this.#fsm, this.#clock];
+    const fail = (thrown: unknown): void => {
+      due.failure = `its snapshot failed: ${asError(thrown).message}`;
+    };
+    const keep = (state: HashedState): void => {
+      due.state = state;
+    };
+    try {
+      const snapshot = checkSnapshot(await fsm.snapshot());
+      const hashed = hashSnapshot(fsm, snapshot, clock, due.ending.signal).then(keep, fail);
+      this.#hashing = this.#hashing.then(() => hashed);
+    } catch (thrown) {
+      fail(thrown);
+    }
+  }
+
+  /** Ends the open comparison. Resolves when `applying` has, and all snapshots are released. */
+  async stop(applying: Promise<void> | null): Promise<void> {
+    this.#isStopped = true;
+    this.#end();
+    await applying;
+    await this.#hashing;
+  }
+
+  /** Postpones the expiry of the comparison with this name; `null` if it is not open. */
+  #renew(name: string): Comparison | null {
+    const open = this.#open;
+    if (open?.name !== name) return null;
+    open.expiry?.cancel();
+    open.expiry = this.#clock.setTimer(EXPIRY_MS, () => this.close(name));
+    return open;
+  }
+
+  #end(): void {
+    this.#open?.expiry?.cancel();
+    this.#open?.ending.abort();
+    this.#open = null;
+  }
+}
+
+/** The comparer of a node. `appendBarrier` resolves with the index of the entry. */
+export function comparerOf(
+  comparisons: Comparisons,
+  appendBarrier: (extensions: Uint8Array) => Promise<number>,
+): Comparer {
+  return {
+    open: (name) => comparisons.open(name),
+    mark: (name) => appendBarrier(markOf(name)),
+    progress: (name, index) => comparisons.progress(name, index),
+    itemsOf: (name, machine, bucket) => comparisons.itemsOf(name, machine, bucket),
+    close: (name) => comparisons.close(name),
+  };
+}

@@ -1,0 +1,93 @@
+import { listOf, readNumber } from '../../internal/readers.ts';
+import { nameOfEntry } from '../../raft/apply-failure.ts';
+import type { Log, LogStore } from '../../raft/ports/log.ts';
+import { objectOf, orNull, readBytes, readShown } from './bodies.ts';
+import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
+
+/** Of a larger entry, only the beginning is sent. */
+const MAX_DATA_BYTES = 256 * 1024;
+/** A page ends with the entry that reaches one of these limits. */
+const PAGE_BYTES = 512 * 1024;
+const PAGE_ENTRIES = 200;
+
+/** An entry of the log, of bounded size. */
+export interface EntryExcerpt {
+  readonly index: number;
+  readonly term: number;
+  readonly type: number;
+  /** As a failed apply logs it, and as `skipEntries` takes it. */
+  readonly name: string;
+  /** When the leader appended it, in milliseconds since 1970; `null` if the entry does not say. */
+  readonly timeMs: number | null;
+  readonly sizeBytes: number;
+  /** The first 256 KiB. */
+  readonly data: Uint8Array;
+}
+
+/** Consecutive entries of a log. */
+export interface LogPage {
+  /** The ends of the whole log; 0 if it is empty. */
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly entries: readonly EntryExcerpt[];
+}
+
+interface LogQuestion {
+  readonly from: number;
+  readonly count: number;
+}
+
+const readExcerpt = objectOf<EntryExcerpt>({
+  index: readNumber,
+  term: readNumber,
+  type: readNumber,
+  name: readShown,
+  timeMs: orNull(readNumber),
+  sizeBytes: readNumber,
+  data: readBytes,
+});
+
+/** Asks for entries from an index on, or from the first one if that is later. It may get fewer. */
+export const READ_LOG: AdminRequest<LogQuestion, LogPage> = {
+  kind: 66,
+  name: 'read the log',
+  right: 'admin',
+  question: objectOf<LogQuestion>({ from: readNumber, count: readNumber }),
+  answer: objectOf<LogPage>({
+    firstIndex: readNumber,
+    lastIndex: readNumber,
+    entries: listOf(readExcerpt),
+  }),
+};
+
+/** Copies what an operator may see of an entry. */
+export function excerptOf(log: Log): EntryExcerpt {
+  const { index, term, type, data, appendedAt } = log;
+  return {
+    index,
+    term,
+    type,
+    name: nameOfEntry(log),
+    timeMs: appendedAt.getTime() > 0 ? appendedAt.getTime() : null,
+    sizeBytes: data?.length ?? 0,
+    data: new Uint8Array(data?.subarray(0, MAX_DATA_BYTES) ?? []),
+  };
+}
+
+async function readPage(logs: LogStore, { from, count }: LogQuestion): Promise<LogPage> {
+  const [firstIndex, lastIndex] = [await logs.firstIndex(), await logs.lastIndex()];
+  const first = Math.max(Math.ceil(from), firstIndex, 1);
+  const last = Math.min(lastIndex, first + Math.min(count, PAGE_ENTRIES) - 1);
+  const entries: EntryExcerpt[] = [];
+  for (let index = first, sizeBytes = 0; index <= last && sizeBytes < PAGE_BYTES; index += 1) {
+    const entry = excerptOf(await logs.getLog(index));
+    entries.push(entry);
+    sizeBytes += entry.sizeBytes;
+  }
+  return { firstIndex, lastIndex, entries };
+}
+
+/** Answers {@link READ_LOG}. */
+export function logHandlers({ logs }: AdminTarget): Handler[] {
+  return [handlerOf(READ_LOG, (question) => readPage(logs, question))];
+}
