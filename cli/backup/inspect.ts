@@ -92,7 +92,7 @@ export function originOf({ meta, cluster, time, isStale }: BackupInfo): string[]
 /** The lines of `quorate inspect`. */
 export function linesOf(backup: Inspected): string[] {
   const rows = backup.machines.map(({ name, items, sizeBytes }) => [
-    printable(name),
+    printable(name) || '(the machine)',
     items === null ? '?' : shownCount(items),
     shownBytes(sizeBytes),
   ]);

@@ -5,7 +5,7 @@ import { printable } from '../../internal/log/printable.ts';
 import { backupState } from '../../replica/backup/backup-state.ts';
 import { REQUEST_FILE } from '../../replica/backup/restore-request.ts';
 import { archiveOfNewest } from '../../replica/backup/take-backup.ts';
-import { writeArchive } from '../../snapshot/archive/archive.ts';
+import { stateIn, writeArchive } from '../../snapshot/archive/archive.ts';
 import {
   checkBackup,
   readArchiveFile,
@@ -55,25 +55,44 @@ async function checkDirectory(path: string): Promise<Source> {
   return { info, archive: () => archiveOfNewest(only, (one) => writeArchive({ ...info, ...one })) };
 }
 
+/** The same backup, whose locks go on above a token. The size of its state may change. */
+async function* withTokensAbove(
+  token: number,
+  { info, archive }: Source,
+): AsyncGenerator<Uint8Array, void> {
+  const read = (): AsyncIterable<Uint8Array> => backupState(stateIn(archive()), token);
+  let size = 0;
+  for await (const chunk of read()) size += chunk.length;
+  yield* writeArchive({ ...info, meta: { ...info.meta, size }, state: read() });
+}
+
 /**
  * Checks a backup of replicas, and leaves it in the empty `directory` for the next start.
  *
  * @param backup an archive, or a directory that `quorate backup` has filled
+ * @param tokensAbove all tokens of the new cluster are above this one
  * @returns the lines to print
  * @throws NotADataDirectory if `directory` is not empty; `ERR_BAD_BACKUP` or
  *   `ERR_MALFORMED_SNAPSHOT` for anything but a whole backup of replicas. Nothing is changed then
  */
-export async function requestRestore(backup: string, directory: string): Promise<string[]> {
+export async function requestRestore(
+  backup: string,
+  directory: string,
+  tokensAbove?: number,
+): Promise<string[]> {
   const names = (await readdir(directory).catch(nullIfMissing)) ?? [];
   const other = names.find((name) => !ALLOWED_NAMES.includes(name));
   if (other !== undefined) {
     throw new NotADataDirectory(`expected an empty directory, got ${directory} with ${other}`);
   }
   const check = (await stat(backup)).isDirectory() ? checkDirectory : checkFile;
-  const { info, archive } = await check(backup);
+  const source = await check(backup);
+  const { info } = source;
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await syncDirectory(dirname(directory));
-  await writeArchiveFile(join(directory, REQUEST_FILE), archive());
+  const archive =
+    tokensAbove === undefined ? source.archive() : withTokensAbove(tokensAbove, source);
+  await writeArchiveFile(join(directory, REQUEST_FILE), archive);
   const { index, clusterID = 'unknown' } = info.meta;
   const cluster = info.cluster === '' ? clusterID : `${info.cluster} (${clusterID})`;
   return [

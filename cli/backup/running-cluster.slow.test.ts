@@ -173,17 +173,21 @@ it('replicas are saved through a pipe, and restored only into a new cluster', as
   vi.restoreAllMocks();
   await writeFile(file, Buffer.concat(chunks));
   pipeIn(file);
-  expect((await quorate('inspect', '-')).out).toMatch(/backup of replicas.* 2 +\d+ B/s);
+  expect((await quorate('inspect', '-')).out).toMatch(
+    /backup of replicas.*\(the machine\) +2 +\d+ B/s,
+  );
   const refused = await quorate('restore', file, address, '-y');
   expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('stop every replica')]);
 
   await cluster.stop(...FOUNDERS);
   for (const id of FOUNDERS) await rm(cluster.directories[id], { recursive: true });
   pipeIn(file);
-  expect((await quorate('restore', '-', cluster.directories.a)).out).toMatch('jobs of once');
+  const restored = await quorate('restore', '-', cluster.directories.a, `--tokens-above=${4e15}`);
+  expect(restored.out).toMatch('jobs of once');
   await Promise.all(FOUNDERS.map((id) => cluster.start(id)));
   await cluster.server('c').replica.sync(60_000);
   expect(cluster.server('c').map.get('limit')).toBe(10);
+  expect((await cluster.server('c').replica.lock('x')).token).toBe(4e15 + 1);
 });
 
 it('inspect counts the items of a typed state machine, and ends with 1 for damage', async () => {

@@ -3,8 +3,18 @@ import { withFile } from '../backup/pipes.ts';
 import { restoreCluster } from '../backup/restore-cluster.ts';
 import { requestRestore } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
+import { InvalidArgumentError } from '../libraries.ts';
 import { isAddress } from '../places.ts';
+import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
+
+/** Leaves as many safe integers for later tokens. */
+const MAX_TOKEN = 2 ** 52;
+
+function tokenOf(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) <= MAX_TOKEN) return Number(text);
+  throw new InvalidArgumentError(`expected a whole number up to ${MAX_TOKEN}`);
+}
 
 /** Adds `quorate restore`. */
 export function addRestore({ command, terminal }: Program): void {
@@ -22,14 +32,24 @@ export function addRestore({ command, terminal }: Program): void {
       '--save-to <file>',
       'where the present state goes (default: before-restore-TIME.tar.gz)',
     )
+    .option(
+      '--tokens-above <n>',
+      'for replicas with wrong clocks: the highest token in use',
+      tokenOf,
+    )
     .option('-y, --yes', 'do not ask')
     .action(async (file, target, flags) => {
+      const { tokensAbove } = flags;
+      if (tokensAbove !== undefined && isAddress(target)) {
+        throw new Failure(Exit.CouldNotAsk, '--tokens-above needs a directory, got an address');
+      }
       const restore = async (path: string): Promise<void> => {
         if (isAddress(target)) {
           await Connection.use(flags, (open) =>
             restoreCluster(open, terminal, path, target, flags),
           );
-        } else for (const line of await requestRestore(path, target)) terminal.print(line);
+        } else
+          for (const line of await requestRestore(path, target, tokensAbove)) terminal.print(line);
       };
       await failOnDamage(file, 'Nothing was changed.', withFile(file, restore));
     });

@@ -33,13 +33,28 @@ export async function readArchive<T>(
 ): Promise<T> {
   const unpacked = gunzip(source);
   try {
-    const tar = new TarReader(unpacked);
-    const text = await tar.smallFile(META, MAX_SMALL_FILE_BYTES);
-    const info = decodeInfo(text.toString());
-    return await use({ ...info, state: checkedState(tar, info.meta.size, sha256(text)) });
+    return await use(await backupIn(new TarReader(unpacked)));
   } finally {
     await unpacked.return();
   }
+}
+
+/** Only the state in an archive. Rejects as {@link readArchive} does. */
+export async function* stateIn(
+  source: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
+  const unpacked = gunzip(source);
+  try {
+    yield* (await backupIn(new TarReader(unpacked))).state;
+  } finally {
+    await unpacked.return();
+  }
+}
+
+async function backupIn(tar: TarReader): Promise<Backup> {
+  const text = await tar.smallFile(META, MAX_SMALL_FILE_BYTES);
+  const info = decodeInfo(text.toString());
+  return { ...info, state: checkedState(tar, info.meta.size, sha256(text)) };
 }
 
 async function* through(
