@@ -3,6 +3,7 @@ import { download, reach } from '../backup/download.ts';
 import { PIPE } from '../backup/pipes.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { isAddress } from '../places.ts';
+import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate backup`. */
@@ -18,6 +19,9 @@ export function addBackup({ command, terminal }: Program): void {
   withConnectionFlags(verb)
     .option('--stale', 'ask no leader: save what this server has, which may lack writes')
     .action(async (source, file, flags) => {
+      if (file === PIPE && !isAddress(source)) {
+        throw new Failure(Exit.CouldNotAsk, `"${PIPE}" needs an address, got ${source}`);
+      }
       if (!isAddress(source)) return terminal.print(await backUp(source, file));
       const line = await Connection.use(flags, async (connection) => {
         const server = await reach(connection, { id: '', address: source });
