@@ -16,12 +16,14 @@ import { addMembers } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
 import { addRestore } from './verbs/restore.ts';
 import { addSnapshot } from './verbs/snapshot.ts';
+import { addStatus } from './verbs/status.ts';
 import { addTransfer } from './verbs/transfer.ts';
 import { addVerify } from './verbs/verify.ts';
 
 /** In the order of the help. */
 const VERBS = [
   // To see.
+  addStatus,
   addCompare,
   addLog,
   addLocks,

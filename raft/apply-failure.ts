@@ -57,10 +57,10 @@ export function applyFailure(entries: readonly Log[], thrown: unknown, log: Logg
   }
   const type = logTypeToString(first.type);
   const isOne = first === last;
-  const which = isOne
-    ? `entry ${first.index} (${type} of term ${first.term}, ${first.data?.length ?? 0} bytes)`
-    : `a batch, entries ${first.index} to ${last.index}`;
   const entry = isOne ? nameOfEntry(first) : `${nameOfEntry(first)} to ${nameOfEntry(last)}`;
+  const which = isOne
+    ? `entry ${entry} (${type}, ${first.data?.length ?? 0} bytes)`
+    : `a batch, entries ${first.index} to ${last.index}`;
   try {
     log.error(
       { entry, type, error: cause, stack: cause.stack },

@@ -11,6 +11,8 @@ export interface Terminal {
   note(line: string): void;
   /** Colours text, if standard output is a terminal that wants colours. */
   style(format: Parameters<typeof styleText>[0], content: string): string;
+  /** Empties the screen, if standard output is one. */
+  clear?(): void;
   /** Asks for yes or no; `null` without a terminal. */
   confirm(question: string): Promise<boolean | null>;
   /** Asks for a line; `null` without a terminal. */
@@ -25,6 +27,7 @@ export const processTerminal: Terminal = {
   note: (line) => console.error(line),
   style: (format, content) =>
     process.stdout.isTTY && process.stdout.hasColors() ? styleText(format, content) : content,
+  clear: () => console.clear(),
   async confirm(message) {
     if (!canAsk()) return null;
     return (await confirm({ message, initialValue: false, output: process.stderr })) === true;

@@ -10,7 +10,7 @@ export const GUIDES: Groups = {
   'Build on Raft': `your-own-transport-or-store stream-layers snapshots-in-workers autopilot
     discovery testing`,
   'Build on replicas': 'replicas map locks changing-code browser',
-  'Run a cluster': `deploy ../SECURITY metrics backup event-loop when-things-go-wrong
+  'Run a cluster': `deploy operating ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
   'Look up': 'guarantees limits formats performance performance/* ../CHANGELOG',
 };

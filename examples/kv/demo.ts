@@ -1,9 +1,12 @@
 /** Three servers, many writes, and a `kill -9` of the leader in the middle: `npm run demo`. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { Load } from './load.ts';
 import { type Entry, findPorts, NAMES, retry, Servers } from './servers.ts';
@@ -88,6 +91,13 @@ async function compare(servers: Servers, records: readonly Entry[]): Promise<boo
   return isGood;
 }
 
+async function showStatus(address: string): Promise<void> {
+  say(`\n$ npx quorate status ${address}`);
+  const command = fileURLToPath(new URL('../../cli/main.js', import.meta.url));
+  await once(spawn(process.execPath, [command, 'status', address], { stdio: 'inherit' }), 'close');
+  say('');
+}
+
 /** Gives the exit code. */
 async function play(servers: Servers): Promise<number> {
   const records = readCities();
@@ -98,6 +108,7 @@ async function play(servers: Servers): Promise<number> {
     return 1;
   }
   say('Verdict: good. The leader was killed, and no record was lost.');
+  await showStatus(servers.address('a'));
   return 0;
 }
 

@@ -72,6 +72,11 @@ export class Servers {
     return `http://127.0.0.1:${this.#port + HTTP_PORTS + NAMES.indexOf(name)}`;
   }
 
+  /** The Raft port of a server, such as `127.0.0.1:7001`. */
+  address(name: Name): string {
+    return `127.0.0.1:${this.#port + NAMES.indexOf(name)}`;
+  }
+
   /** Starts a server, and waits until it has everything that was written before. */
   async start(name: Name): Promise<void> {
     if (this.#isClosed) return;

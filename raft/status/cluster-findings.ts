@@ -79,7 +79,10 @@ function notFounded({ reference }: ClusterView): Finding {
     code: 'no-cluster',
     id: '',
     cause: 'No server that answers has data.',
-    advice: ['if there was data, check the data directories, and ask another server', found],
+    advice: [
+      'if there was data, start the servers on their old directories, or see docs/backup.md',
+      found,
+    ],
   };
 }
 
@@ -111,7 +114,7 @@ function formerLeaders({ servers, reference }: ClusterView): Finding[] {
 export function clusterFindings(cluster: ClusterView): Finding[] {
   const { reference, leader, counts } = cluster;
   if (reference === null) return [noStatus(cluster)];
-  if (counts.voters === 0) return reference.hasData ? [] : [notFounded(cluster)];
+  if (counts.working === 0 && !reference.hasData) return [notFounded(cluster)];
   if (leader !== null) return formerLeaders(cluster);
   return [toleranceOf(counts) < 0 ? majorityLost(cluster) : noLeader(cluster)];
 }

@@ -28,8 +28,8 @@ function applyAdvice(name: string, message: string): string[] {
     'mend apply(): it must return an error for this command, not throw. Install that code on ' +
       'all servers, and start them',
     ...(message.includes('a batch') ? [batch] : []),
-    `or, only if ALL servers stopped at this entry: set \`skipEntries: ${setting}\` in the Raft ` +
-      'config of all, and start them. Never skip an entry that a server has applied',
+    `or, only if ALL servers stopped at this entry: set \`skipEntries: ${setting}\` in the ` +
+      '`config` of all, and start them. Never skip an entry that a server has applied',
     `if the others have applied it and go on, start ${name} with their code`,
   ];
 }
@@ -62,7 +62,9 @@ export function failureFinding(stopped: Stopped): Finding {
       code: 'server-failed',
       id,
       cause: `${id || 'This server'} stopped ${when}: ${failure.message}.`,
-      advice: [`look up ${failure.code} in docs/when-things-go-wrong.md, then start the server`],
+      advice: [
+        `look up ${failure.code || 'this text'} in docs/when-things-go-wrong.md, then start it`,
+      ],
     }
   );
 }

@@ -38,7 +38,7 @@ function down(cluster: ClusterView, server: ServerView): Problem {
       cause: `${id || server.address} is down: ${message}.`,
       advice: [
         `run ${command('status', 'DIR')} on its machine, with its data directory, to see why`,
-        `start ${id || 'it'} again; if it runs, check the network to ${server.address}`,
+        `start ${id || 'it'} again with its data; if it runs, check the network to it`,
         ...removal(cluster, server),
       ],
     }

@@ -90,7 +90,7 @@ describe('a committed command for which the state machine throws', () => {
     expect(first.fatal).toMatchObject({
       code: 'ERR_FSM_APPLY',
       message: expect.stringMatching(
-        /^the state machine failed to apply entry \d+ \(LogCommand of term \d+, 6 bytes\): cannot/,
+        /^the state machine failed to apply entry \d+@\d+:\w{8} \(LogCommand, 6 bytes\): cannot/,
       ),
       cause: expect.any(TypeError),
     });

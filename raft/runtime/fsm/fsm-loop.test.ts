@@ -215,8 +215,8 @@ describe('an FSM that fails', () => {
     loop.applyUpTo(6);
     await turn();
     expect(fsm.indexes).toEqual([1, 2]);
-    const text = 'the state machine failed to apply entry 3 (LogCommand of term 1, 4 bytes): no';
-    expect(fatal.map(({ message }) => message)).toEqual([text]);
+    const text = /^the state machine failed to apply entry 3@1:\w{8} \(LogCommand, 4 bytes\): no$/;
+    expect(fatal.map(({ message }) => message)).toEqual([expect.stringMatching(text)]);
     await expect(loop.takeSnapshot()).rejects.toBe(ErrRaftShutdown);
     await expect(loop.untilFinished(5)).rejects.toThrow('no');
   });

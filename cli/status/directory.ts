@@ -1,0 +1,26 @@
+import { shownDuration } from '../../internal/log/units.ts';
+import { command } from '../../raft/status/advice.ts';
+import { failureFinding } from '../../raft/status/failure-finding.ts';
+import type { Finding } from '../../raft/status/verdict-types.ts';
+import { readFailure } from '../read-failure.ts';
+
+/** The code of the finding for a directory in which no failure is recorded. */
+export const NO_FAILURE = 'no-failure';
+
+/** Why the server of a data directory has stopped, and what to do. */
+export async function directoryFinding(directory: string): Promise<Finding> {
+  const failure = await readFailure(directory);
+  if (failure !== null) {
+    const when = `${shownDuration(Math.max(Date.now() - failure.timeMs, 0))} ago`;
+    return failureFinding({ id: '', directory, failure, when });
+  }
+  return {
+    code: NO_FAILURE,
+    id: '',
+    cause: 'No failure is recorded: this server runs, was shut down, or its process was ended.',
+    advice: [
+      'start it; if it ends again, read the end of its log, and `dmesg` for a lack of memory',
+      `if it runs, ask it: ${command('status', 'ADDRESS')}`,
+    ],
+  };
+}

@@ -1,0 +1,56 @@
+/** Surveys of a cluster of a, b and c, for tests of the verdict and for its picture. */
+import { ServerSuffrage } from '../../raft/configuration.ts';
+import {
+  EMPTY_STATUS,
+  type FollowerStatus,
+  type NodeStatus,
+} from '../../raft/status/node-status.ts';
+import type { Answer, Survey } from '../../raft/status/survey.ts';
+
+export const NOW_MS = Date.UTC(2026, 11, 26, 3, 26);
+export const DAY_MS = 86_400_000;
+export const LAST = 18_204;
+export const MEMBERS = ['a', 'b', 'c'].map((id, i) => ({
+  id,
+  address: `10.0.0.${i + 1}:7000`,
+  suffrage: ServerSuffrage.Voter,
+}));
+export const SILENT: Answer = { kind: 'silent', error: 'connection refused' };
+export const LEADERLESS = { role: 'Follower', leader: '', leaderlessMs: 840_000, followers: [] };
+export const NO_DATA = { ...EMPTY_STATUS, isReplica: true };
+
+/** The followers of a, with a change of c. */
+export function heard(c: Partial<FollowerStatus> = {}): Pick<NodeStatus, 'followers'> {
+  const good = { matchIndex: LAST, silenceMs: 100, failure: null };
+  return {
+    followers: [
+      { id: 'b', ...good },
+      { id: 'c', ...good, ...c },
+    ],
+  };
+}
+
+/** How a server differs from a healthy one; `all` is for each that gives a status. */
+export type Changes = Partial<Record<string, Partial<NodeStatus> | Answer>>;
+
+/** The survey of healthy replicas that a leads, with changes. */
+export function surveyWith(changes: Changes = {}, members = MEMBERS): Survey {
+  const servers = members.map(({ id, address }) => {
+    const change = changes[id] ?? {};
+    const status: NodeStatus = {
+      ...EMPTY_STATUS,
+      ...{ isReplica: true, hasData: true, clusterID: '9cadc2d0-77', members, leader: 'a' },
+      ...{ term: 4, lastTerm: 4, lastIndex: LAST, commitIndex: LAST, finishedIndex: LAST },
+      ...{ diskFreeBytes: 41e9, certificateEndMs: NOW_MS + 212 * DAY_MS },
+      ...(id === 'a' ? { role: 'Leader', ...heard() } : { role: 'Follower' }),
+      ...changes.all,
+      ...{ id, address },
+    };
+    const answer: Answer =
+      'kind' in change
+        ? change
+        : { kind: 'status', status: { ...status, ...change, id: change.id || id } };
+    return { id, address, answer, via: '' };
+  });
+  return { timeMs: NOW_MS, servers };
+}

@@ -1,0 +1,136 @@
+import { expect, it } from 'vitest';
+import {
+  type Changes,
+  DAY_MS,
+  heard,
+  LAST,
+  LEADERLESS,
+  MEMBERS,
+  NO_DATA,
+  NOW_MS,
+  SILENT,
+  surveyWith,
+} from '../../dev/documentation/surveys.ts';
+import { summaryOf } from './summary.ts';
+import { verdictOf } from './verdict.ts';
+
+const GO = { kind: 'raft', id: '', term: 4, last: LAST } as const;
+const REFUSED = { kind: 'refused', error: 'tls: certificate has expired' } as const;
+const PLAIN = { isReplica: false };
+const PLAIN_EMPTY = { ...NO_DATA, ...PLAIN, role: 'Follower' };
+const THROWN = 'the state machine failed to apply entry 7@2:0a1b2c3d (LogCommand, 4 bytes): ENOSPC';
+const lost = (failure: string) => heard({ failure, silenceMs: 60_000 });
+const adviceOf = (changes: Changes, members = MEMBERS): string =>
+  verdictOf(surveyWith(changes, members))
+    .findings.flatMap(({ advice }) => advice)
+    .join('\n');
+
+const CASES: Record<string, [Changes, string]> = {
+  'all is well': [{}, 'HEALTHY'],
+  'a burst of writes': [
+    {
+      a: heard({ matchIndex: LAST - 5000 }),
+      c: { lastIndex: LAST - 5000, finishedIndex: 900, applyMs: 0.1, applyLagMs: 2000 },
+    },
+    'HEALTHY',
+  ],
+  'a slow apply with nothing to do': [{ b: { applyMs: 300, applyLagMs: 5000 } }, 'HEALTHY'],
+  'a failure of an earlier run': [
+    { b: { failure: { code: 'ERR_STORE_FULL', message: '', timeMs: 0 } } },
+    'HEALTHY',
+  ],
+  'a Go follower': [{ c: GO }, 'HEALTHY'],
+  'a Go leader': [{ a: GO }, 'HEALTHY'],
+  'a dead follower': [{ a: lost('EOF'), c: SILENT }, 'AT RISK server-down:c'],
+  'a full disk': [{ a: lost('write: ENOSPC'), c: SILENT }, 'AT RISK disk-full:c'],
+  'an apply that throws': [{ a: lost(THROWN), c: SILENT }, 'AT RISK apply-failed:c'],
+  'little space': [{ b: { diskFreeBytes: 1e8 } }, 'AT RISK disk-low:b'],
+  'a slow apply': [{ b: { applyMs: 300, finishedIndex: LAST - 9 } }, 'AT RISK apply-slow:b'],
+  'an apply that hangs': [{ a: { applyLagMs: 1e4, finishedIndex: 1 } }, 'AT RISK apply-slow:a'],
+  'a lag': [{ a: heard({ matchIndex: 9 }), c: { lastIndex: 9 } }, 'AT RISK server-behind:c'],
+  'a cut': [{ a: lost('i/o timeout') }, 'AT RISK server-cut-off:c'],
+  'a blocked loop': [{ b: { eventLoopDelayMs: 1500 } }, 'AT RISK event-loop-blocked:b'],
+  'an empty server': [{ c: NO_DATA }, 'AT RISK server-empty:c'],
+  'another server': [{ c: { id: 'b' } }, 'AT RISK wrong-server:c'],
+  'a certificate of 13 days': [
+    { b: { certificateEndMs: NOW_MS + 13 * DAY_MS } },
+    'AT RISK certificate-ends:b',
+  ],
+  'a refused certificate': [{ c: REFUSED }, 'AT RISK certificate-refused:c'],
+  'a recovered server beside the old two': [
+    { c: { clusterID: 'other', role: 'Leader', leader: 'c', term: 9 } },
+    'AT RISK two-clusters:c',
+  ],
+  'a leader that was cut off a moment ago': [
+    { b: { role: 'Leader', leader: 'b', term: 5 }, c: { leader: 'b', term: 5 } },
+    'AT RISK two-leaders:a',
+  ],
+  'a leader whose followers have a later term': [
+    { b: { ...LEADERLESS, term: 5 }, c: { ...LEADERLESS, term: 5 } },
+    'DOWN no-leader:',
+  ],
+  'a dead leader that is still named': [{ a: SILENT }, 'DOWN server-down:a no-leader:'],
+  'two lost disks': [
+    { a: LEADERLESS, b: NO_DATA, c: SILENT },
+    'DOWN server-empty:b server-down:c majority-lost:',
+  ],
+  'a leader without followers': [
+    { b: SILENT, c: SILENT },
+    'DOWN server-down:b server-down:c majority-lost:',
+  ],
+  'replicas that wait for their first start': [
+    { all: { ...NO_DATA, members: MEMBERS }, c: SILENT },
+    'DOWN server-empty:a server-empty:b server-down:c no-cluster:',
+  ],
+};
+
+it.each(Object.entries(CASES))('judges %s', (_, [changes, expected]) => {
+  const { health, findings } = verdictOf(surveyWith(changes));
+  expect([health, ...findings.map(({ code, id }) => `${code}:${id}`)].join(' ')).toBe(expected);
+});
+
+it.each([
+  [{}, 'HEALTHY', []],
+  [{ a: SILENT }, 'UNKNOWN', ['server-down', 'no-answer']],
+  [{ a: REFUSED }, 'UNKNOWN', ['certificate-refused', 'no-answer']],
+  [{ a: GO }, 'UNKNOWN', ['no-status']],
+])('judges a single server: %j', (changes, health, codes) => {
+  const verdict = verdictOf(surveyWith(changes, MEMBERS.slice(0, 1)));
+  expect([verdict.health, verdict.findings.map(({ code }) => code)]).toEqual([health, codes]);
+});
+
+it('advises a recovery last, of the survivor with the latest term, not the longest log', () => {
+  const five = [...MEMBERS, ...MEMBERS.slice(1).map((one) => ({ ...one, id: `${one.id}2` }))];
+  const changes = { all: LEADERLESS, b: { lastTerm: 5, lastIndex: 7 } };
+  const advice = adviceOf({ ...changes, c: SILENT, b2: SILENT, c2: SILENT }, five);
+  expect(advice).toMatch(/start 1 of c, b2, c2 with the old data.*\n.*\nstop b, run .* recover/);
+  expect(advice).not.toContain('members remove');
+});
+
+it('advises no recovery while a server has data that it has not read', () => {
+  const changes = { all: LEADERLESS, b: { role: 'Waiting' }, c: SILENT };
+  expect(adviceOf(changes)).not.toContain('recover');
+});
+
+it('lets replicas join by themselves, and has plain nodes removed and added', () => {
+  expect(adviceOf({ c: NO_DATA })).toBe('wait: it joins by itself');
+  expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toMatch(/remove \S+ c`\n.*\n.*members add/);
+  const majority = { a: { ...LEADERLESS, ...PLAIN }, b: PLAIN_EMPTY, c: SILENT };
+  expect(adviceOf(majority)).toContain('members add 10.0.0.1:7000 c 10.0.0.3:7000');
+});
+
+it('names the entry to skip, and quotes a name in a command', () => {
+  expect(adviceOf({ a: lost(THROWN), c: SILENT })).toContain("skipEntries: ['7@2:0a1b2c3d']");
+  const members = MEMBERS.map((one) => (one.id === 'c' ? { ...one, id: 'c;ls' } : one));
+  expect(adviceOf({ 'c;ls': SILENT }, members)).toContain("remove 10.0.0.1:7000 'c;ls'");
+});
+
+it.each([
+  [5, 5, true, 'Writes work. 2 servers may fail.'],
+  [3, 2, true, 'Writes work, but stop if one more server fails.'],
+  [2, 2, true, 'Writes work. No server may fail.'],
+  [3, 2, false, 'Writes are refused. 2 of 3 servers run, but none leads.'],
+  [4, 2, false, 'Writes are refused. 3 of 4 servers must run with their data; 2 do.'],
+])('sums up %i voters of which %i work', (voters, working, hasLeader, summary) => {
+  expect(summaryOf({ voters, working, hasLeader })).toBe(summary);
+});
