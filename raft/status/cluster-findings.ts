@@ -32,21 +32,22 @@ function recovery({ servers }: ClusterView): string[] {
   }
   const { id, address } = survivor;
   const others = servers.filter((one) => one.isMember && one !== survivor);
-  const restart = `stop ${namesOf(others)}; move any old data away; start with empty directories`;
+  const adds = others.map((other) => addCommand(address, other)).join(' and ');
+  // One step, so that nobody follows a part of it without its condition.
   return [
-    `only if they are gone for good, go on from ${id}, which has the newest log (entry ` +
-      `${shownCount(newest.lastIndex)}). Writes that ${id} lacks are then lost:`,
-    `stop ${id}, run ${command('recover', 'DIR')} there with its data directory, and start it`,
-    ...(newest.isReplica
-      ? [`${restart}: they join by themselves`]
-      : [restart, ...others.map((other) => addCommand(address, other))]),
+    `ONLY if they are gone for good: stop ${id}, run ${command('recover', 'DIR')} there with its ` +
+      `data directory, and start it. Then stop ${namesOf(others)}, move any old data away, and ` +
+      `start with empty directories${newest.isReplica ? '' : `; then run ${adds}`}. ${id} has ` +
+      `the newest log, up to entry ${shownCount(newest.lastIndex)}; later writes are lost`,
   ];
 }
 
 function majorityLost(cluster: ClusterView): Finding {
   const missing = cluster.servers.filter(({ isVoter, isWorking }) => isVoter && !isWorking);
   const needed = -toleranceOf(cluster.counts);
-  const which = needed < missing.length ? `${needed} of ${namesOf(missing)}` : namesOf(missing);
+  const some =
+    needed === 1 ? missing.map(({ id }) => id).join(' or ') : `${needed} of ${namesOf(missing)}`;
+  const which = needed < missing.length ? some : namesOf(missing);
   return {
     code: 'majority-lost',
     id: '',

@@ -183,7 +183,7 @@ function endingCertificate(status: NodeStatus, timeMs: number): Problem | null {
   return {
     code: 'certificate-ends',
     cause: `${id}'s certificate ${endMs > timeMs ? 'ends' : 'has ended'} on ${day}.`,
-    advice: [`renew it; then call ${load}, or restart ${id} while the others run`],
+    advice: [`renew it; then call ${load}, or restart ${id} at a time when all others run`],
   };
 }
 

@@ -103,7 +103,7 @@ it('advises a recovery last, of the survivor with the latest term, not the longe
   const five = [...MEMBERS, ...MEMBERS.slice(1).map((one) => ({ ...one, id: `${one.id}2` }))];
   const changes = { all: LEADERLESS, b: { lastTerm: 5, lastIndex: 7 } };
   const advice = adviceOf({ ...changes, c: SILENT, b2: SILENT, c2: SILENT }, five);
-  expect(advice).toMatch(/start 1 of c, b2, c2 with the old data.*\n.*\nstop b, run .* recover/);
+  expect(advice).toMatch(/start c or b2 or c2 with the old data.*\nONLY if .*: stop b, run/);
   expect(advice).not.toContain('members remove');
 });
 

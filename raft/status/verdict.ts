@@ -59,8 +59,9 @@ function headlineOf(cluster: ClusterView, hasFindings: boolean): [Health, string
 export function verdictOf(survey: Survey): Verdict {
   const cluster = viewOf(survey);
   const { reference, leader, counts, servers } = cluster;
+  const missingFirst = servers.toSorted((one, other) => +one.isWorking - +other.isWorking);
   const findings = [
-    ...servers.flatMap((server) => serverFindings(cluster, server)),
+    ...missingFirst.flatMap((server) => serverFindings(cluster, server)),
     ...clusterFindings(cluster),
   ];
   const [health, summary] = headlineOf(cluster, findings.length > 0);
