@@ -77,7 +77,9 @@ describe('on plain nodes', () => {
     expect(await said(true, 'transfer', at, follower)).toMatch(`done: ${follower} leads`);
     expect(await cluster.leader()).toBe(follower);
     await lose(cluster, leader);
-    expect(await said(true, 'transfer', at, leader)).toMatch(/^1: .*only a voter that answers/s);
+    expect(await said(true, 'transfer', at, leader)).toMatch(
+      /^1: .*does not answer, so it cannot/s,
+    );
   });
 
   it('keeps the majority, also if a member dies while the question is open', async () => {
@@ -92,6 +94,13 @@ describe('on plain nodes', () => {
     await cluster.stop(follower);
     await until(() => cluster.server(leader).raft.leader() === '');
     expect(await said(true, ...remove, follower)).toMatch(/^3: .*there is no leader/s);
+  });
+
+  it('gives no vote to a new server that does not answer', async () => {
+    const cluster = await plainCluster();
+    const { a, d } = cluster.addresses;
+    expect(await said(true, 'members', 'add', a, 'd', d)).toMatch(/^1: .*Start the server first/s);
+    expect(seatsOf(cluster.server('a').raft)).toBe('a b c');
   });
 
   it('a yes holds only for the members, the term and the cluster that were shown', async () => {

@@ -12,9 +12,8 @@ import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import { leaderOf } from './view.ts';
 
 const LOOK_EVERY_MS = 100;
-/** After these errors a request may have had its effect, or may still have it. */
+/** After these errors, or a lost connection, a request may have had its effect, or may still have it. */
 const UNCERTAIN = new Set([
-  'ERR_CONNECTION_LOST',
   'ERR_TRANSPORT_TIMEOUT',
   'ERR_LEADERSHIP_LOST',
   'ERR_RAFT_SHUTDOWN',
@@ -63,6 +62,8 @@ export class Session {
       return await this.#connection.call(to, request, question, this.#timeoutMs);
     } catch (thrown) {
       const [error, code] = [asError(thrown), codeOf(thrown)];
+      // That error guesses that this is a Go server, but it has given its status before.
+      if (code === 'ERR_CONNECTION_LOST') return new Error(`the connection to ${to.id} was lost`);
       if (UNCERTAIN.has(code)) return error;
       const exit = code === 'ERR_DIAL' ? Exit.CouldNotAsk : Exit.Problem;
       throw refusal(error.message, ADVICE.get(code), exit);

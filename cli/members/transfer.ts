@@ -26,8 +26,9 @@ export async function transfer(session: Session, dialogue: Dialogue, id = ''): P
   const wanted = id === '' ? others : [memberOf(leader.members, id)];
   const fit = wanted.filter((member) => isVoter(member) && running.has(member.id));
   if (fit.length === 0) {
-    const which = id === '' ? 'there is no other' : `${id} is none`;
-    throw refusal(`only a voter that answers can lead, and ${which}`);
+    const why = wanted.some(isVoter) ? 'does not answer' : 'has no vote';
+    const reason = id === '' ? 'no other voter answers' : `${id} ${why}, so it cannot lead`;
+    throw refusal(reason, `npx quorate status ${session.address}`);
   }
   const names = fit.map((member) => member.id).join(' or ');
   dialogue.print(`${leader.id} leads now. Afterwards ${names} leads; writes pause for a moment.`);
