@@ -31,7 +31,9 @@ export function heard(c: Partial<FollowerStatus> = {}): Pick<NodeStatus, 'follow
 }
 
 /** How a server differs from a healthy one; `all` is for each that gives a status. */
-export type Changes = Partial<Record<string, Partial<NodeStatus> | Answer>>;
+export type Changes = Partial<Record<string, Partial<NodeStatus> | Answer>> & {
+  readonly all?: Partial<NodeStatus>;
+};
 
 /** The survey of healthy replicas that a leads, with changes. */
 export function surveyWith(changes: Changes = {}, members = MEMBERS): Survey {
