@@ -149,7 +149,7 @@ export interface Config {
    * all of them have a later snapshot. Default: none.
    */
   skipEntries?: readonly string[];
-  /** Beyond Go: a `NetworkTransport` tells `npx quorate` the node's status. Default: true. */
+  /** Beyond Go: the Raft port answers `npx quorate` (see SECURITY.md). Default: true. */
   admin?: boolean;
   /** Beyond Go: the clock. Default: the machine's. */
   clock?: Clock;

@@ -123,8 +123,8 @@ export interface ReplicaOptions<
   /**
    * Other settings of Raft. Default: those of `defaultConfig()`, with `logLevel` "WARN" and
    * `eagerCommit`. A replica refuses `noSnapshotRestoreOnStart`, `preVoteDisabled`,
-   * `shutdownOnRemove: false`, `admin: false`, an older `protocolVersion`, a `localID` other than
-   * `id`, and a `maxCommandSize` below 4,096.
+   * `shutdownOnRemove: false`, an older `protocolVersion`, a `localID` other than `id`, and a
+   * `maxCommandSize` below 4,096.
    */
   readonly config?: Partial<Config>;
 }

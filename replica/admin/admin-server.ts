@@ -1,5 +1,5 @@
 import { AdminServer } from '../../transport/admin/admin-server.ts';
-import type { AdminTarget } from '../../transport/admin/request.ts';
+import type { AdminPort } from '../../transport/admin/request.ts';
 import { backupState } from '../backup/backup-state.ts';
 import type { AdminParts } from './admin-parts.ts';
 import { lockHandlers } from './locks.ts';
@@ -9,8 +9,10 @@ import { statusOf } from './status.ts';
 /** Answers an operator's requests to a replica, also before its node has started. */
 export function newReplicaAdmin(parts: AdminParts): AdminServer {
   const startMs = parts.clock.monotonicMs();
-  const target: AdminTarget = {
+  const target: AdminPort = {
     ...parts,
+    isOff: parts.config.admin === false,
+    dialler: { requests: (...to) => parts.layer.dial(...to) },
     status: () => statusOf(parts, startMs),
     backupState,
     raft: () => parts.runner.raft,

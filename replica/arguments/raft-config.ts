@@ -52,7 +52,6 @@ function checkForReplica(config: Config): void {
     const why = 'a replica that was removed would raise its term, and depose each leader it joins';
     refuse('preVoteDisabled', 'false', true, why);
   }
-  if (config.admin === false) refuse('admin', 'true', false, 'replicas always say who they are');
   if (protocolVersion !== 3) {
     refuse('protocolVersion', '3', protocolVersion, 'replicas know each other by their ids');
   }

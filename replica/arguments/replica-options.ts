@@ -140,6 +140,7 @@ export const readTLS = fieldsOf<TLSOptions>(
     passphrase: (name, value) =>
       typeof value === 'string' ? value : throwInvalidSecret(name, 'a string', value),
     crl: readPEMs,
+    readerCA: readPEMs,
     serverName: readText,
     allowedNames: (name, value) =>
       typeof value === 'function' ? (peer) => value(peer) : listOf(readText)(name, value),

@@ -9,7 +9,11 @@ import { FIRST_ADMIN_KIND } from '../../transport/admin/request.ts';
 import { shortened } from '../../transport/requests/frames.ts';
 import { RequestClient } from '../../transport/requests/request-client.ts';
 import { RequestServer } from '../../transport/requests/request-server.ts';
-import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
+import {
+  isReader,
+  type StreamConnection,
+  type StreamLayer,
+} from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/founding.ts';
@@ -87,7 +91,9 @@ export class PeerRequests {
       maxRequestBytes: (kind) =>
         kind < FIRST_ADMIN_KIND ? maxRequestBytes(kind) : admin.maxRequestBytes(kind),
       handle: (kind, body, stream) =>
-        kind < FIRST_ADMIN_KIND ? this.#handle(kind, body) : admin.handle(kind, body, stream),
+        kind < FIRST_ADMIN_KIND
+          ? this.#handle(kind, body, stream)
+          : admin.handle(kind, body, stream),
     });
   }
 
@@ -253,7 +259,10 @@ export class PeerRequests {
     return isHere ? this.#duties : null;
   }
 
-  async #handle(kind: number, body: unknown): Promise<unknown> {
+  async #handle(kind: number, body: unknown, stream: StreamConnection): Promise<unknown> {
+    if (isReader(stream)) {
+      throw new RaftError('ERR_NOT_ALLOWED', "a reader's certificate shows only the status");
+    }
     if (kind === RequestKind.Greet) return this.#options.greetings.answer(body);
     if (kind === RequestKind.Hello) return this.#options.introduce(askerOf(body));
     if (kind === RequestKind.Invite) {

@@ -10,6 +10,7 @@ import {
 } from './admin-client.ts';
 import { encodeBody, objectOf, readBytes, readShown } from './bodies.ts';
 import type { AdminTarget, Right } from './request.ts';
+import type { KnownCaller } from './rights.ts';
 
 /** Asks a member to pass a request on. */
 export const RELAY_KIND = 35;
@@ -55,18 +56,10 @@ export const readRaftFacts: Reader<RaftFacts> = objectOf<RaftFacts>({
   last: readNumber,
 });
 
-/** For whom a request is passed on. */
-export interface RelayCaller {
-  readonly name: string;
-  readonly right: Right;
-  /** It has proved the token. Only then does this node prove it to the member. */
-  readonly hasToken: boolean;
-}
-
 /** Passes requests on to members that the caller cannot reach. */
 export class Relay {
   readonly #target: AdminTarget;
-  /** Each has its own connections, as a proof of the token holds for a whole connection. */
+  /** A proof holds for a whole connection, so callers without the token get other connections. */
   readonly #clients: Readonly<Record<Right | 'token', AdminClient>>;
   readonly #inProgress = { status: 0, admin: 0 };
 
@@ -77,7 +70,7 @@ export class Relay {
   }
 
   /** The member's answer. Rejects with `ERR_PEER_UNREACHABLE` if nothing runs at its address. */
-  async pass(question: RelayQuestion, caller: RelayCaller): Promise<Uint8Array> {
+  async pass(question: RelayQuestion, caller: KnownCaller): Promise<Uint8Array> {
     const { id, kind, body } = question;
     const { name, right, hasToken } = caller;
     const address = this.#addressOf(id);
@@ -108,9 +101,8 @@ export class Relay {
 
   /** A caller never gives the address: it could then reach every host that this node reaches. */
   #addressOf(id: ServerID): ServerAddress {
-    const { peers = {} } = this.#target;
     const member = this.#target.status().members.find((server) => server.id === id);
-    const address = member?.address ?? (Object.hasOwn(peers, id) ? peers[id] : undefined);
+    const address = member?.address ?? this.#target.peers?.get(id);
     if (address !== undefined) return address;
     throw new RaftError('ERR_UNKNOWN_PEER', `expected the id of a member, got ${id}`);
   }

@@ -8,6 +8,7 @@ import type { LogStore } from '../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import type { NodeStatus } from '../../raft/status/node-status.ts';
+import type { Dialler } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 
 /** The kinds of an operator's requests begin here. Lower kinds are those between replicas. */
@@ -34,7 +35,9 @@ export interface AdminTarget {
   /** `null` while the node of a replica has not started. */
   raft(): RaftNode | null;
   /** Servers that a replica knows before it has a configuration: addresses by id. */
-  readonly peers?: Readonly<Record<string, string>>;
+  readonly peers?: ReadonlyMap<string, string>;
+  /** Refuses all requests. */
+  readonly isOff?: boolean;
   readonly logs: LogStore;
   readonly snapshots: SnapshotStore;
   /** Of a plain node: its snapshot store needs it to take an upload. */
@@ -43,6 +46,11 @@ export interface AdminTarget {
   readonly backupState?: (snapshot: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
   readonly logger: Logger;
   readonly clock: Clock;
+}
+
+/** A target with the means to reach the other members. */
+export interface AdminPort extends AdminTarget {
+  readonly dialler: Dialler;
 }
 
 /** Who has sent a request. */

@@ -38,7 +38,6 @@ import type {
   WithDisconnectHandler,
   WithPreVote,
 } from '../../raft/ports/transport.ts';
-import { AdminServer } from '../admin/admin-server.ts';
 import type { AdminTarget } from '../admin/request.ts';
 import { Inbox } from '../inbox.ts';
 import { newNetLogger } from '../loggers.ts';
@@ -201,7 +200,7 @@ export class NetworkTransport
 
   /** @internal Answers an operator's requests from now on. A node calls this when it starts. */
   useAdmin(target: AdminTarget): void {
-    this.#server.admin = new AdminServer(target);
+    this.#server.useAdmin(target);
   }
 
   /** True from the call of {@link NetworkTransport.close} on. Go: `IsShutdown`. */

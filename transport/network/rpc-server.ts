@@ -1,5 +1,7 @@
 import type { PeerName } from '../../raft/ports/transport.ts';
-import type { AdminServer } from '../admin/admin-server.ts';
+import { diallerOver } from '../admin/admin-client.ts';
+import { AdminServer } from '../admin/admin-server.ts';
+import type { AdminTarget } from '../admin/request.ts';
 import { PROTOCOL_HEADER } from '../requests/frames.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
@@ -14,7 +16,7 @@ export interface RPCServerOptions extends ServerContext {
 /** Accepts connections of a stream layer and serves each of them. */
 export class RPCServer {
   /** Answers an operator's requests; without it their connections are closed. */
-  admin: AdminServer | null = null;
+  #admin: AdminServer | null = null;
   readonly #layer: StreamLayer;
   readonly #context: RPCServerOptions;
   readonly #accepting: AcceptLoop<ServerConnection>;
@@ -30,6 +32,12 @@ export class RPCServer {
     });
   }
 
+  /** Answers an operator's requests from now on. */
+  useAdmin(target: AdminTarget): void {
+    void this.#admin?.close();
+    this.#admin = new AdminServer({ ...target, dialler: diallerOver(this.#layer) });
+  }
+
   /** Closes every connection after the replies to its current requests. */
   drainConnections(): void {
     for (const connection of this.#accepting.connections) connection.drain();
@@ -37,7 +45,7 @@ export class RPCServer {
 
   /** Stops listening and closes every connection; resolves when all are closed. */
   async close(): Promise<void> {
-    await Promise.all([this.#accepting.close(), this.admin?.close()]);
+    await Promise.all([this.#accepting.close(), this.#admin?.close()]);
   }
 
   #serve(stream: StreamConnection): ServerConnection {
@@ -49,7 +57,7 @@ export class RPCServer {
   }
 
   #protocolOf(firstByte: number) {
-    const { admin } = this;
+    const admin = this.#admin;
     if (firstByte !== PROTOCOL_HEADER || admin === null) return null;
     return (stream: StreamConnection) => admin.serve(stream, this.#context.limits);
   }

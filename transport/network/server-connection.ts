@@ -9,7 +9,7 @@ import { asError } from '../../raft/errors.ts';
 import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport.ts';
 import type { Inbox } from '../inbox.ts';
-import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
+import { isReader, type StreamConnection, type StreamHandler } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 import type {
   ConnectionLimiter,
@@ -176,7 +176,11 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     if (firstByte === undefined || this.#isClosed) return false;
     this.#isNew = false;
     const serve = this.#context.protocolOf?.(firstByte) ?? null;
-    if (serve === null) return false;
+    if (serve === null) {
+      if (!isReader(this.#stream)) return false;
+      this.#refuse(new RaftError('ERR_NOT_ALLOWED', "a reader's certificate cannot speak Raft"));
+      return true;
+    }
     this.#isClosed = true;
     this.#context.limits.remove(this.#usage);
     this.#other = serve(this.#stream);

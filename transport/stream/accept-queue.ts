@@ -1,26 +1,37 @@
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import type { StreamConnection } from './stream-layer.ts';
+import { isReader, type StreamConnection } from './stream-layer.ts';
 
 /** Incoming connections that wait to be accepted. */
 export class AcceptQueue {
   readonly #ready: StreamConnection[] = [];
   #waiting: Deferred<StreamConnection> | null = null;
+  #takesReaders = false;
   #isClosed = false;
 
   /** Adds a connection, or closes it at once after `close`. */
   push(connection: StreamConnection): void {
     if (this.#isClosed) connection.destroy();
     else if (this.#waiting === null) this.#ready.push(connection);
+    else if (isReader(connection) && !this.#takesReaders) connection.destroy();
     else {
       this.#waiting.resolve(connection);
       this.#waiting = null;
     }
   }
 
-  /** The next connection, for one caller at a time; rejects if accepting failed. */
-  next(): Promise<StreamConnection> {
-    const connection = this.#ready.shift();
+  /**
+   * The next connection, for one caller at a time; rejects if accepting failed.
+   *
+   * @param withReaders false closes the connections of readers, who may see only the status
+   */
+  next(withReaders = false): Promise<StreamConnection> {
+    this.#takesReaders = withReaders;
+    let connection = this.#ready.shift();
+    while (connection !== undefined && isReader(connection) && !withReaders) {
+      connection.destroy();
+      connection = this.#ready.shift();
+    }
     if (connection !== undefined) return Promise.resolve(connection);
     if (this.#isClosed) return Promise.reject(listenerClosed());
     this.#waiting = newDeferred();

@@ -32,14 +32,45 @@ export function describeCertificate(certificate: X509Certificate): string {
   return text.replaceAll('\n', ', ');
 }
 
+/** The certificates of a PEM text. Throws if one is damaged. */
+export function readCertificates(pem: string): X509Certificate[] {
+  return (pem.match(ONE_CERTIFICATE) ?? []).map((text) => new X509Certificate(text));
+}
+
+/** Who signs the certificates of members, and who those of readers. */
+export interface Authorities {
+  readonly members: readonly X509Certificate[];
+  readonly readers: readonly X509Certificate[];
+}
+
+/** True if one of `signers` has signed one of `certificates`. */
+export function isSignedBy(
+  certificates: readonly X509Certificate[],
+  signers: readonly X509Certificate[],
+): boolean {
+  return signers.some(({ publicKey }) => certificates.some((one) => one.verify(publicKey)));
+}
+
+/**
+ * True if signatures lead from a peer's certificate to an authority of the members. Node orders a
+ * peer's chain by names only, and a reader can add to it whatever it likes.
+ */
+export function isMemberChain(chain: readonly X509Certificate[], known: Authorities): boolean {
+  if (isSignedBy(chain, known.readers)) return false;
+  for (const [place, certificate] of chain.entries()) {
+    if (isSignedBy([certificate], known.members)) return true;
+    const issuer = chain[place + 1];
+    if (issuer === undefined || !issuer.ca || !certificate.verify(issuer.publicKey)) return false;
+  }
+  return false;
+}
+
 /** Reads PEM texts. Throws if a certificate in them is damaged. */
 export function readChain(cert: string, authorities: string): Chain {
-  const all = (pem: string) =>
-    (pem.match(ONE_CERTIFICATE) ?? []).map((c) => new X509Certificate(c));
   const own = new X509Certificate(cert);
-  const shown = all(cert);
+  const shown = readCertificates(cert);
   // An authority that was renewed with the same key may be there twice: the later one counts.
-  const signer = all(authorities)
+  const signer = readCertificates(authorities)
     .filter(({ publicKey }) => shown.some((certificate) => certificate.verify(publicKey)))
     .sort((a, b) => endMs(b) - endMs(a))
     .slice(0, 1);

@@ -51,9 +51,9 @@ export class Mux {
       get certificateEnd() {
         return port.certificateEnd;
       },
-      accept: () => {
+      accept: (withReaders = false) => {
         this.#accept();
-        return accepted.next();
+        return accepted.next(withReaders);
       },
       addr: () => port.addr(),
       close: async () => {
@@ -98,7 +98,7 @@ export class Mux {
     if (this.#isAccepting || this.#layers.size === 0) return;
     this.#isAccepting = true;
     this.#port
-      .accept()
+      .accept(true)
       .then((stream) => {
         checkConnection('accept', stream);
         this.#isAccepting = false;

@@ -1,5 +1,10 @@
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { type StreamConnection, type StreamHandler, writeAll } from './stream-layer.ts';
+import {
+  type Origin,
+  type StreamConnection,
+  type StreamHandler,
+  writeAll,
+} from './stream-layer.ts';
 
 /**
  * A connection whose first byte was read to decide who gets it. Everything that arrives before
@@ -32,6 +37,11 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
 
   get remoteAddress(): ServerAddress {
     return this.#stream.remoteAddress;
+  }
+
+  /** @internal */
+  get origin(): Origin | undefined {
+    return this.#stream.origin;
   }
 
   get closed(): Promise<void> {

@@ -39,6 +39,12 @@ function isUnspecified(host: string): boolean {
   return host === '' || /^(0\.0\.0\.0|[0:]+|::ffff:0\.0\.0\.0)$/.test(host);
 }
 
+/** True if only programs of this machine reach a server that is bound to `bound`. */
+export function isLoopback(bound: ReturnType<net.Server['address']>): boolean {
+  if (bound === null || typeof bound === 'string') return false;
+  return bound.address === '::1' || /^(::ffff:)?127\./.test(bound.address);
+}
+
 /** The address to tell peers: `advertise`, or the one the server is bound to. */
 function advertisedAddress(server: net.Server, advertise: ServerAddress | null): ServerAddress {
   if (advertise !== null) {

@@ -5,7 +5,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import type { HostLookup } from './host-lookup.ts';
 import { joinHostPort, splitHostPort } from './socket-address.ts';
-import type { StreamConnection, StreamHandler } from './stream-layer.ts';
+import type { Origin, StreamConnection, StreamHandler } from './stream-layer.ts';
 
 /** Idle time after which the system sends a keep-alive probe; Go's default. */
 const KEEP_ALIVE_DELAY_MS = 15_000;
@@ -52,6 +52,8 @@ export class SocketConnection implements StreamConnection {
   readonly localAddress: ServerAddress;
   readonly remoteAddress: ServerAddress;
   readonly closed: Promise<void>;
+  /** @internal Set by the stream layer that has accepted it. */
+  origin: Origin | undefined;
   readonly #socket: SocketLike;
   #handler: StreamHandler | null = null;
   #error: Error | null = null;

@@ -14,12 +14,22 @@ export interface StreamHandler {
   failed(error: Error): void;
 }
 
+/** @internal What a stream layer knows of the other end of a connection that it has accepted. */
+export interface Origin {
+  /** With TLS, whose certificate it has; without, what the port is bound to. */
+  readonly kind: 'member' | 'reader' | 'loopback' | 'network';
+  /** The name in its certificate. */
+  readonly name?: string;
+}
+
 /** A connection that carries bytes both ways. A TLS socket can be one as well as a TCP socket. */
 export interface StreamConnection {
   /** This end, as `host:port`. */
   readonly localAddress: ServerAddress;
   /** The other end, as `host:port`. */
   readonly remoteAddress: ServerAddress;
+  /** @internal Without it, an operator gets only the status. */
+  readonly origin?: Origin | undefined;
   /** Resolves, never rejects, when the connection holds no resources any more. */
   readonly closed: Promise<void>;
   /** Starts the flow of bytes; called once. `handler` is not called after `destroy`. */
@@ -57,6 +67,8 @@ export interface StreamLayer {
    * Go: `StreamLayer.Accept`.
    */
   accept(): Promise<StreamConnection>;
+  /** @internal Readers' connections go only to a caller that asks for them, and restricts them. */
+  accept(withReaders: boolean): Promise<StreamConnection>;
   /** Where peers reach this layer. Go: `StreamLayer.Addr`. */
   addr(): ServerAddress;
   /**
@@ -90,6 +102,11 @@ export function checkConnection(from: 'accept' | 'dial', given: StreamConnection
     `expected ${from}() of the stream layer to give a StreamConnection, got ` +
       `${Object(given).constructor?.name}; wrap a socket: new SocketConnection(socket)`,
   );
+}
+
+/** True for a connection with a certificate of `readerCA`. */
+export function isReader(stream: StreamConnection): boolean {
+  return stream.origin?.kind === 'reader';
 }
 
 /** No process listens; or a proxy has accepted the connection, found no server, and closed it. */

@@ -9,7 +9,7 @@ import { newTransportOver } from '../network/new-network-transport.ts';
 import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { type HostLookup, hostLookup } from './host-lookup.ts';
-import { listenOn } from './socket-address.ts';
+import { isLoopback, listenOn } from './socket-address.ts';
 import { openSocket, SocketConnection, socketOptions } from './socket-connection.ts';
 import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 
@@ -27,7 +27,13 @@ export class TCPStreamLayer implements StreamLayer {
     this.#names = names;
     this.#server = server;
     this.#address = address;
-    server.on('connection', (socket) => this.#accepted.push(new SocketConnection(socket)));
+    // Not the caller's address: behind a proxy on this machine, every caller has that of loopback.
+    const kind = isLoopback(server.address()) ? 'loopback' : 'network';
+    server.on('connection', (socket) => {
+      const connection = new SocketConnection(socket);
+      connection.origin = { kind };
+      this.#accepted.push(connection);
+    });
     server.on('error', (error) => this.#accepted.fail(error));
   }
 

@@ -4,7 +4,15 @@ import { checkObject } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError } from '../../raft/errors.ts';
-import { type Chain, describeCertificate, readChain, validateChain } from './certificates.ts';
+import {
+  type Authorities,
+  type Chain,
+  describeCertificate,
+  isSignedBy,
+  readCertificates,
+  readChain,
+  validateChain,
+} from './certificates.ts';
 import { readableError } from './socket-connection.ts';
 
 /** Default time limit for a handshake. */
@@ -43,6 +51,12 @@ export interface TLSOptions extends TLSCredentials {
    * that `serverName` and `ca` allow.
    */
   readonly allowedNames?: readonly string[] | ((certificate: tls.PeerCertificate) => boolean);
+  /**
+   * Authorities whose certificates may ask for the status and nothing else, such as that of a
+   * monitor. They must be apart from `ca`: neither may have signed the other. `serverName` and
+   * `allowedNames` do not apply to readers; `crl`, if given, needs a list of theirs too.
+   */
+  readonly readerCA?: PEM | PEM[];
   /** The oldest TLS version to accept. Default `TLSv1.3`. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
   /** Limit for a handshake, in milliseconds, more than 0. Default 10,000. */
@@ -56,14 +70,14 @@ function invalid(text: string, cause?: Error): RaftError {
 }
 
 /** Without `ca`, Node would trust the system's authorities, and so almost every certificate. */
-function checkAuthorities(ca: PEM | PEM[]): void {
+function checkAuthorities(name: string, ca: PEM | PEM[]): void {
   const authorities = Array.isArray(ca) ? ca : [ca];
-  if (authorities.length === 0) throw invalid('ca must name an authority, got an empty list');
+  if (authorities.length === 0) throw invalid(`${name} must name an authority, got an empty list`);
   for (const authority of authorities) {
     try {
       new X509Certificate(authority);
     } catch (error) {
-      throw invalid('ca must be a certificate in PEM, got something else', asError(error));
+      throw invalid(`${name} must be a certificate in PEM, got something else`, asError(error));
     }
   }
 }
@@ -78,7 +92,7 @@ function contextOf(
   minVersion: MinVersion,
 ): Pick<CheckedOptions, 'context' | 'chain'> {
   const { ca, cert, key, passphrase, crl } = credentials;
-  checkAuthorities(ca);
+  checkAuthorities('ca', ca);
   const options = {
     ca,
     cert,
@@ -100,10 +114,31 @@ function contextOf(
   }
 }
 
+/** The authorities of members and readers. Throws if a Go server would take a reader for a member. */
+function authoritiesOf({ ca, cert, readerCA }: TLSOptions): Authorities {
+  if (readerCA !== undefined) checkAuthorities('readerCA', readerCA);
+  const read = (pems: PEM | PEM[]) => [pems].flat().map(pemText).flatMap(readCertificates);
+  const [members, readers] = [read(ca), read(readerCA ?? [])];
+  if (isSignedBy(readers, members) || isSignedBy([...members, ...read(cert)], readers)) {
+    throw invalid('readerCA must be an authority of its own, got one that is related to ca');
+  }
+  return { members, readers };
+}
+
+/** The context for accepted connections, which also trusts the readers' authorities. */
+export function serverContextOf({
+  context,
+  readerCA = [],
+}: CheckedOptions): tls.SecureContextOptions {
+  return { ...context, ca: [context.ca ?? [], readerCA].flat() };
+}
+
 /** Validated options with defaults. */
 export interface CheckedOptions {
   readonly chain: Chain;
   readonly context: tls.SecureContextOptions;
+  readonly authorities: Authorities;
+  readonly readerCA: TLSOptions['readerCA'];
   readonly minVersion: MinVersion;
   readonly handshakeTimeout: number;
   readonly serverName: string | undefined;
@@ -124,24 +159,30 @@ export function checked(options: TLSOptions): CheckedOptions {
   if (Array.isArray(allowedNames) && allowedNames.length === 0) {
     throw invalid('allowedNames must have a name, got an empty list: nobody could be a member');
   }
-  return { context, chain, minVersion, handshakeTimeout, serverName, allowedNames, logger };
+  const authorities = authoritiesOf(options);
+  const readerCA =
+    options.readerCA === undefined ? undefined : [options.readerCA].flat().map(pemText);
+  const trust = { authorities, readerCA, serverName, allowedNames };
+  return { ...trust, context, chain, minVersion, handshakeTimeout, logger };
 }
 
 /** The options after some were replaced. Throws if members would refuse the new certificate. */
 export function renewed(old: CheckedOptions, options: TLSOptions): CheckedOptions {
   checkObject('credentials', 'TLSCredentials', options);
   const { serverName = old.serverName, allowedNames = old.allowedNames } = options;
-  const { minVersion = old.minVersion } = options;
-  const { context, chain, ...names } = checked({
+  const { minVersion = old.minVersion, readerCA = old.readerCA } = options;
+  const next = checked({
     ...options,
     minVersion,
     ...(allowedNames !== undefined && { allowedNames }),
+    ...(readerCA !== undefined && { readerCA }),
   });
+  const { chain } = next;
   const problem = validateChain(chain, Date.now());
   if (problem !== null) throw invalid(problem);
   if (serverName !== undefined && tls.checkServerIdentity(serverName, chain.own.toLegacyObject())) {
     const got = describeCertificate(chain.own);
     throw invalid(`expected a certificate for ${serverName}, got that of ${got}`);
   }
-  return { ...old, context, chain, minVersion, serverName, allowedNames: names.allowedNames };
+  return { ...next, serverName, handshakeTimeout: old.handshakeTimeout, logger: old.logger };
 }

@@ -14,12 +14,18 @@ import type { NetworkTransportConfig } from '../network/network-transport-config
 import { newTransportOver } from '../network/new-network-transport.ts';
 import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
-import { describeCertificate, endMs, watchCertificate } from './certificates.ts';
+import { describeCertificate, endMs, isMemberChain, watchCertificate } from './certificates.ts';
 import { hostLookup } from './host-lookup.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import { openSocket, readableError, SocketConnection, socketOptions } from './socket-connection.ts';
 import type { StreamConnection, StreamLayer } from './stream-layer.ts';
-import { type CheckedOptions, checked, renewed, type TLSOptions } from './tls-options.ts';
+import {
+  type CheckedOptions,
+  checked,
+  renewed,
+  serverContextOf,
+  type TLSOptions,
+} from './tls-options.ts';
 
 export type { PEM, TLSCredentials, TLSOptions } from './tls-options.ts';
 
@@ -48,6 +54,14 @@ function rejectionOf(socket: tls.TLSSocket): Error | undefined {
   // Declared as an error, but it is the code of OpenSSL.
   const problem = `${String(socket.authorizationError)} (${describeCertificate(shown)})`;
   return new RaftError('ERR_TLS', `expected a valid certificate of the peer: ${problem}`);
+}
+
+/** The certificate of a peer, and those above it. */
+function chainOf(socket: tls.TLSSocket): X509Certificate[] {
+  const seen = new Set<tls.DetailedPeerCertificate>();
+  let link: tls.DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
+  for (; link?.raw !== undefined && !seen.has(link); link = link.issuerCertificate) seen.add(link);
+  return [...seen].map(({ raw }) => new X509Certificate(raw));
 }
 
 /** Adds to the error for a rejected server whose certificate it has shown. */
@@ -103,8 +117,11 @@ export class TLSStreamLayer implements StreamLayer {
   }
 
   /** The next connection with a valid certificate. */
-  accept(): Promise<StreamConnection> {
-    return this.#accepted.next();
+  accept(): Promise<StreamConnection>;
+  /** @internal */
+  accept(withReaders: boolean): Promise<StreamConnection>;
+  accept(withReaders = false): Promise<StreamConnection> {
+    return this.#accepted.next(withReaders);
   }
 
   /** The advertised address, or else the bound one. */
@@ -155,8 +172,8 @@ export class TLSStreamLayer implements StreamLayer {
 
   /**
    * Replaces the credentials for new connections, so that a certificate can be renewed while the
-   * node runs. Existing connections continue. `serverName`, `allowedNames` and `minVersion` change
-   * if they are given; `handshakeTimeout` and `logger` stay.
+   * node runs. Existing connections continue. `serverName`, `allowedNames`, `readerCA` and
+   * `minVersion` change if they are given; `handshakeTimeout` and `logger` stay.
    *
    * Throws a `RaftError` (`ERR_INVALID_CONFIG`) if they cannot be used, or if the certificate is
    * not valid now, not signed by `ca` or not for `serverName`; then nothing changes.
@@ -165,7 +182,7 @@ export class TLSStreamLayer implements StreamLayer {
     const options = renewed(this.#options, credentials);
     const isSame = options.chain.firstToEnd.raw.equals(this.#options.chain.firstToEnd.raw);
     this.#context = tls.createSecureContext(options.context);
-    this.#server.setSecureContext(options.context);
+    this.#server.setSecureContext(serverContextOf(options));
     this.#options = options;
     if (!isSame) this.#watchCertificate();
   }
@@ -202,7 +219,12 @@ export class TLSStreamLayer implements StreamLayer {
     const invalid = rejectionOf(socket);
     if (invalid !== undefined) return this.#refuse(socket, invalid);
     const certificate = socket.getPeerCertificate();
-    const name = this.#options.serverName;
+    const { serverName: name, authorities } = this.#options;
+    const isMember =
+      authorities.readers.length === 0 || isMemberChain(chainOf(socket), authorities);
+    const owner = String(certificate.subject?.CN ?? certificate.subjectaltname ?? '');
+    connection.origin = { kind: isMember ? 'member' : 'reader', name: owner };
+    if (!isMember) return this.#accepted.push(connection);
     const wrongName = name === undefined ? undefined : tls.checkServerIdentity(name, certificate);
     const rejection = wrongName ?? this.#checkMember(certificate);
     if (rejection === undefined) this.#accepted.push(connection);
@@ -255,7 +277,7 @@ export async function newTLSStreamLayer(
   const settings = checked(options);
   const server = tls.createServer({
     ...socketOptions,
-    ...settings.context,
+    ...serverContextOf(settings),
     requestCert: true,
     // The layer rejects them itself: Node would drop the certificate before it can be logged.
     rejectUnauthorized: false,

@@ -1,0 +1,32 @@
+import { afterEach, expect, it } from 'vitest';
+import { Connection } from '../../cli/connection.ts';
+import { survey } from '../../cli/survey.ts';
+import { SOON } from '../fixtures/real-world.ts';
+import { plainCluster } from '../processes/cluster/admin-cluster.ts';
+import { closeClusters, makeCluster } from '../processes/cluster/steady-cluster.ts';
+
+afterEach(closeClusters);
+
+it('a survey shows an empty Go server, a Go follower and a Go leader, and changes none', async () => {
+  const [ours, theirs] = [await plainCluster(), await makeCluster([{ id: 'go', kind: 'go' }])];
+  const peer = await theirs.start('go');
+  const { address } = theirs.node('go');
+  await Connection.use({}, async (connection) => {
+    const ask = async (first: string) =>
+      (await survey(connection, first)).servers.find(({ id }) => id === 'go')?.answer;
+    expect(await ask(address)).toEqual({ kind: 'raft', id: 'go', term: 0, last: 0 });
+
+    const { raft } = ours.server(await ours.leader());
+    await raft.addVoter('go', address, 0, 0);
+    const { term, lastIndex: last } = raft.status();
+    await expect
+      .poll(() => ask(ours.addresses.a), SOON)
+      .toEqual({ kind: 'raft', id: 'go', term, last });
+
+    await raft.leadershipTransferToServer('go', address);
+    await expect.poll(() => ours.server('a').raft.status().leader, SOON).toBe('go');
+    expect(await ask(ours.addresses.a)).toMatchObject({ term: raft.status().term });
+    await theirs.ask('go', 'verifyLeader');
+  });
+  expect(peer.log.match(/unknown rpc type 113/g)).toHaveLength(1);
+});
