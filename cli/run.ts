@@ -8,6 +8,7 @@ import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup } from './verbs/backup.ts';
 import { addCompare } from './verbs/compare.ts';
+import { addDashboard } from './verbs/dashboard.ts';
 import { addImport } from './verbs/import.ts';
 import { addInspect } from './verbs/inspect.ts';
 import { addLocks } from './verbs/locks.ts';
@@ -27,6 +28,7 @@ const VERBS = [
   addCompare,
   addLog,
   addLocks,
+  addDashboard,
 
   // To steer.
   addMembers,

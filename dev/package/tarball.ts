@@ -3,6 +3,8 @@ import { type Graph, type Import, reachFrom } from '../lint/imports.ts';
 
 /** What a user has no use for, or what would run by accident in the tests of others. */
 const UNWANTED = /\.(test|config)\.|(^|\/)(dev|examples|node_modules)\//;
+/** What the build makes for the command, and no import leads to. */
+const BUNDLED = ['dist/cli/dashboard/page.html', 'dist/cli/LICENSES.txt'];
 
 /**
  * The built file that each sub-path of `exports` leads to, without the leading `./`.
@@ -26,7 +28,7 @@ export function wrongFiles(files: readonly string[], targets: Iterable<string>):
   const there = new Set(files);
   const unwanted = files.filter((file) => UNWANTED.test(file));
   const papers = ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md', 'package.json'];
-  const wanted = [...papers, 'docs/when-things-go-wrong.md'];
+  const wanted = [...papers, 'docs/when-things-go-wrong.md', ...BUNDLED];
   const types = [...targets].flatMap((target) => [target, target.replace(/\.js$/, '.d.ts')]);
   return [
     ...unwanted.map((file) => `${file} does not belong into the tarball`),

@@ -20,7 +20,7 @@ function sourcesIn(directory) {
       const skip = notSources.has(entry.name) || entry.name.startsWith('.');
       return skip ? [] : sourcesIn(name);
     }
-    return name.endsWith('.ts') && !name.endsWith('.test.ts') ? [name] : [];
+    return /\.(tsx?|css|html)$/.test(name) && !name.endsWith('.test.ts') ? [name] : [];
   });
 }
 

@@ -23,6 +23,7 @@ beforeEach(async () => {
     'tsconfig.build.json': { compilerOptions, include: ['*.ts'] },
   };
   for (const [name, content] of Object.entries(files)) await put(name, JSON.stringify(content));
+  await put('dev/scripts/bundle-command.mjs', 'export function bundleCommand() {}');
   await put('one.ts', 'export const one = 1;');
   await put('two.ts', 'export const two = 2;');
 });
@@ -57,6 +58,12 @@ describe('build-if-stale', () => {
     await rm(path.join(dir, 'two.ts'));
     expect((await build()).out).toBe('building dist/ …\n');
     expect(await built()).toEqual(['one.js']);
+  });
+
+  it('builds again when a file of a page changes', async () => {
+    await build();
+    await put('style.css', 'a {}');
+    expect((await build()).out).toBe('building dist/ …\n');
   });
 
   it('fails when the compiler does, and tries again the next time', async () => {

@@ -1,5 +1,6 @@
-// Bundles the libraries of the command into dist/, with their licences: users install none of them.
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+// Bundles the libraries of the command and the page of its dashboard into dist/, with the licences:
+// users install none of those packages.
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { build } from 'esbuild';
 
@@ -16,7 +17,8 @@ async function licencesOf(root, inputs) {
   return (await Promise.all(texts)).join('\n');
 }
 
-export async function bundleCommand(root) {
+/** Gives the files from which it has code. */
+async function bundleLibraries(root) {
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: ['cli/libraries.ts'],
@@ -34,6 +36,31 @@ export async function bundleCommand(root) {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },
   });
-  const licences = await licencesOf(root, Object.keys(metafile.inputs));
+  return Object.keys(metafile.inputs);
+}
+
+/** Makes one file of HTML, script and style. Gives the files from which it has code. */
+async function bundlePage(root) {
+  const { metafile, outputFiles } = await build({
+    absWorkingDir: root,
+    entryPoints: ['cli/dashboard/page/main.tsx', 'cli/dashboard/page/style.css'],
+    outdir: 'dist',
+    write: false,
+    bundle: true,
+    minify: true,
+    metafile: true,
+  });
+  const textOf = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
+  const parts = { script: textOf('.js'), style: textOf('.css') };
+  const template = await readFile(path.join(root, 'cli/dashboard/page/index.html'), 'utf8');
+  const page = template.replaceAll(/\/\* (script|style) \*\//g, (_, name) => parts[name]);
+  await mkdir(path.join(root, 'dist/cli/dashboard'), { recursive: true });
+  await writeFile(path.join(root, 'dist/cli/dashboard/page.html'), page);
+  return Object.keys(metafile.inputs);
+}
+
+export async function bundleCommand(root) {
+  const inputs = await Promise.all([bundleLibraries(root), bundlePage(root)]);
+  const licences = await licencesOf(root, inputs.flat());
   await writeFile(path.join(root, 'dist/cli/LICENSES.txt'), licences);
 }

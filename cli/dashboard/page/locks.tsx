@@ -1,0 +1,39 @@
+import type { JSX } from 'preact';
+import type { LockRow, Locks } from '../view.ts';
+
+function LockTable({ rows }: { rows: readonly LockRow[] }): JSX.Element {
+  if (rows.length === 0) return <p class="soft">No lock is held.</p>;
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>lock</th>
+          <th>held by</th>
+          <th>waiting</th>
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map(({ name, holders, waiters }) => (
+          <tr key={name}>
+            <th scope="row">{name}</th>
+            <td>{holders.join(', ') || '–'}</td>
+            <td>{waiters.join(', ') || '–'}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}
+
+/** Who holds each lock, and who waits for it. */
+export function LocksCard({ locks }: { locks: Locks }): JSX.Element {
+  return (
+    <section class="locks">
+      <h2>Locks</h2>
+      {'error' in locks ? <p class="soft">Not known: {locks.error}</p> : <LockTable {...locks} />}
+      {'hasMore' in locks && locks.hasMore && (
+        <p class="soft">There are more: run npx quorate locks</p>
+      )}
+    </section>
+  );
+}

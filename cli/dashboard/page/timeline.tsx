@@ -1,0 +1,95 @@
+import type { JSX } from 'preact';
+import type { Sample } from '../view.ts';
+import { colourOf, periodOf, shownTime } from './shown.ts';
+
+const MAX_EVENTS = 4;
+
+/** A time in which something did not change. */
+interface Span {
+  readonly state: string;
+  readonly first: Sample;
+  toMs: number;
+}
+
+/** A sample stands for the time since the one before it, so the newest state has a width. */
+function spansOf(samples: readonly Sample[], stateOf: (sample: Sample) => string): Span[] {
+  const spans: Span[] = [];
+  for (const sample of samples) {
+    const state = stateOf(sample);
+    const last = spans.at(-1);
+    if (last?.state === state) last.toMs = sample.timeMs;
+    else spans.push({ state, first: sample, toMs: sample.timeMs });
+  }
+  return spans;
+}
+
+function roleIn({ servers, leader }: Sample, id: string): string {
+  const server = servers.find((one) => one.id === id);
+  if (server === undefined) return 'unknown';
+  if (leader === id) return 'leads';
+  if (!server.isWorking) return 'down';
+  return leader === '' ? 'leaderless' : 'follows';
+}
+
+function leadershipIn({ leader, term }: Sample): string {
+  return leader === '' ? 'no leader is seen' : `${leader} leads, term ${term}`;
+}
+
+interface Props {
+  readonly samples: readonly Sample[];
+  readonly ids: readonly string[];
+}
+
+function Lane({ samples, ids, id }: Props & { readonly id: string }): JSX.Element {
+  const [fromMs, toMs] = periodOf(samples);
+  const percent = (durationMs: number): string => `${(100 * durationMs) / (toMs - fromMs)}%`;
+  const spans = spansOf(samples, (sample) =>
+    sample.leader === id ? `term ${sample.term}` : roleIn(sample, id),
+  );
+  return (
+    <div class="lane" style={{ color: `var(${colourOf(ids, id)})` }}>
+      {spans.map(({ state, first, toMs: endMs }, i) => {
+        const startMs = spans[i - 1]?.toMs ?? first.timeMs;
+        const role = roleIn(first, id);
+        return (
+          <div
+            key={first.serial}
+            class={role}
+            title={`${shownTime(first.timeMs)}: ${role}`}
+            style={{ left: percent(startMs - fromMs), width: percent(endMs - startMs) }}
+          >
+            <span>{role === 'leads' ? `leads, ${state}` : role === 'down' && role}</span>
+          </div>
+        );
+      })}
+    </div>
+  );
+}
+
+/** Who has led and who was down, and the newest elections in words. */
+export function Timeline({ samples, ids }: Props): JSX.Element {
+  const [fromMs, toMs] = periodOf(samples);
+  const events = spansOf(samples, leadershipIn).slice(-MAX_EVENTS).reverse();
+  return (
+    <section class="timeline">
+      <h2>Leaders and elections</h2>
+      <div class="lanes">
+        {ids.flatMap((id) => [
+          <b key={`name ${id}`}>{id}</b>,
+          <Lane key={`lane ${id}`} samples={samples} ids={ids} id={id} />,
+        ])}
+        <p class="times">
+          <time>{shownTime(fromMs)}</time>
+          <time>{shownTime(toMs)}</time>
+        </p>
+      </div>
+      <ol>
+        {events.map(({ state, first }) => (
+          <li key={first.serial}>
+            <time>{shownTime(first.timeMs)}</time> {state}
+          </li>
+        ))}
+      </ol>
+    </section>
+  );
+}

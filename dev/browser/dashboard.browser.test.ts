@@ -1,0 +1,123 @@
+import { join } from 'node:path';
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Page } from 'puppeteer-core';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { Connection } from '../../cli/connection.ts';
+import { runDashboard } from '../../cli/dashboard/dashboard.ts';
+import { silentLogger } from '../../index.ts';
+import { replicatedMap, startReplica } from '../../replica/index.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { BROWSER, newProfile } from './profile.ts';
+
+/** With this variable the test takes the pictures for docs/operating.md, with plain names. */
+const keepsPictures = process.env['KEEP_PICTURES'] !== undefined;
+const HTML = keepsPictures ? '' : '<img/src=x>';
+const LOCK = `nightly-report${HTML}`;
+
+async function startCluster() {
+  const root = await temporaryDirectory(onTestFinished);
+  const peers: Record<string, string> = {};
+  for (const name of ['a', 'b', 'c']) peers[name + HTML] = await freeAddress();
+  const starts = Object.entries(peers).map(async ([id, address], i) => {
+    const map = replicatedMap<string, number>();
+    const data = join(root, String(i));
+    const replica = await startReplica({ id, peers, data, machine: map, logger: silentLogger });
+    onTestFinished(() => replica.close());
+    return { id, address, replica };
+  });
+  const servers = await Promise.all(starts);
+  await waitFor('ready replicas', async () => servers.every(({ replica }) => replica.ready));
+  return servers;
+}
+
+function startDashboard(address: string): Promise<string> {
+  const stop = new AbortController();
+  return new Promise((onListening, reject) => {
+    const options = { address, port: 0, allowsChanges: true, signal: stop.signal, onListening };
+    const ended = Connection.use({}, (connection) => runDashboard(connection, options));
+    ended.catch(reject);
+    onTestFinished(() => {
+      stop.abort();
+      return ended;
+    });
+  });
+}
+
+/** Polls the text of the page where `selector` leads. */
+function expectText(page: Page, selector: string) {
+  const read = () => page.$$eval(selector, (all) => all.map((one) => one.textContent).join('|'));
+  return expect.poll(read, { timeout: 30_000, interval: 200 });
+}
+
+/** Gives the charts of the pictures something to show. */
+async function writeFor(seconds: number, write: () => Promise<unknown>) {
+  for (let i = 0; i < seconds * 10; i += 1) {
+    const length = Math.round(6 + 3 * Math.sin(i / 15));
+    await Promise.all([sleep(100), ...Array.from({ length }, write)]);
+  }
+}
+
+async function takePicture(page: Page, name: string, width: number, scheme: string) {
+  await page.setViewport({ width, height: 900 });
+  await page.emulateMediaFeatures([{ name: 'prefers-color-scheme', value: scheme }]);
+  await sleep(1200);
+  await page.screenshot({ path: `docs/pictures/${name}.png`, fullPage: width > 1000 });
+}
+
+describe(`the dashboard in ${BROWSER}`, () => {
+  it('follows a cluster that loses its leader, and changes it after a yes', async () => {
+    await using profile = await newProfile();
+    const { page, console: logged } = await profile.openTab('dev/browser/pages/echo.ts');
+    const servers = await startCluster();
+    const leader = () => servers.find(({ id, replica }) => replica.raft?.leaderWithID().id === id);
+    const first = await waitFor('a leader', async () => leader() ?? false);
+    const [one, other] = servers.filter((server) => server !== first);
+    if (one === undefined || other === undefined) throw new Error('expected three servers');
+    const write = () => one.replica.apply({ set: ['key', 1] });
+    await one.replica.lock(LOCK);
+    other.replica.lock(LOCK).catch(() => {});
+    await page.goto(await startDashboard(first.address));
+    await expectText(page, '.verdict strong').toBe('HEALTHY');
+    await expectText(page, '.locks tbody tr > *').toBe(`${LOCK}|${one.id}|${other.id}`);
+    await expectText(page, '.chart:first-child b').toMatch(/^\d+$/);
+    if (keepsPictures) await writeFor(15, write);
+
+    await first.replica.raft?.shutdown({ transferLeadership: false });
+    await first.replica.close();
+    await expectText(page, '.verdict strong').toBe('AT RISK');
+    await expectText(page, '.finding').toContain(first.id);
+    await expectText(page, 'tr:has([data-role=wrong]) th').toBe(first.id);
+    const [second, third] = leader() === one ? [one, other] : [other, one];
+    await expectText(page, '.timeline li:first-child').toContain(`${second.id} leads`);
+    await expectText(page, '.timeline li').toContain(`${first.id} leads`);
+    if (keepsPictures) {
+      const writing = writeFor(16, write);
+      await sleep(11_000);
+      await takePicture(page, 'dashboard', 1366, 'light');
+      await takePicture(page, 'dashboard-phone', 390, 'dark');
+      await writing;
+    }
+    await page.setViewport({ width: 360, height: 800 });
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBeLessThan(361);
+
+    const changes = [
+      ['transfer', `Make ${third.id} the leader?`, '.timeline li:first-child', `${third.id} leads`],
+      ['snapshot', 'Take a snapshot', 'dialog p', 'has a snapshot'],
+      ['remove', `Remove ${first.id} from`, 'dialog p', 'is no member'],
+    ] as const;
+    for (const [kind, question, selector, outcome] of changes) {
+      await page.click(`[data-kind=${kind}]`);
+      await expectText(page, 'dialog h3').toContain(question);
+      await page.click('dialog .main');
+      await expectText(page, selector).toContain(outcome);
+      await page.click('dialog button');
+    }
+    await expectText(page, '.members tbody th').not.toContain(first.id);
+    expect(await page.$$('img')).toEqual([]);
+    expect(await page.$$('canvas')).toHaveLength(4);
+    expect(logged.filter((line) => /Content.Security.Policy/i.test(line))).toEqual([]);
+  });
+});
