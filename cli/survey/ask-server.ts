@@ -13,7 +13,12 @@ const ANSWER_LIMIT_MS = 2000;
 const RELAY_AFTER_MS = 500;
 
 /** The errors of a member that say something about the server that it has tried. */
-const ABOUT_THE_SERVER = ['ERR_PEER_UNREACHABLE', 'ERR_DIAL', 'ERR_NOT_ALLOWED'] as const;
+const ABOUT_THE_SERVER = [
+  'ERR_PEER_UNREACHABLE',
+  'ERR_DIAL',
+  'ERR_CONNECTION_LOST',
+  'ERR_NOT_ALLOWED',
+] as const;
 
 function isSilence(error: unknown): boolean {
   if (error instanceof NotDialled) return error.isNobodyThere;

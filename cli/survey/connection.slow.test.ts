@@ -173,7 +173,7 @@ describe('a survey', () => {
     expect(await look()).toEqual(['a status', 'b raft a', 'c silent a']);
   });
 
-  it('outlasts its first server, and does not call a replica with admin: false silent', async () => {
+  it('outlasts its first server, and calls no replica with admin: false silent', async () => {
     const cluster = await replicaCluster((id) => (id === 'b' ? { config: { admin: false } } : {}));
     await Connection.use({}, async (open) => {
       const look = async () => summaryOf(await survey(open, cluster.addresses.a));

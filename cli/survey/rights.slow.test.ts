@@ -99,7 +99,7 @@ describe("a reader's certificate", () => {
     expect(membersOf(cluster.server('a').raft)).toEqual(before);
   });
 
-  it('reaches no Raft of a plain node, even with the certificate of a member behind it', async () => {
+  it('reaches no Raft of a plain node, even with a member in its chain', async () => {
     const server = newNetworkTransport(await tlsLayer(member), 1, GENEROUS_MS, silentLogger);
     onTestFinished(() => server.close());
     server.useAdmin(

@@ -7,7 +7,7 @@ import { closeClusters, makeCluster } from '../processes/cluster/steady-cluster.
 
 afterEach(closeClusters);
 
-it('a survey shows an empty Go server, a Go follower and a Go leader, and changes none', async () => {
+it('a survey shows a Go server that is empty, follows or leads', async () => {
   const [ours, theirs] = [await plainCluster(), await makeCluster([{ id: 'go', kind: 'go' }])];
   const peer = await theirs.start('go');
   const { address } = theirs.node('go');

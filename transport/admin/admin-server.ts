@@ -19,7 +19,7 @@ import { CHALLENGE_KIND, PROOF_KIND, tokenOfProcess } from './token.ts';
 const DEFAULT_MAX_BYTES = 4096;
 /** The room for what a member adds to a request that it passes on, in bytes. */
 const ENVELOPE_BYTES = 4096;
-/** One request starts in each turn of the event loop, so that the node has time for its own work. */
+/** One request starts in each turn of the event loop, so that the node has time for its work. */
 const LIMITS = { startedAtOnce: 1, unanswered: 128, unansweredBytes: 4 * 1024 * 1024 };
 
 /** Answers an operator's requests. */

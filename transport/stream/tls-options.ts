@@ -114,7 +114,7 @@ function contextOf(
   }
 }
 
-/** The authorities of members and readers. Throws if a Go server would take a reader for a member. */
+/** The authorities of members and readers. Throws if Go would take a reader for a member. */
 function authoritiesOf({ ca, cert, readerCA }: TLSOptions): Authorities {
   if (readerCA !== undefined) checkAuthorities('readerCA', readerCA);
   const read = (pems: PEM | PEM[]) => [pems].flat().map(pemText).flatMap(readCertificates);
