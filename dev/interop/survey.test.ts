@@ -1,11 +1,13 @@
 import { afterEach, expect, it } from 'vitest';
 import { Connection } from '../../cli/connection.ts';
 import { survey } from '../../cli/survey.ts';
-import { SOON } from '../fixtures/real-world.ts';
+import { GENEROUS_MS } from '../fixtures/real-world.ts';
 import { plainCluster } from '../processes/cluster/admin-cluster.ts';
 import { closeClusters, makeCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);
+
+const SOON = { timeout: GENEROUS_MS };
 
 it('a survey shows a Go server that is empty, follows or leads', async () => {
   const [ours, theirs] = [await plainCluster(), await makeCluster([{ id: 'go', kind: 'go' }])];

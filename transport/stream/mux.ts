@@ -51,7 +51,7 @@ export class Mux {
       get certificateEnd() {
         return port.certificateEnd;
       },
-      accept: (withReaders = false) => {
+      accept: (withReaders?: boolean) => {
         this.#accept();
         return accepted.next(withReaders);
       },
