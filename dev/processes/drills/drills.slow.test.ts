@@ -46,7 +46,7 @@ it('two of three disks lost', async () => {
   await drill.service.end('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   drill.service.start('a');
-  expect(said).toContain('stop b, c; move any old data away; start with empty directories');
+  expect(said).toContain('stop b, c, move any old data away, and start with empty directories');
   await drill.loseDisk('b');
   for (const name of ['b', 'c']) drill.service.start(name);
   expect(await drill.lostKeys()).toEqual([]);
@@ -124,7 +124,7 @@ it('a certificate about to end', async () => {
     }
   });
   const said = await drill.untilStatus(/b's certificate ends on \d{4}-\d\d-\d\d/);
-  expect(said).toContain('renew it; then call replica.setTLS(), or restart b while the others run');
+  expect(said).toContain('renew it; then call replica.setTLS(), or restart b');
   await drill.restart('b', { tls: await authority.member() });
   expect(await drill.lostKeys()).toEqual([]);
 });
