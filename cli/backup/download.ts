@@ -61,7 +61,7 @@ export async function withStream<T>(
 }
 
 function notCurrent(exit: Exit, { id }: Reached, reason: string): Failure {
-  const advice = `do: ask another server, or add --stale to save what ${id} has`;
+  const advice = `do: ask another server, or add --stale to save what ${id} has applied`;
   return new Failure(exit, `No backup was taken: ${id} may lack writes. ${reason}\n${advice}`);
 }
 
@@ -99,11 +99,19 @@ async function expectPlaceForFile(file: string): Promise<void> {
   throw new Failure(Exit.CouldNotAsk, text);
 }
 
+/** A server applies no entry before it knows that it is committed, so its log may have more. */
+function unsavedOf({ id, status }: Reached, index: number): string {
+  if (index >= status.lastIndex) return '';
+  const entries = `${shownCount(index + 1)} to ${shownCount(status.lastIndex)}`;
+  const advice = `do: keep the data directory of ${id}; \`npx quorate recover\` keeps them`;
+  return `\nIt also lacks entries ${entries}, which ${id} has in its log.\n${advice}`;
+}
+
 /**
  * Saves the state of a running server as an archive, with all writes before the call unless
  * `isStale`. The file gets its name only when it is whole.
  *
- * @returns what was saved, in one line
+ * @returns what was saved
  */
 export async function download(
   connection: Connection,
@@ -135,6 +143,7 @@ export async function download(
     const what = `${shownBytes(opened.size)} of state up to entry ${shownCount(opened.index)}`;
     const where = file === PIPE ? 'standard output' : file;
     const age = isStale ? `STALE: it may lack writes that ${server.id} has not seen` : 'checked';
-    return `saved ${what} from ${server.id} to ${where}; ${age}`;
+    const saved = `saved ${what} from ${server.id} to ${where}; ${age}`;
+    return isStale ? saved + unsavedOf(server, opened.index) : saved;
   });
 }

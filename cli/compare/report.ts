@@ -1,7 +1,7 @@
 import { printable } from '../../internal/log/printable.ts';
 import { shownCount } from '../../internal/log/units.ts';
 import type { Digest } from '../../raft/compare/digest.ts';
-import type { Server, ServerID } from '../../raft/configuration.ts';
+import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import { nameOfMachine } from '../../replica/commands/version-table.ts';
 import { Exit } from '../terminal/exit.ts';
 import { tableOf } from '../terminal/format.ts';
@@ -65,49 +65,55 @@ function itemLines({ differences, hasMore }: Comparison): string[] {
 function replaceAdvice({ members, isReplica }: Comparison, good: Server, odd: ServerID[]) {
   const steps = members
     .filter(({ id }) => odd.includes(id))
-    .flatMap(({ id, address }) =>
-      isReplica
-        ? [`do: stop ${id}, move its data directory away, and start it on an empty one`]
-        : [
-            `do: npx quorate members remove ${good.address} ${id}`,
-            `do: stop ${id}, move its data directory away, and start it on an empty one`,
-            `do: npx quorate members add ${good.address} ${id} ${address}`,
-          ],
-    );
+    .flatMap(({ id, address, suffrage }) => {
+      const empty = `do: stop ${id}, move its data directory away, and start it on an empty one`;
+      const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
+      const remove = `do: npx quorate members remove ${good.address} ${id}`;
+      const add = `do: npx quorate members add ${good.address} ${id} ${address}${flag}`;
+      const wait = `do: wait until npx quorate status ${good.address} says HEALTHY`;
+      return isReplica ? [empty, wait] : [remove, empty, add, wait];
+    });
   return [
     `do: save the state of the majority: npx quorate backup ${good.address} majority.snap`,
     ...steps,
-    `do: compare again${odd.length > 1 ? ' after each server' : ''}; if the states still differ:`,
-    `    ${restoreAdvice(isReplica, 'majority.snap', good.address)}`,
+    'do: compare again. Only if the states still differ:',
+    ...restoreAdvice(isReplica, good.address),
   ];
 }
 
-function restoreAdvice(isReplica: boolean, file: string, address: string): string {
-  return isReplica
-    ? `stop all, and start a new cluster from the backup: npx quorate restore ${file} EMPTY_DIR`
-    : `give all servers the backup: npx quorate restore ${file} ${address}`;
+/** A restore drops all writes after its backup, so the backup is taken without clients. */
+function restoreAdvice(isReplica: boolean, address: string): string[] {
+  return [
+    '    1. stop all clients: later writes would be lost',
+    `    2. take a new backup: npx quorate backup ${address} right.snap`,
+    isReplica
+      ? '    3. stop all servers, and start a new cluster: npx quorate restore right.snap EMPTY_DIR'
+      : `    3. give it to all servers: npx quorate restore right.snap ${address}`,
+  ];
 }
 
 function divergenceOf(comparison: Comparison): Finding {
   const { groups, members, leader, isReplica } = comparison;
-  const [largest = [], ...others] = groups;
-  const good = members.find(({ id }) => largest.includes(id));
+  // Only voters count: a majority of them must keep its data while the others are emptied.
+  const voters = members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
+  const votersIn = (group: readonly ServerID[]) => voters.filter(({ id }) => group.includes(id));
+  const majority = groups.find((group) => votersIn(group).length > voters.length / 2) ?? [];
+  const [good] = votersIn(majority);
   const found = { word: 'DIFFERENT', exit: Exit.Problem } as const;
   const details = [...itemLines(comparison), '', MEND];
-  if (good !== undefined && largest.length > members.length / 2) {
-    const odd = others.flat();
+  if (good !== undefined) {
+    const odd = groups.filter((group) => group !== majority).flat();
     const names = listed(odd.map((id) => (id === leader ? `${id} (the leader)` : id)));
     const verb = odd.length > 1 ? 'differ' : 'differs';
-    const text = `${names} ${verb} from the majority (${listed(largest)}).`;
+    const text = `${names} ${verb} from the majority (${listed(majority)}).`;
     return { ...found, text, details: [...details, ...replaceAdvice(comparison, good, odd)] };
   }
-  const text =
-    largest.length === 1
-      ? `All differ from each other (${listed(groups.flat())}): there is no majority.`
-      : `No state has a majority: ${groups.map(listed).join(' against ')}.`;
+  const text = groups.every((group) => group.length === 1)
+    ? `All differ from each other (${listed(groups.flat())}): there is no majority.`
+    : `No state has a majority: ${groups.map(listed).join(' against ')}.`;
   details.push(
-    'do: choose the server whose state is right, and save it: npx quorate backup ADDRESS right.snap',
-    `do: ${restoreAdvice(isReplica, 'right.snap', 'ADDRESS')}`,
+    'do: choose the server whose state is right, here ADDRESS. Then:',
+    ...restoreAdvice(isReplica, 'ADDRESS'),
   );
   return { ...found, text, details };
 }

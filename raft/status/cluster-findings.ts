@@ -16,9 +16,16 @@ function noLeaderSince({ servers }: ClusterView): string {
 }
 
 /** The last resort. It is advised only if no running server can have a newer log. */
-function recovery({ servers }: ClusterView): string[] {
-  const unread = servers.filter(({ condition }) =>
-    ['starting', 'refused', 'other-cluster'].includes(condition),
+function recovery({ servers, clusterID }: ClusterView): string[] {
+  const hasWrongID = ({ answer }: ServerView): boolean =>
+    answer.kind === 'status' &&
+    answer.status.hasData &&
+    answer.status.clusterID === clusterID &&
+    !servers.some(({ id, isMember }) => isMember && id === answer.status.id);
+  const unread = servers.filter(
+    (server) =>
+      ['starting', 'refused', 'other-cluster'].includes(server.condition) ||
+      (server.condition === 'other-server' && hasWrongID(server)),
   );
   if (unread.length > 0) return [`first do what is said of ${namesOf(unread)}, then ask again`];
   if (servers.some(({ condition }) => condition === 'raft-only')) {

@@ -25,12 +25,12 @@ function applyAdvice(name: string, message: string): string[] {
   const setting = names.length === 1 ? `['${names[0]}']` : '[the text after entry= in the log]';
   const batch = 'to find the entry in the batch, start one server with `maxAppendEntries: 1`';
   return [
-    'mend apply(): it must return an error for this command, not throw. Install that code on ' +
-      'all servers, and start them',
+    `if any server has ever applied this entry, as when the others go on or a new release fails: ` +
+      `start ${name} with the code that applied it, and change nothing else`,
+    'only if none has, mend apply(): it must return an error for this command, not throw. ' +
+      'Install that code on all servers, and start them',
     ...(message.includes('a batch') ? [batch] : []),
-    `or, only if ALL servers stopped at this entry: set \`skipEntries: ${setting}\` in the ` +
-      '`config` of all, and start them. Never skip an entry that a server has applied',
-    `if the others have applied it and go on, start ${name} with their code`,
+    `or, also only then: set \`skipEntries: ${setting}\` in the \`config\` of all, and start them`,
   ];
 }
 

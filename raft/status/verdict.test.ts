@@ -134,3 +134,13 @@ it.each([
 ])('sums up %i voters of which %i work', (voters, working, hasLeader, summary) => {
   expect(summaryOf({ voters, working, hasLeader })).toBe(summary);
 });
+
+it('advises no recovery while a server runs on its data under a wrong id', () => {
+  const advice = adviceOf({ a: LEADERLESS, b: { ...LEADERLESS, id: 'x' }, c: SILENT });
+  expect(advice).toContain('first do what is said of b');
+  expect(advice).not.toContain('recover');
+});
+
+it('advises to mend an apply that throws only if no server has applied the entry', () => {
+  expect(adviceOf({ a: lost(THROWN), c: SILENT })).toMatch(/^if any server has.*\nonly if none/);
+});

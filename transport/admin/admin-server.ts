@@ -98,7 +98,7 @@ export class AdminServer {
     if (handler.right === 'admin' && caller.right !== 'admin') {
       throw this.#rights.refusal(handler.name, stream);
     }
-    return handler.answer(body, { name: caller.name });
+    return handler.answer(body, { name: caller.name, right: caller.right });
   }
 
   #passOn(body: unknown, stream: StreamConnection): Promise<Uint8Array> {
@@ -124,7 +124,8 @@ export class AdminServer {
       throw new RaftError('ERR_NOT_ALLOWED', 'the caller may only see the status');
     }
     const member = this.#rights.callerOn(stream);
-    const caller = { ...member, name: `${question.caller} via ${member.name}` };
+    const right = question.right === 'admin' ? member.right : question.right;
+    const caller = { ...member, right, name: `${question.caller} via ${member.name}` };
     return this.#answer(question.kind, question.body, caller, stream);
   }
 }

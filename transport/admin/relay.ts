@@ -62,6 +62,7 @@ export class Relay {
   /** A proof holds for a whole connection, so callers without the token get other connections. */
   readonly #clients: Readonly<Record<Right | 'token', AdminClient>>;
   readonly #inProgress = { status: 0, admin: 0 };
+  readonly #probes = new Map<ServerAddress, Promise<RaftFacts>>();
 
   constructor(target: AdminTarget, dialler: Dialler, token: string) {
     this.#target = target;
@@ -82,7 +83,7 @@ export class Relay {
     const timeoutMs = Math.min(question.timeoutMs, MAX_TIMEOUT_MS[right]);
     this.#inProgress[right] += 1;
     try {
-      if (kind === PROBE_KIND) return encodeBody(await client.probe(address, timeoutMs));
+      if (kind === PROBE_KIND) return encodeBody(await this.#probe(address, timeoutMs));
       const relayed: RelayedQuestion = { id, kind, body, caller: name, right };
       const request = { kind: RELAYED_KIND, body: encodeBody(relayed), timeoutMs };
       return await client.call(address, request);
@@ -97,6 +98,15 @@ export class Relay {
   /** Fails all open requests. */
   async close(): Promise<void> {
     await Promise.all(Object.values(this.#clients).map((client) => client.close()));
+  }
+
+  /** All callers share one probe of a member, because each probe opens a connection to it. */
+  #probe(address: ServerAddress, timeoutMs: number): Promise<RaftFacts> {
+    const probe =
+      this.#probes.get(address) ??
+      this.#clients.status.probe(address, timeoutMs).finally(() => this.#probes.delete(address));
+    this.#probes.set(address, probe);
+    return probe;
   }
 
   /** A caller never gives the address: it could then reach every host that this node reaches. */

@@ -57,6 +57,7 @@ export interface AdminPort extends AdminTarget {
 export interface Caller {
   /** For the log: the remote address, and the name in its certificate. */
   readonly name: string;
+  readonly right: Right;
 }
 
 /** Answers one kind of request. */

@@ -1,12 +1,11 @@
 import { printable } from '../../internal/log/printable.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { StreamConnection } from '../stream/stream-layer.ts';
-import type { Caller, Right } from './request.ts';
+import type { Caller } from './request.ts';
 import { isProof, newChallenge } from './token.ts';
 
 /** A caller, and what it may do. */
 export interface KnownCaller extends Caller {
-  readonly right: Right;
   /** It has proved the token on its connection. */
   readonly hasToken: boolean;
 }

@@ -74,7 +74,25 @@ export const STATUS: AdminRequest<null, NodeStatus> = {
   answer: readStatus,
 };
 
+/** What follows these words is the error of a state machine, which may quote its data. */
+const BEFORE_DATA = /(failed to (?:apply (?:entry \S+|a batch)|restore)|a command at index \d+).*/s;
+
+/** The status for a caller that may not read data. */
+function withoutData(status: NodeStatus): NodeStatus {
+  const cut = (text: string) => text.replace(BEFORE_DATA, '$1 (its log has the rest)');
+  const { failure, followers } = status;
+  return {
+    ...status,
+    failure: failure && { ...failure, message: cut(failure.message) },
+    followers: followers.map((one) => ({ ...one, failure: one.failure && cut(one.failure) })),
+  };
+}
+
 /** Answers {@link STATUS}. */
-export function statusHandlers(target: AdminTarget): Handler[] {
-  return [handlerOf(STATUS, () => target.status())];
+export function statusHandlers(target: Pick<AdminTarget, 'status'>): Handler[] {
+  return [
+    handlerOf(STATUS, (_, { right }) =>
+      right === 'admin' ? target.status() : withoutData(target.status()),
+    ),
+  ];
 }

@@ -192,7 +192,8 @@ export class AnsweringConnection implements StreamHandler, LimitedConnection {
   }
 
   async #answer({ id, kind, body, sizeBytes }: ReceivedFrame): Promise<void> {
-    this.#usage.hasRequested = true;
+    // With too many connections, those of readers are closed before those of members.
+    this.#usage.hasRequested = this.#stream.origin?.kind !== 'reader';
     this.#unanswered += 1;
     const costBytes = sizeBytes + (Array.isArray(body) ? body.length * ITEM_OVERHEAD_BYTES : 0);
     this.#unansweredBytes += costBytes;

@@ -1,4 +1,4 @@
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { Hasher, hashOf } from '../../compare/hash-value.ts';
@@ -71,6 +71,31 @@ describe('a comparison', () => {
       expect(fsm.released).toBe(at === 'snapshot' ? 0 : 1);
     },
   );
+
+  it('opens no snapshot beside one of the node', async () => {
+    const { cluster, leader, fsm, mark, outcome } = await started(1);
+    await cluster.time.result(leader.raft.apply(utf8('a')));
+    const gate = new Gate();
+    fsm.onPersist = gate.pass;
+    const written = leader.raft.snapshot();
+    await cluster.time.pass(1);
+    expect((await outcome(leader, await mark())).failure).toBe('it was writing another snapshot');
+    gate.open();
+    await cluster.time.result(written);
+  });
+
+  it('lets a snapshot of the node wait until its own is released', async () => {
+    const { cluster, leader, fsm, mark } = await started(1);
+    const gate = new Gate();
+    fsm.onPersist = gate.pass;
+    await mark();
+    const snapshot = vi.spyOn(fsm, 'snapshot');
+    const written = leader.raft.snapshot();
+    await cluster.time.pass(1);
+    expect(snapshot).not.toHaveBeenCalled();
+    gate.open();
+    await cluster.time.result(written);
+  });
 
   it('is forgotten a minute after the last request', async () => {
     const { cluster, leader, mark, outcome } = await started(1);

@@ -10,6 +10,7 @@ import { hashSnapshot } from './hash-snapshot.ts';
 /** A comparison ends when its caller has not asked for this long. */
 const EXPIRY_MS = 60_000;
 const FORGOTTEN = 'it has restarted, or another comparison has begun';
+const BUSY = 'it was writing another snapshot';
 const PASSED = 'it has received a snapshot in place of the entry';
 
 interface Comparison {
@@ -38,8 +39,9 @@ export class Comparisons implements Omit<Comparer, 'mark'> {
   #open: Comparison | null = null;
   /** The comparison whose barrier ends the batch that is being applied. */
   #due: Comparison | null = null;
-  /** Resolves when all snapshots are released. */
-  #hashing: Promise<unknown> = Promise.resolve();
+  /** Resolves when the snapshot of a comparison is released; `null` while there is none. */
+  #hashing: Promise<void> | null = null;
+  #isNodeSnapshotOpen = false;
   #isStopped = false;
 
   constructor(fsm: FSM, clock: Clock, finishedIndex: () => number) {
@@ -96,19 +98,35 @@ export class Comparisons implements Omit<Comparer, 'mark'> {
     const due = this.#due;
     this.#due = null;
     if (due === null || due !== this.#open) return;
+    if (this.#isNodeSnapshotOpen || this.#hashing !== null) {
+      due.failure = BUSY;
+      return;
+    }
     const [fsm, clock] = [this.#fsm, this.#clock];
-    const fail = (thrown: unknown): void => {
-      due.failure = `its snapshot failed: ${asError(thrown).message}`;
+    const taken = (async () => checkSnapshot(await fsm.snapshot()))();
+    const hash = async (): Promise<void> => {
+      try {
+        due.state = await hashSnapshot(fsm, await taken, clock, due.ending.signal);
+      } catch (thrown) {
+        due.failure = `its snapshot failed: ${asError(thrown).message}`;
+      }
+      this.#hashing = null;
     };
-    const keep = (state: HashedState): void => {
-      due.state = state;
-    };
+    this.#hashing = hash();
+    await taken.catch(() => {});
+  }
+
+  /**
+   * Runs a snapshot of the node while no comparison has one. As in Go, an FSM never has two open:
+   * it may reuse a buffer, or hold writes back until `release`.
+   */
+  async alone<T>(snapshot: () => Promise<T>): Promise<T> {
+    this.#isNodeSnapshotOpen = true;
     try {
-      const snapshot = checkSnapshot(await fsm.snapshot());
-      const hashed = hashSnapshot(fsm, snapshot, clock, due.ending.signal).then(keep, fail);
-      this.#hashing = this.#hashing.then(() => hashed);
-    } catch (thrown) {
-      fail(thrown);
+      if (this.#hashing !== null) await this.#hashing;
+      return await snapshot();
+    } finally {
+      this.#isNodeSnapshotOpen = false;
     }
   }
 

@@ -88,7 +88,7 @@ export class SnapshotLoop {
   async #answer(future: UserSnapshotFuture): Promise<void> {
     const { node, parts } = this.#context;
     try {
-      const id = await this.#takeSnapshot();
+      const id = await this.#fsm.comparisons.alone(() => this.#takeSnapshot());
       future.taken(async () => parts.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
