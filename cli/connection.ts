@@ -76,7 +76,8 @@ function headerOf({ header }: ConnectionFlags): number | null {
 }
 
 async function adviceOf({ tlsCert }: ConnectionFlags): Promise<string> {
-  if (tlsCert === undefined) return 'it may need the --tls flags, or --header';
+  if (tlsCert === undefined)
+    return 'is it the Raft port? Then it may need the --tls flags, or --header';
   const own = describeCertificate(new X509Certificate(await readFile(tlsCert)));
   return `it may refuse your certificate (${own})`;
 }

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { codeOf } from '../raft/errors.ts';
@@ -129,4 +130,11 @@ export async function lastWrites({ store, secondStore, snapshots }: Places): Pro
 /** True for `host:port`. A directory with such a name is given as `./host:port`. */
 export function isAddress(argument: string): boolean {
   return /^[^/\\]*:\d+$/.test(argument);
+}
+
+/** Throws for what is probably half of an address: it would be taken for a new directory. */
+export function refuseBareHost(target: string): void {
+  if (!/^(localhost|\d+|[\w-]+(\.[\w-]+)+)$/.test(target) || existsSync(target)) return;
+  const text = `expected HOST:PORT, got ${target}; for a directory, write ./${target}`;
+  throw new NotADataDirectory(text);
 }

@@ -1,6 +1,6 @@
 import { createRequire } from 'node:module';
 import { RaftError } from '../internal/raft-error.ts';
-import { asError } from '../raft/errors.ts';
+import { asError, codeOf } from '../raft/errors.ts';
 import { isSystemError } from './findings.ts';
 import { Command, CommanderError } from './libraries.ts';
 import { NotADataDirectory } from './places.ts';
@@ -50,6 +50,12 @@ const EXIT_CODES = `
 Exit codes: 0 good; 1 a problem was found, or a check refused; 2 could not ask;
 3 the cluster takes no writes; 4 the outcome of a change is unknown.`;
 
+const PATH_MISTAKES = new Map([
+  ['ENOENT', 'expected a file or its directory to exist: '],
+  ['ENOTDIR', 'expected a directory, got a file: '],
+  ['EISDIR', 'expected a file, got a directory: '],
+]);
+
 /** Runs `quorate` with these arguments, and returns its exit code. */
 export async function run(args: readonly string[], terminal: Terminal): Promise<Exit> {
   const { version } = createRequire(import.meta.url)('quorate/package.json');
@@ -74,7 +80,8 @@ export async function run(args: readonly string[], terminal: Terminal): Promise<
     if (error instanceof CommanderError) return error.exitCode === 0 ? Exit.Good : Exit.CouldNotAsk;
     const isOurs = [Failure, NotADataDirectory, RaftError].some((type) => error instanceof type);
     const { message, stack = message } = asError(error);
-    terminal.note(isOurs || isSystemError(error) ? message : stack);
+    const mistake = PATH_MISTAKES.get(codeOf(asError(error))) ?? '';
+    terminal.note(isOurs || isSystemError(error) ? mistake + message : stack);
     return error instanceof Failure ? error.exit : Exit.CouldNotAsk;
   }
 }

@@ -1,7 +1,10 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { shownDuration } from '../../internal/log/units.ts';
 import { command } from '../../raft/status/advice.ts';
 import { failureFinding } from '../../raft/status/failure-finding.ts';
 import type { Finding } from '../../raft/status/verdict-types.ts';
+import { REQUEST_FILE } from '../../replica/backup/restore-request.ts';
 import { readFailure } from '../read-failure.ts';
 
 /** The code of the finding for a directory in which no failure is recorded. */
@@ -9,6 +12,10 @@ export const NO_FAILURE = 'no-failure';
 
 /** Why the server of a data directory has stopped, and what to do. */
 export async function directoryFinding(directory: string): Promise<Finding> {
+  if (existsSync(join(directory, REQUEST_FILE))) {
+    const advice = ['start the replica on it, and all others on empty directories'];
+    return { code: NO_FAILURE, id: '', cause: 'A backup waits in this directory.', advice };
+  }
   const failure = await readFailure(directory);
   if (failure !== null) {
     const when = `${shownDuration(Math.max(Date.now() - failure.timeMs, 0))} ago`;

@@ -1,9 +1,11 @@
+import { statSync } from 'node:fs';
 import { backUp } from '../backup/copy-snapshot.ts';
 import { download, reach } from '../backup/download.ts';
 import { PIPE } from '../backup/pipes.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
-import { isAddress } from '../places.ts';
+import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
+import { expectYes } from '../terminal/terminal.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate backup`. */
@@ -18,11 +20,17 @@ export function addBackup({ command, terminal }: Program): void {
   );
   withConnectionFlags(verb)
     .option('--stale', 'ask no leader: save what this server has, which may lack writes')
+    .option('-y, --yes', 'replace the file if it exists')
     .action(async (source, file, flags) => {
+      refuseBareHost(source);
       if (file === PIPE && !isAddress(source)) {
         throw new Failure(Exit.CouldNotAsk, `"${PIPE}" needs an address, got ${source}`);
       }
       if (!isAddress(source)) return terminal.print(await backUp(source, file));
+      if (file !== PIPE && statSync(file, { throwIfNoEntry: false })?.isFile()) {
+        terminal.note(`${file} exists.`);
+        await expectYes(terminal, flags, 'Replace it?');
+      }
       const line = await Connection.use(flags, async (connection) => {
         const server = await reach(connection, { id: '', address: source });
         return download(connection, server, file, flags.stale === true);

@@ -4,7 +4,7 @@ import { restoreCluster } from '../backup/restore-cluster.ts';
 import { requestRestore } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { InvalidArgumentError } from '../libraries.ts';
-import { isAddress } from '../places.ts';
+import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 
@@ -40,6 +40,7 @@ export function addRestore({ command, terminal }: Program): void {
     .option('-y, --yes', 'do not ask')
     .action(async (file, target, flags) => {
       const { tokensAbove } = flags;
+      refuseBareHost(target);
       if (tokensAbove !== undefined && isAddress(target)) {
         throw new Failure(Exit.CouldNotAsk, '--tokens-above needs a directory, got an address');
       }

@@ -49,6 +49,10 @@ export function knownFailureFinding({ id, directory, failure, when }: Stopped): 
     const advice = [`free space on ${name}, but delete nothing in its data directory; start it`];
     return { code: 'disk-full', id, cause, advice };
   }
+  if (failure.code === 'ERR_REMOVED') {
+    const advice = [`leave ${name} stopped: if it starts, it joins again`];
+    return { code: 'server-removed', id, cause: `${stopped}: it was removed.`, advice };
+  }
   if (!DAMAGED.test(text)) return null;
   const advice = [`run ${command('verify', directory)} on its machine, and do what it says`];
   return { code: 'data-damaged', id, cause: `${stopped}: ${failure.message}.`, advice };

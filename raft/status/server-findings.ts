@@ -11,7 +11,7 @@ export const LIMITS = Object.freeze({
   applyMs: 20,
   applyLagMs: 1000,
   /** An `apply` that hangs has no recent duration. */
-  applyStuckMs: 10_000,
+  applyStuckMs: 5000,
   behindEntries: 10_000,
   /** The default of `heartbeatTimeout`. */
   eventLoopDelayMs: 1000,
@@ -51,7 +51,11 @@ function refused(server: ServerView): Problem {
   const flags = 'check --tls-ca, --tls-cert, --tls-key and --tls-server-name';
   if (!/certificate|tls|ssl/i.test(error)) {
     const cause = `${name} takes connections, but gives no status: ${error}.`;
-    return { code: 'server-refuses', cause, advice: [`${flags}, and that this is the Raft port`] };
+    return {
+      code: 'server-refuses',
+      cause,
+      advice: [`check that this is the Raft port; then ${flags}`],
+    };
   }
   const advice = ['if a certificate has ended, renew it: see SECURITY.md', `otherwise ${flags}`];
   return { code: 'certificate-refused', cause: `TLS with ${name} fails: ${error}.`, advice };
@@ -141,7 +145,12 @@ function slowApply(status: NodeStatus): Problem | null {
   return {
     code: 'apply-slow',
     cause: `${id} ${pace}is ${shownDuration(lagMs)} behind${isSlow ? '' : ' in applying writes'}.`,
-    advice: [`make ${code} faster on ${id}, or write less; it then catches up by itself`],
+    advice: [
+      isSlow
+        ? `make ${code} faster on ${id}, or write less; it then catches up by itself`
+        : `read the log of ${id}: ${code} must return, and never wait for a write. Mend that, ` +
+          `and restart ${id}`,
+    ],
   };
 }
 

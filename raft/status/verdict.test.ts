@@ -47,6 +47,10 @@ const CASES: Record<string, [Changes, string]> = {
   'little space': [{ b: { diskFreeBytes: 1e8 } }, 'AT RISK disk-low:b'],
   'a slow apply': [{ b: { applyMs: 300, finishedIndex: LAST - 9 } }, 'AT RISK apply-slow:b'],
   'an apply that hangs': [{ a: { applyLagMs: 1e4, finishedIndex: 1 } }, 'AT RISK apply-slow:a'],
+  'an apply that hangs everywhere': [
+    { all: { applyLagMs: 1e4, finishedIndex: 1 } },
+    'DOWN apply-slow:a apply-slow:b apply-slow:c',
+  ],
   'a lag': [{ a: heard({ matchIndex: 9 }), c: { lastIndex: 9 } }, 'AT RISK server-behind:c'],
   'a cut': [{ a: lost('i/o timeout') }, 'AT RISK server-cut-off:c'],
   'a blocked loop': [{ b: { eventLoopDelayMs: 1500 } }, 'AT RISK event-loop-blocked:b'],

@@ -47,11 +47,25 @@ function rowOf(cluster: ClusterView, server: ServerView): ServerRow {
   };
 }
 
+/** The default timeout of a replica's `apply`. */
+const CALLER_TIMEOUT_MS = 10_000;
+
+/** A caller waits for the state machine of its replica, or of the leader of plain nodes. */
+function doWritesHang({ leader, servers }: ClusterView): boolean {
+  const isStuck = ({ status }: ServerView): boolean =>
+    status !== null &&
+    status.finishedIndex < status.commitIndex &&
+    status.applyLagMs >= CALLER_TIMEOUT_MS;
+  if (leader === null || !isStuck(leader)) return false;
+  return !leader.status?.isReplica || servers.filter(({ isWorking }) => isWorking).every(isStuck);
+}
+
 function headlineOf(cluster: ClusterView, hasFindings: boolean): [Health, string] {
   const { reference, counts, leader } = cluster;
   if (reference === null) return ['UNKNOWN', 'It is not known whether writes work.'];
   if (counts.voters === 0) return ['DOWN', 'Writes are refused here: no members are known.'];
   if (leader === null) return ['DOWN', summaryOf(counts)];
+  if (doWritesHang(cluster)) return ['DOWN', 'Writes hang: they are stored, but not applied.'];
   return [hasFindings ? 'AT RISK' : 'HEALTHY', summaryOf(counts)];
 }
 

@@ -210,7 +210,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     this.#follow(this.inForce);
     for (const [machine, version] of raised) {
       this.#options.logger.info(
-        { machine, version },
+        { machine: nameOfMachine(machine), version },
         'a new version of a state machine is in force',
       );
     }

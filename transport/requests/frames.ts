@@ -28,6 +28,8 @@ export interface ReceivedFrame extends Frame {
 
 const HEAD_BYTES = 9;
 const AFTER_LENGTH = 4;
+/** The letters with which a web server begins its answer. */
+const HTTP = 0x48_54_54_50;
 /** A body is flat. The largest has about 2,000 commands, and each counts as four parts. */
 const BODY_LIMITS: ValueLimits = { maxDepth: 1, maxParts: 16_384 };
 
@@ -109,7 +111,10 @@ export class FrameReader {
     if (sizeBytes > HEAD_BYTES && sizeBytes <= maxBytes) {
       return { sizeBytes, id: head.getUint32(4), kind };
     }
-    const text = `expected a frame of at most ${maxBytes} bytes, got ${sizeBytes}`;
+    const text =
+      head.getUint32(0) === HTTP
+        ? 'expected the Raft port, got one that speaks HTTP'
+        : `expected a frame of at most ${maxBytes} bytes, got ${sizeBytes}`;
     throw new RaftError('ERR_MALFORMED_MESSAGE', text);
   }
 }
