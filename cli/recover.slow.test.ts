@@ -67,7 +67,8 @@ describe('quorate recover', () => {
     await a.raft.bootstrapCluster(new Configuration(servers));
     const write = () => Promise.any([a, b, c].map(({ raft }) => raft.apply(utf8('kept'))));
     await expect.poll(write, SOON).toBeDefined();
-    await expect.poll(() => a.fsm.applied, SOON).toContain('kept');
+    // A server stores the cluster ID only when it knows that its entry is committed.
+    for (const { fsm } of [a, b, c]) await expect.poll(() => fsm.applied, SOON).toContain('kept');
     const oldID = a.raft.clusterID();
     expect(await run('a', ['--yes'])).toMatch(/^2: .*(already open|stop it first)/s);
     await a.stop();

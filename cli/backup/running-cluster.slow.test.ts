@@ -53,7 +53,7 @@ it('a backup has all writes before it, is never half, and is stale only on reque
   const [leader, follower, other] = await cluster.roles();
   const { raft } = cluster.server(leader);
   const backUp = (...flags: string[]) =>
-    quorate('backup', cluster.addresses[follower], file, ...flags);
+    quorate('backup', cluster.addresses[follower], file, '--yes', ...flags);
   const indexInFile = () => readArchiveFile(file, async ({ meta }) => meta.index);
   for (const letter of 'xyz') await raft.apply(utf8(letter.repeat(400_000)));
   // Until a barrier follows this change, no server can take a snapshot.

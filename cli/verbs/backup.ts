@@ -27,7 +27,7 @@ export function addBackup({ command, terminal }: Program): void {
         throw new Failure(Exit.CouldNotAsk, `"${PIPE}" needs an address, got ${source}`);
       }
       if (!isAddress(source)) return terminal.print(await backUp(source, file));
-      if (file !== PIPE && statSync(file, { throwIfNoEntry: false })?.isFile()) {
+      if (file !== PIPE && !flags.yes && statSync(file, { throwIfNoEntry: false })?.isFile()) {
         terminal.note(`${file} exists.`);
         await expectYes(terminal, flags, 'Replace it?');
       }

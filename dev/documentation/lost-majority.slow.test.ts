@@ -11,19 +11,19 @@ import { example, HTTPService } from '../processes/service/http-service.ts';
 import { blocksOf } from './page-service.ts';
 
 const PAGE = 'docs/when-things-go-wrong.md';
+const QUESTION = 'type their names';
 
 beforeAll(buildFirst);
 afterEach(killChildren);
 
 /** Runs a command in a terminal, which `script` provides, and answers its question. */
 async function inTerminal(command: string, answer: string): Promise<string> {
-  const child = spawn('script', ['-qec', command, '/dev/null']);
+  const child = spawn('script', ['-qec', `stty cols 200 rows 50; ${command}`, '/dev/null']);
   let shown = '';
   child.stdout.on('data', (text) => {
+    const wasAsked = shown.includes(QUESTION);
     shown += text;
-    if (String(text).includes('type their names')) {
-      child.stdin.write(`${answer}\n`);
-    }
+    if (!wasAsked && shown.includes(QUESTION)) child.stdin.write(`${answer}\r`);
   });
   const [code] = await once(child, 'close');
   expect(code, shown).toBe(0);
@@ -46,7 +46,11 @@ it(`${PAGE} brings back a service that has lost two of three disks`, async () =>
     .trim()
     .replace('npx quorate', 'node dist/cli/main.js')
     .replace('./data', service.directory);
-  expect(withoutNumbers(await inTerminal(here, 'c'))).toContain(withoutNumbers(printed));
+  const shown = withoutNumbers(await inTerminal(here, 'c'));
+  // The terminal draws the question and its answer several times.
+  for (const line of withoutNumbers(printed).split('\n')) {
+    expect(shown).toContain(line.replace(/: c$/, ''));
+  }
   service.start('a');
   await service.ask('a', '/kv/two', put);
   service.start('c');

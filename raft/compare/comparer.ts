@@ -26,3 +26,6 @@ export interface Comparer {
 export function canCompare(node: object): node is { comparer(): Comparer } {
   return hasMethod(node, 'comparer');
 }
+
+/** The failure of a comparison that is worth repeating soon. */
+export const BUSY = 'it was writing another snapshot';

@@ -1,6 +1,6 @@
 import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
-import type { Comparer, ComparisonProgress } from '../../compare/comparer.ts';
+import { BUSY, type Comparer, type ComparisonProgress } from '../../compare/comparer.ts';
 import type { HashedItem, HashedState } from '../../compare/digest.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM } from '../../ports/fsm.ts';
@@ -10,7 +10,6 @@ import { hashSnapshot } from './hash-snapshot.ts';
 /** A comparison ends when its caller has not asked for this long. */
 const EXPIRY_MS = 60_000;
 const FORGOTTEN = 'it has restarted, or another comparison has begun';
-const BUSY = 'it was writing another snapshot';
 const PASSED = 'it has received a snapshot in place of the entry';
 
 interface Comparison {
