@@ -55,13 +55,14 @@ import type { FSM } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
+import type { NodeStatus } from '../../raft/status/node-status.ts';
 import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
 import { afterwards, applyEntry } from './fake-calls.ts';
 import { FakeLog, type NewEntry } from './fake-log.ts';
 import { FakeRole, NOBODY } from './fake-role.ts';
 import { FakeSnapshot, persisted, restoreChecked } from './fake-snapshot.ts';
+import { statusOf } from './fake-status.ts';
 import type { FakeRaftOptions } from './options.ts';
 
 /**
@@ -309,12 +310,7 @@ export class FakeRaft implements RaftNode {
   }
 
   status(): NodeStatus {
-    const { id: leader } = this.leaderWithID();
-    const [lastIndex, commitIndex] = [this.lastIndex(), this.commitIndex()];
-    const { state: role = '' } = this.stats();
-    const members = this.getConfiguration().configuration().servers;
-    const log = { lastIndex, commitIndex, finishedIndex: this.appliedIndex() };
-    return { ...EMPTY_STATUS, ...log, role, leader, term: this.currentTerm(), members };
+    return statusOf(this);
   }
 
   /** Always `fake`. */
