@@ -5,6 +5,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { ageOf, newestFirst } from '../../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../../store/data-files.ts';
 import { dataBytes } from '../../store/store-telemetry.ts';
 import { newWALStore, type WALStore } from '../../store/wal/index.ts';
@@ -41,7 +42,13 @@ function checkTarget(from: string, to: string, unfinished: string): void {
 /** Copies the snapshots, and returns the newest. */
 async function copySnapshots(from: string, to: string, report: Report) {
   const { good, bad } = await readSnapshots(from);
-  for (const { path, error } of bad) throw new DamagedSource(`${path}: ${error.message}`);
+  for (const { path, error } of bad) {
+    // Go deletes an old snapshot file by file, so a kill may leave a part of it.
+    const [age, newest] = [ageOf(basename(dirname(path))), good[0]];
+    const isOld = age !== null && newest !== undefined && newestFirst(newest, age) < 0;
+    if (!isOld) throw new DamagedSource(`${path}: ${error.message}`);
+    report(`leaving out snapshot ${age.id}, as a newer one is whole: ${error.message}`);
+  }
   for (const { id, size } of good) {
     report(`copying snapshot ${id}, ${size} bytes`);
     await copySnapshot(from, to, id);

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { readdirSync } from 'node:fs';
+import { cp, mkdir, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { importDirectory } from '../../../cli/import/import.ts';
@@ -73,7 +74,9 @@ it.each(['v1', 'v2', 'v2-new-time', 'wal', 'v1+v1', 'wal+v2'])(
     expect(await dump(to)).toEqual(expected);
     expect(await checksums(join(home, 'go'))).toEqual(before);
     const snapshots = await readdir(join(from, 'snapshots'));
-    const whole = snapshots.filter((name) => !name.endsWith('.tmp'));
+    // The kill may have come while Go wrote a snapshot, or deleted an old one.
+    const isWhole = (name: string) => readdirSync(join(from, 'snapshots', name)).length === 2;
+    const whole = snapshots.filter((name) => !name.endsWith('.tmp') && isWhole(name));
     expect(await readdir(join(to, 'snapshots'))).toEqual(whole);
   },
 );
@@ -104,6 +107,17 @@ it('refuses a gap that no snapshot covers', async () => {
   await goStores('gap', 'v2', from);
   await rm(join(from, 'snapshots'), { recursive: true });
   await expect(convert()).rejects.toThrow('expected entry 11, got 21');
+});
+
+it('leaves out an older snapshot that Go was deleting, but refuses such a newer one', async () => {
+  await goStores('gap', 'v2', from);
+  const whole = await readdir(join(from, 'snapshots'));
+  await mkdir(join(from, 'snapshots/1-1-1'));
+  await convert();
+  expect(await readdir(join(to, 'snapshots'))).toEqual(whole);
+  await rm(to, { recursive: true });
+  await mkdir(join(from, 'snapshots/99-99-1'));
+  await expect(convert()).rejects.toThrow(DamagedSource);
 });
 
 it('refuses a damaged snapshot', async () => {
