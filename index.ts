@@ -34,12 +34,14 @@ import { openTelemetryMeter } from './observer/open-telemetry.ts';
 import { Signals } from './observer/signals/signals.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, clockOf, validateConfig } from './raft/config.ts';
+import { type DurableFSM, isDurable } from './raft/ports/durable-fsm.ts';
 import type { FSM } from './raft/ports/fsm.ts';
 import type { LogStore } from './raft/ports/log.ts';
 import type { SnapshotStore } from './raft/ports/snapshot.ts';
 import type { StableStore } from './raft/ports/stable.ts';
 import type { Transport } from './raft/ports/transport.ts';
 import { type Raft, newRaft as startRaft } from './raft/raft.ts';
+import { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
 import type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
 import { msgpackCodec } from './snapshot/msgpack-codec.ts';
@@ -121,6 +123,7 @@ export type {
   RequestVoteObservation,
   ResumedHeartbeatObservation,
 } from './raft/observation.ts';
+export type { DurableFSM, DurableStorage, Position } from './raft/ports/durable-fsm.ts';
 export type {
   BatchingFSM,
   CheckingFSM,
@@ -197,17 +200,18 @@ export { recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
 export type { FollowerStatus, NodeFailure, NodeStatus } from './raft/status/node-status.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
+export { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
 export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 export type { SnapshotItems } from './raft/typed/snapshot-items.ts';
 export {
   type CommandEncoder,
   type TypedApplyFuture,
   TypedFSM,
-  type TypedLog,
   TypedRaft,
   type TypedStateMachine,
   typed,
 } from './raft/typed/typed-fsm.ts';
+export type { TypedLog } from './raft/typed/typed-values.ts';
 
 /**
  * Starts a node on its stores; it continues where it stopped. A node that was neither bootstrapped
@@ -229,7 +233,7 @@ export {
  */
 export async function newRaft(
   conf: Config,
-  fsm: FSM,
+  fsm: FSM | DurableFSM,
   logs: LogStore,
   stable: StableStore,
   snaps: SnapshotStore,
@@ -306,8 +310,20 @@ export async function newRaft(
  */
 export function typedFSM<Command, Response, Item>(
   machine: TypedStateMachine<Command, Response, Item>,
+  codec?: Codec,
+  snapshots?: ItemFormat,
+): TypedFSM<Command, Response, Item>;
+/** The same for a state machine whose state is on disk. */
+export function typedFSM<Command, Response, Item>(
+  machine: DurableMachine<Command, Response, Item>,
+  codec?: Codec,
+  snapshots?: ItemFormat,
+): TypedDurableFSM<Command, Response, Item>;
+export function typedFSM<Command, Response, Item>(
+  machine: TypedStateMachine<Command, Response, Item> | DurableMachine<Command, Response, Item>,
   codec: Codec = msgpackCodec,
   snapshots?: ItemFormat,
-): TypedFSM<Command, Response, Item> {
+): TypedFSM<Command, Response, Item> | TypedDurableFSM<Command, Response, Item> {
+  if (isDurable(machine)) return new TypedDurableFSM(machine, codec, snapshots);
   return new TypedFSM(machine, codec, snapshots);
 }

@@ -8,6 +8,7 @@ import {
   type Server,
   ServerSuffrage,
 } from './configuration.ts';
+import { DURABLE_METHODS, isDurable } from './ports/durable-fsm.ts';
 import type { Log } from './ports/log.ts';
 
 /** The error for a user's store that returned something impossible. */
@@ -84,7 +85,8 @@ export function checkParts(parts: { readonly [Name in keyof typeof partMethods]?
   for (const [name, methods] of Object.entries(partMethods)) {
     if (!(name in parts)) continue;
     const part: unknown = Reflect.get(parts, name);
-    checkMethods(name, part, methods);
+    const isOnDisk = methods === stateMachine && isDurable(part);
+    checkMethods(name, part, isOnDisk ? DURABLE_METHODS : methods);
     if (methods === stateMachine) checkOptionalMethods(name, part);
   }
 }

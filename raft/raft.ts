@@ -16,6 +16,7 @@ import {
   type ServerID,
 } from './configuration.ts';
 import { describeNode } from './core/node-state.ts';
+import { runnableFSM } from './durable/database-fsm.ts';
 import {
   type ApplyFuture,
   type ConfigurationFuture,
@@ -27,11 +28,13 @@ import {
 } from './future.ts';
 import type { AddVoterOptions, LeaderInfo, LogInput, RaftNode, ShutdownOptions } from './node.ts';
 import type { ObservationSink } from './observation.ts';
+import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import { type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
+import type { FullSnapshots } from './runtime/durable/full-snapshots.ts';
 import { comparerOf } from './runtime/fsm/comparisons.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
 import { statusOf } from './runtime/metrics/status.ts';
@@ -92,8 +95,13 @@ export class Raft implements RaftNode {
    *
    * @internal
    */
-  untilDurable(index: number): Promise<void> {
-    return this.#runner.untilDurable(index);
+  async untilDurable(index: number): Promise<void> {
+    await this.#runner.untilDurable(index);
+  }
+
+  /** @internal `null` unless the state is on disk: the snapshot store then has only checkpoints. */
+  get fullSnapshots(): FullSnapshots | null {
+    return this.#runner.fullSnapshots;
   }
 
   /**
@@ -325,7 +333,7 @@ export class Raft implements RaftNode {
  */
 export async function newRaft(
   conf: Config,
-  fsm: FSM,
+  given: FSM | DurableFSM,
   logs: LogStore,
   stable: StableStore,
   snaps: SnapshotStore,
@@ -334,6 +342,7 @@ export async function newRaft(
 ): Promise<Raft> {
   validateConfig(conf);
   guardTimers(conf);
+  const fsm = runnableFSM(given);
   const parts = { config: { ...conf }, fsm, logs, stable, snaps, trans, newMetricSink };
   return Raft.start({ ...parts, limits: NODE_LIMITS });
 }

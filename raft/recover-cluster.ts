@@ -6,12 +6,16 @@ import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
 import { type Configuration, checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state-parts.ts';
+import type { TermIndex } from './core/term-index.ts';
+import { runnableFSM } from './durable/database-fsm.ts';
 import { hasCode, wrapError } from './errors.ts';
+import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import { copyLog, type Log, type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import {
   KEY_CURRENT_TERM,
+  KEY_DATABASES,
   readIdentity,
   readUint64,
   type SnapshotEnd,
@@ -20,6 +24,12 @@ import {
   writeNeededSnapshot,
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
+import { DurableState } from './runtime/durable/durable-state.ts';
+import {
+  checkDatabaseMark,
+  DatabaseMark,
+  DatabaseStart,
+} from './runtime/durable/start-databases.ts';
 import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
@@ -44,6 +54,8 @@ async function readOldClusterID(
 
 /**
  * Applies all entries after the snapshot, committed or not: which ones are committed is unknown.
+ *
+ * @param begin called with the log that follows the snapshot, before its first entry is applied
  */
 async function replay(
   fsm: FSM,
@@ -51,6 +63,7 @@ async function replay(
   snaps: SnapshotStore,
   snapshot: SnapshotMeta | null,
   skipped: SkippedEntries,
+  begin: (terms: TermIndex) => Promise<void>,
 ): Promise<SnapshotEnd> {
   const from = snapshot ?? { index: 0, term: 0 };
   const last = await step('failed to find last log', () => logs.lastIndex());
@@ -59,6 +72,7 @@ async function replay(
     if (hasCode(thrown, 'ERR_STATE_DAMAGED')) throw thrown;
     throw wrapError('ERR_RECOVER', 'failed to list snapshots', thrown);
   });
+  await begin(terms);
   // The log conflicts with the snapshot, which was about to replace it when the node crashed.
   if (terms !== stored) return from;
   let at = from;
@@ -99,7 +113,8 @@ async function dropLog(logs: LogStore): Promise<void> {
  * the configuration from a `peers.json`, see `readConfigJSON`. Go: `RecoverCluster`.
  *
  * @param conf only its logger and `skipEntries` are used
- * @param fsm receives the state. Start the node with a new one afterwards
+ * @param fsm receives the state. Start the node with a new one afterwards. A `DurableFSM` goes on
+ *   from its position, and the node starts with the same database
  * @param logs emptied at the end, after the snapshot is durable
  * @param stable gets the term of the last entry if its own is older; the vote does not change
  * @param snaps gets the new snapshot
@@ -112,7 +127,7 @@ async function dropLog(logs: LogStore): Promise<void> {
  */
 export async function recoverCluster(
   conf: Config,
-  fsm: FSM,
+  fsm: FSM | DurableFSM,
   logs: LogStore,
   stable: StableStore,
   snaps: SnapshotStore,
@@ -133,20 +148,33 @@ export async function recoverCluster(
     throw new RaftError('ERR_RECOVER', text);
   }
   const log = loggerOf(conf);
+  const runnable = runnableFSM(fsm);
+  const durable = DurableState.of(runnable);
+  await step('failed to read the stable store', () => checkDatabaseMark(stable, durable, true));
+  const databases = durable && new DatabaseStart(durable);
+  const mark = async (value: number): Promise<void> => {
+    if (durable)
+      await step('failed to mark the recovery', () => stable.setUint64(KEY_DATABASES, value));
+  };
   const snapshots = await step('failed to list snapshots', () =>
-    restoreNewestSnapshot({ fsm, snaps, log, clock: clockOf(conf) }),
+    restoreNewestSnapshot({ fsm: databases ?? runnable, snaps, log, clock: clockOf(conf) }),
   );
   if (snapshots === null) {
     throw new RaftError('ERR_RECOVER', 'failed to restore any of the available snapshots');
   }
   const skipped = new SkippedEntries(conf.skipEntries ?? [], log);
-  const last = await replay(fsm, checkedLogs, snaps, snapshots[0] ?? null, skipped);
+  const [snapshot = null] = snapshots;
+  const last = await replay(runnable, checkedLogs, snaps, snapshot, skipped, async (terms) => {
+    await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
+    await mark(DatabaseMark.Recovering);
+  });
   const old = await step('failed to read cluster ID', () => readOldClusterID(stable, snapshots));
   const clusterID = recoveredClusterID(old, members);
-  await writeSnapshot(fsm, snaps, trans, members, clusterID, last, 1);
+  await writeSnapshot({ fsm: runnable, durable }, snaps, trans, members, clusterID, last, 1);
   await raiseTerm(stable, last.term);
   await allowCampaigns(stable);
   await forgetFormerMembers(stable);
   await step('failed to note the snapshot', () => writeNeededSnapshot(stable, last));
   await dropLog(checkedLogs);
+  await mark(DatabaseMark.InUse);
 }

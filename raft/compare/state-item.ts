@@ -24,7 +24,7 @@ export interface ItemizedFSM extends FSM {
 }
 
 /** False for an FSM whose snapshots are only bytes. */
-export function isItemized(fsm: FSM): fsm is ItemizedFSM {
+export function isItemized(fsm: object): fsm is ItemizedFSM {
   return hasMethod(fsm, 'stateItemsIn');
 }
 

@@ -72,6 +72,9 @@ export const KEY_FORMER_MEMBERS = encoder.encode('FormerMembers');
  */
 export const KEY_RESTORING = encoder.encode('Restoring');
 
+/** Key that is above 0 once a durable state machine has used these stores. Beyond Go. */
+export const KEY_DATABASES = encoder.encode('Databases');
+
 /** Key of the last entry of the snapshot for which the log was last shortened. Beyond Go. */
 export const KEY_NEEDED_SNAPSHOT = encoder.encode('NeededSnapshot');
 

@@ -1,6 +1,7 @@
 import type { Clock } from '../../internal/time/clock.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
 import type { NodeState } from '../core/node-state.ts';
+import type { DurableState } from './durable/durable-state.ts';
 import type { Entries } from './log/entries.ts';
 import type { Watchdog } from './log/watchdog.ts';
 import type { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
@@ -20,6 +21,10 @@ export interface NodeContext {
   readonly inFlight: InFlightEntries;
   /** Stops the node when one of its stores does not respond. */
   readonly watchdog: Watchdog;
+  /** `null` if the whole state of the FSM is in memory. */
+  readonly durable: DurableState | null;
+  /** Resolves once the log is on disk up to `index`; undefined if it is already. */
+  untilDurable(index: number): Promise<void> | undefined;
   readonly published: Published;
   /** Resolves when the state is published next, at the latest when the node stops. */
   untilPublished(): Promise<void>;

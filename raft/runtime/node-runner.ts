@@ -3,24 +3,25 @@ import type { Channel } from '../../internal/channel.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
-import { clockOf, loggerOf, randomOf } from '../config.ts';
-import { formatServers } from '../configuration.ts';
+import { clockOf } from '../config.ts';
 import { Effects } from '../core/effect.ts';
 import type { MainInput, PeerInput } from '../core/input.ts';
-import { NodeState } from '../core/node-state.ts';
+import type { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown } from '../errors.ts';
-import { supportsClose, supportsPreVote } from '../ports/transport.ts';
+import { supportsClose } from '../ports/transport.ts';
 import { RaftState } from '../state.ts';
 import { failureOf } from '../status/failure.ts';
 import type { NodeFailure } from '../status/node-status.ts';
 import type { NodeContext } from './context.ts';
+import type { DurableState } from './durable/durable-state.ts';
+import { FullSnapshots } from './durable/full-snapshots.ts';
 import { FsmLoop } from './fsm/fsm-loop.ts';
 import { SnapshotLoop } from './fsm/snapshot-loop.ts';
 import { SnapshotReceiver } from './fsm/snapshot-receiver.ts';
 import { UserRestores } from './fsm/user-restore.ts';
 import { LeadershipNotifier } from './leadership-notifier.ts';
-import { CheckedLogs, withTimeLimit } from './log/checked-stores.ts';
+import { CheckedLogs } from './log/checked-stores.ts';
 import { Entries } from './log/entries.ts';
 import { StoreWriter } from './log/store-writer.ts';
 import type { Watchdog } from './log/watchdog.ts';
@@ -32,16 +33,15 @@ import { NodeTimers } from './main-lane/node-timers.ts';
 import { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
 import { Requests } from './main-lane/requests.ts';
 import { PeerFailures } from './metrics/peer-failures.ts';
-import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
+import type { Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';
-import { coreConfigOf, type Parts, selfOf } from './parts.ts';
+import type { Parts } from './parts.ts';
 import { type Published, published, steppedDown } from './published.ts';
-import { readRecoveredState } from './recovery.ts';
+import { readNode, type Started } from './read-node.ts';
 import { Outbound } from './replication/outbound.ts';
 import { PeerSenders } from './replication/peer-sender.ts';
 import { SnapshotSender } from './replication/snapshot-sender.ts';
 import { checkReleased, holdUntil, untilEnded } from './shutdown.ts';
-import { diskLimitMs } from './time-limits.ts';
 
 /** How long a shutdown waits before it fails and names what has not ended. */
 const SHUTDOWN_LIMIT_MS = 10_000;
@@ -61,7 +61,9 @@ export class NodeRunner implements NodeContext {
   readonly observers = new Observers();
   readonly peerFailures = new PeerFailures();
   readonly fsm: FsmLoop;
+  readonly durable: DurableState | null;
   readonly snapshots: SnapshotLoop;
+  readonly fullSnapshots: FullSnapshots | null;
   readonly requests: Requests;
   readonly reader: LinearReader;
   readonly #main: MainLane;
@@ -83,7 +85,8 @@ export class NodeRunner implements NodeContext {
   #stopping: Promise<void> | null = null;
   readonly #ended = newDeferred<Error | null>();
 
-  private constructor(given: Parts, node: NodeState, telemetry: Telemetry, owner: () => unknown) {
+  private constructor(given: Parts, { node, telemetry, durable }: Started, owner: () => unknown) {
+    this.durable = durable;
     this.#given = given;
     this.parts = { ...given, logs: new CheckedLogs(given.logs) };
     this.clock = clockOf(given.config);
@@ -104,7 +107,8 @@ export class NodeRunner implements NodeContext {
     this.#receiver = new SnapshotReceiver(this, this.fsm, this.#writer);
     this.#restores = new UserRestores(this, this.#receiver);
     this.#peers = new PeerSenders(this);
-    const snapshotSender = new SnapshotSender(this);
+    this.fullSnapshots = durable && new FullSnapshots(this, this.fsm, durable);
+    const snapshotSender = new SnapshotSender(this, this.fullSnapshots);
     this.#effectRunner = new EffectRunner(this, {
       writer: this.#writer,
       fsm: this.fsm,
@@ -125,11 +129,12 @@ export class NodeRunner implements NodeContext {
     this.requests = new Requests(this, this.#main, this.#restores);
     this.reader = new LinearReader(this, this.fsm);
     this.#inbound = new Inbound(this, this.#receiver, this.#main, this.#writer);
-    this.snapshots = new SnapshotLoop(this, this.fsm, (index, term) => {
+    const onTaken = (index: number, term: number): void => {
       const { durableIndex } = this.#writer;
       const retainableFrom = this.entries.size.retainableFrom(snapshotSender.sentBytes);
       this.post({ kind: 'snapshotTaken', index, term, durableIndex, retainableFrom });
-    });
+    };
+    this.snapshots = new SnapshotLoop(this, this.fsm, onTaken, this.fullSnapshots);
   }
 
   /** True once the node has stopped or is about to. */
@@ -140,39 +145,10 @@ export class NodeRunner implements NodeContext {
   /** Reads the stores, builds the node and starts its lanes. Go: `NewRaft`. */
   static async start(given: Parts, owner: () => unknown): Promise<NodeRunner> {
     checkReleased(given);
-    const { config, trans } = given;
-    const log = loggerOf(config);
-    const self = selfOf(config, trans);
-    const preVote = !config.preVoteDisabled && supportsPreVote(trans);
-    if (!preVote && !config.preVoteDisabled) {
-      log.warn({}, 'pre-vote is disabled because it is not supported by the Transport');
-    }
-    const telemetry = startTelemetry(given);
-    const clock = clockOf(config);
-    const inTime = <S extends object>(store: S): S =>
-      withTimeLimit(store, clock, diskLimitMs(config));
-    const initial = await readRecoveredState({
-      ...given,
-      isOneStore: Object.is(given.logs, given.stable),
-      logs: inTime(new CheckedLogs(given.logs)),
-      stable: inTime(given.stable),
-      snaps: inTime(given.snaps),
-      self,
-      log,
-      clock,
-      telemetry,
-    });
-    const { latest, latestIndex } = initial.configurations;
-    log.info(
-      { index: latestIndex, servers: formatServers(latest.servers) },
-      'initial configuration',
-    );
-    const coreConfig = coreConfigOf(config, preVote, given.limits);
-    const node = new NodeState(self, coreConfig, randomOf(config), log, initial);
-    const runner = new NodeRunner(given, node, telemetry, owner);
+    const runner = new NodeRunner(given, await readNode(given), owner);
     runner.#listen();
-    if (config.restoreCommittedLogs === true) {
-      await runner.fsm.untilFinished(node.lastApplied)?.catch(async (error: unknown) => {
+    if (given.config.restoreCommittedLogs === true) {
+      await runner.fsm.untilFinished(runner.node.lastApplied)?.catch(async (error: unknown) => {
         throw (await runner.ended) ?? error;
       });
     }
@@ -277,6 +253,9 @@ export class NodeRunner implements NodeContext {
     this.#inbound.run(trans.consumer()).catch((error: unknown) => this.fail(asError(error)));
     this.post({ kind: 'start' });
     this.snapshots.start();
+    if (this.durable === null) return;
+    this.durable.onSwapped = () => this.snapshots.take();
+    if (this.durable.needsCheckpoint) this.snapshots.take();
   }
 
   /** False while a leader has too many entries in flight. Other nodes reject proposals at once. */
@@ -289,8 +268,8 @@ export class NodeRunner implements NodeContext {
   }
 
   /** Resolves when an entry is on the disk of this node; rejects when the node stops before. */
-  async untilDurable(index: number): Promise<void> {
-    await this.#writer.untilDurable(index);
+  untilDurable(index: number): Promise<void> | undefined {
+    return this.#writer.untilDurable(index);
   }
 
   /** Resolves when the state is published next, at the latest when the node stops. */
@@ -351,11 +330,12 @@ export class NodeRunner implements NodeContext {
     this.#publish({ ...this.#published, role: RaftState.Shutdown, leaderAddress, leaderID });
     this.#attempt(() => trans.setHeartbeatHandler(null));
     this.#receiver.stop();
+    this.durable?.stop();
     this.#peers.close();
     const ends = new Map<string, Promise<unknown>>([
       ['a write to a store', holdUntil(this.#writer.idle(), 'a write', [logs, stable])],
       ['the main lane', this.#main.stop(reason)],
-      ['the FSM', holdUntil(this.fsm.stop(reason), 'the state machine', [fsm])],
+      ['the FSM', holdUntil(this.#stopFSM(reason), 'the state machine', [fsm])],
       ['a snapshot', this.snapshots.stop()],
     ]);
     this.#attempt(() => this.pendingReplies.failAll(reason));
@@ -365,6 +345,11 @@ export class NodeRunner implements NodeContext {
     if (hasFailed) await null;
     if (supportsClose(trans)) ends.set('the transport', (async () => trans.close())());
     await untilEnded(this.clock, ends, SHUTDOWN_LIMIT_MS);
+  }
+
+  async #stopFSM(reason: Error): Promise<void> {
+    await this.fsm.stop(reason);
+    await this.durable?.endSnapshots(reason);
   }
 
   #stepShutdown(): void {

@@ -5,7 +5,7 @@ import { decodeConfiguration, encodeConfiguration } from '../configuration-codec
 import type { InitialState } from '../core/node-state.ts';
 import type { ClusterID } from '../core/state-parts.ts';
 import { performStep } from '../errors.ts';
-import { checkSnapshot, type FSM, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
+import { checkSnapshot, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
 import { copyLog, type Log, LogType, type MaybePromise } from '../ports/log.ts';
 import { type SnapshotStore, SnapshotVersionMax } from '../ports/snapshot.ts';
 import {
@@ -21,6 +21,7 @@ import {
   writeRecoveryRequest,
 } from '../ports/stable.ts';
 import type { Transport } from '../ports/transport.ts';
+import { checkDatabaseMark } from './durable/start-databases.ts';
 import { persistInto } from './fsm/persist.ts';
 import { scanLog } from './log/scan-log.ts';
 import type { Parts } from './parts.ts';
@@ -32,9 +33,9 @@ type RecoverySources = Sources & Pick<Parts, 'config' | 'snaps' | 'trans'>;
 export const step = <T>(failure: string, work: () => MaybePromise<T>): Promise<T> =>
   performStep('ERR_RECOVER', failure, work);
 
-/** Writes a snapshot of the FSM with the new configuration. */
+/** Writes a snapshot of the FSM with the new configuration; a checkpoint if it has databases. */
 export async function writeSnapshot(
-  fsm: FSM,
+  { fsm, durable }: Pick<Sources, 'fsm' | 'durable'>,
   snaps: SnapshotStore,
   trans: Transport,
   configuration: Configuration,
@@ -43,7 +44,7 @@ export async function writeSnapshot(
   configurationIndex: number,
 ): Promise<void> {
   const snapshot = await step('failed to snapshot FSM', async () =>
-    checkSnapshot(await fsm.snapshot()),
+    checkSnapshot(await (durable?.checkpoint() ?? fsm.snapshot())),
   );
   try {
     const sink = await step('failed to create snapshot', () =>
@@ -92,6 +93,7 @@ export async function forgetFormerMembers(stable: StableStore): Promise<void> {
  */
 export async function readRecoveredState(sources: RecoverySources): Promise<InitialState> {
   const { stable, config, self, log } = sources;
+  await checkDatabaseMark(stable, sources.durable ?? null, false);
   const before = await readInitialState(sources);
   const request = await readRecoveryRequest(stable);
   if (request === null) return before;
@@ -118,7 +120,7 @@ async function writeRecoveredSnapshot(
   { currentTerm, snapshotIndex, terms }: InitialState,
   clusterID: ClusterID,
 ): Promise<void> {
-  const { fsm, logs, stable, snaps, trans, config, self, log } = sources;
+  const { logs, stable, snaps, trans, config, self, log } = sources;
   const skipped = new SkippedEntries(config.skipEntries ?? [], log);
   const end = { index: Math.max(snapshotIndex, terms.lastIndex) + 1, term: currentTerm + 1 };
   for (let index = snapshotIndex + 1; index < end.index; ) {
@@ -134,7 +136,7 @@ async function writeRecoveredSnapshot(
   const content = { data: encodeConfiguration(members), extensions: null, appendedAt: ZERO_TIME };
   await applyEntry(sources, { ...end, type: LogType.LogConfiguration, ...content });
   await stable.setUint64(KEY_CURRENT_TERM, end.term);
-  await writeSnapshot(fsm, snaps, trans, members, clusterID, end, end.index);
+  await writeSnapshot(sources, snaps, trans, members, clusterID, end, end.index);
 }
 
 /** Gives a command or a configuration to the method of the FSM that a running node calls. */

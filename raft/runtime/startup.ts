@@ -20,6 +20,7 @@ import {
   performStep,
   wrapError,
 } from '../errors.ts';
+import type { FSM } from '../ports/fsm.ts';
 import {
   type CommitTrackingLogStore,
   isCommitTracking,
@@ -46,6 +47,8 @@ import {
   writeIdentity,
   writeNeededSnapshot,
 } from '../ports/stable.ts';
+import type { DurableState } from './durable/durable-state.ts';
+import { DatabaseStart } from './durable/start-databases.ts';
 import type { ReadableSnapshots, RestoreSources } from './fsm/restore-fsm.ts';
 import { startFsm } from './fsm/start-fsm.ts';
 import { missing, readTermsAtStart } from './log/read-term-index.ts';
@@ -54,6 +57,8 @@ import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
 
 /** The stores and the FSM from which a node starts. */
 export interface Sources extends RestoreSources {
+  readonly fsm: FSM;
+  readonly durable?: DurableState | null;
   readonly logs: LogStore;
   readonly stable: StableStore;
   /** True when one object is both log store and stable store. */
@@ -72,7 +77,7 @@ function damaged(text: string): RaftError {
  * a kill, a write may be visible but not synced. Go: the first half of `NewRaft`.
  */
 export async function readInitialState(sources: Sources): Promise<InitialState> {
-  const { logs, stable, log } = sources;
+  const { logs, stable, log, durable } = sources;
   const tracking = trackingStore(sources);
   const { currentTerm, vote } = await step('failed to load current term', () =>
     readHardState(stable),
@@ -81,7 +86,9 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
   const lastLog = lastIndex > 0 ? await lastEntry(logs, lastIndex) : null;
   await syncEverything(sources, currentTerm, lastLog);
 
-  const snapshots = await startFsm(sources, sources.config.noSnapshotRestoreOnStart);
+  const databases = durable ? new DatabaseStart(durable) : null;
+  const keepsOwnState = databases === null && sources.config.noSnapshotRestoreOnStart;
+  const snapshots = await startFsm({ ...sources, fsm: databases ?? sources.fsm }, keepsOwnState);
   const snapshot = snapshots[0] ?? null;
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
@@ -108,7 +115,9 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     }),
   );
   await checkServer(sources, { ...identity, clusterID }, configurations);
-  const committed = (await tracking?.getCommitIndex()) ?? 0;
+  await databases?.finish({ snapshot, terms, logs, stable });
+  // A database has only committed entries, and an older snapshot must not replace it.
+  const committed = Math.max((await tracking?.getCommitIndex()) ?? 0, durable?.index ?? 0);
   return {
     currentTerm,
     vote,

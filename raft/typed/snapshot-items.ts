@@ -65,11 +65,14 @@ async function writeToMemory(
  * Passes the parsed items of a snapshot to `restore`. Also rejects if that returns an error,
  * leaves an item unread, or ignores that one could not be read: the state machine then has only a
  * part of the state.
+ *
+ * @param method the name of `restore` in errors
  */
 export async function restoreItems<Item>(
   values: AsyncIterable<unknown>,
   parse: (value: unknown) => Item,
   restore: (items: AsyncIterable<Item>) => MaybePromise<void>,
+  method = 'restore',
 ): Promise<void> {
   const source = values[Symbol.asyncIterator]();
   const failures: unknown[] = [];
@@ -98,7 +101,7 @@ export async function restoreItems<Item>(
     throwIfError(await restore(items));
     if (failures.length > 0) throw failures[0];
     if (asked > given || (await source.next()).done !== true) {
-      const text = `expected restore() to read all items, but it returned after ${given}`;
+      const text = `expected ${method}() to read all items, but it returned after ${given}`;
       throw new RaftError('ERR_FSM_ANSWER', `${text}: use "for await (const item of items)"`);
     }
   } finally {

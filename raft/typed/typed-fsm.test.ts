@@ -10,7 +10,8 @@ import { Configuration } from '../configuration.ts';
 import { type FSM, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
 import { type Log, LogType } from '../ports/log.ts';
 import { RaftState } from '../state.ts';
-import { type TypedFSM, type TypedLog, type TypedStateMachine, typed } from './typed-fsm.ts';
+import { type TypedFSM, type TypedStateMachine, typed } from './typed-fsm.ts';
+import type { TypedLog } from './typed-values.ts';
 
 type Command = { op: 'set'; key: string; value: unknown } | { op: 'get'; key: string };
 type Machine = TypedStateMachine<Command, unknown, readonly [string, unknown]>;

@@ -1,27 +1,19 @@
 import { checkMethods } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../arguments.ts';
-import { type StateItem, stateItemOf } from '../compare/state-item.ts';
+import type { StateItem } from '../compare/state-item.ts';
 import type { Configuration } from '../configuration.ts';
-import { asError, wrapError } from '../errors.ts';
+import { asError } from '../errors.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
 import type { RaftNode } from '../node.ts';
 import type { BatchingFSM, CheckingFSM, ConfigurationStore, FSMSnapshot } from '../ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../ports/log.ts';
 import type { Timeout } from '../timeout.ts';
 import { copyValue } from './copy-value.ts';
-import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
-import { checkParsed } from './parsed.ts';
-import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
-
-/** A decoded command and its log entry. */
-export interface TypedLog<Command> {
-  /** The command, decoded. */
-  readonly command: Command;
-  /** Its log entry, with index, term and time. */
-  readonly log: Log;
-}
+import type { TypedDurableFSM } from './durable-machine.ts';
+import type { Codec, ItemFormat } from './item-frames.ts';
+import type { SnapshotItems } from './snapshot-items.ts';
+import { type TypedLog, TypedValues } from './typed-values.ts';
 
 /**
  * A state machine whose commands and state are values instead of bytes; {@link typedFSM} makes an
@@ -71,23 +63,6 @@ export interface TypedStateMachine<Command, Response, Item> {
   parseItem?(value: unknown): Item;
 }
 
-/** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` if it cannot be encoded. */
-export function encodeCommand(codec: Codec, command: unknown): Uint8Array {
-  try {
-    return codec.encode(command);
-  } catch (thrown) {
-    throw wrapError('ERR_INVALID_ARGUMENT', 'command must be a value that can be encoded', thrown);
-  }
-}
-
-/** The error for a committed entry that is no command; it shows the first bytes. */
-export function malformedCommand(index: number, data: Uint8Array, thrown: unknown): RaftError {
-  const hex = [...data.subarray(0, 16)].map((byte) => byte.toString(16).padStart(2, '0'));
-  const excerpt = `${data.length} bytes (${hex.join(' ')}${data.length > 16 ? ' ...' : ''})`;
-  const failure = `expected a command at index ${index}, got ${excerpt}`;
-  return wrapError('ERR_MALFORMED_COMMAND', failure, thrown);
-}
-
 /** The result of {@link typedFSM}: pass it to `newRaft` and to {@link typed}. */
 export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM {
   /** Set if the state machine applies batches. */
@@ -95,19 +70,16 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   /** Set if the state machine receives configurations. */
   readonly storeConfiguration?: ConfigurationStore['storeConfiguration'];
   readonly #machine: TypedStateMachine<Command, Response, Item>;
-  readonly #codec: Codec;
-  readonly #format: ItemFormat;
+  readonly #values: TypedValues<Command, Item>;
 
   /** Prefer {@link typedFSM}. */
   constructor(
     machine: TypedStateMachine<Command, Response, Item>,
     codec: Codec,
-    format: ItemFormat = framesOf(codec),
+    format?: ItemFormat,
   ) {
-    checkParts({ machine });
+    this.#values = new TypedValues(machine, codec, format);
     this.#machine = machine;
-    this.#codec = codec;
-    this.#format = format;
     if (machine.applyBatch !== undefined) this.applyBatch = (logs) => this.#applyBatch(logs);
     if (machine.storeConfiguration !== undefined) {
       this.storeConfiguration = (index, configuration) =>
@@ -120,17 +92,17 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    * is impossible.
    */
   encode(command: Command): Uint8Array {
-    return encodeCommand(this.#codec, command);
+    return this.#values.encode(command);
   }
 
   /** Throws for bytes that are not a command. See `CheckingFSM`. */
   checkCommand(data: Uint8Array | null): void {
-    this.#parse(data ?? new Uint8Array());
+    this.#values.parse(data);
   }
 
   /** Decodes and applies. Throws `ERR_MALFORMED_COMMAND`, which stops the node. */
   apply(log: Log): MaybePromise<Response> {
-    const response = this.#machine.apply(this.#decode(log), log);
+    const response = this.#machine.apply(this.#values.commandOf(log), log);
     return isPromiseLike(response)
       ? Promise.resolve(response).then(copyValue)
       : copyValue(response);
@@ -139,24 +111,20 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   /** A snapshot of the state machine. */
   async snapshot(): Promise<FSMSnapshot> {
     const items = await this.#machine.snapshot();
-    return captureItems(items, this.#format, this.#machine.immutableItems === true);
+    return this.#values.capture(items, this.#machine.immutableItems === true);
   }
 
   /**
    * Passes the items of a snapshot to the state machine. Rejects with `ERR_MALFORMED_SNAPSHOT` if
    * another kind of state machine wrote it, or it is incomplete.
    */
-  async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    await restoreItems(
-      this.#format.read(reader),
-      (value) => this.#parseItem(value),
-      (items) => this.#machine.restore(items),
-    );
+  restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#values.read(reader, (items) => this.#machine.restore(items));
   }
 
   /** Decodes and parses all items of a snapshot, and keeps none. See `FSM.checkRestore`. */
-  async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    for await (const value of this.#format.read(reader)) this.#parseItem(value);
+  checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#values.check(reader);
   }
 
   /**
@@ -164,45 +132,18 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
    *
    * @internal
    */
-  async *stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
-    for await (const value of this.#format.read(reader)) yield stateItemOf('', value);
-  }
-
-  #parseItem(value: unknown): Item {
-    const machine = this.#machine;
-    // Without `parseItem`, the items are trusted to be what `snapshot` returned.
-    if (machine.parseItem === undefined) return value as Item;
-    return checkParsed('parseItem', value, machine.parseItem(value));
+  stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
+    return this.#values.stateItemsIn(reader);
   }
 
   async #applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {
-    const commands = logs
-      .filter(({ type }) => type === LogType.LogCommand)
-      .map((log) => ({ command: this.#decode(log), log }));
-    const responses = (await this.#machine.applyBatch?.(commands)) ?? [];
-    if (responses.length !== commands.length) {
-      const text = `expected ${commands.length}, got ${responses.length}`;
-      throw new RaftError('ERR_FSM_RESPONSES', `invalid number of responses: ${text}`);
-    }
+    const isCommand = logs.map(({ type }) => type === LogType.LogCommand);
+    const responses = await this.#values.applyAll(
+      logs.filter((_, at) => isCommand[at]),
+      (commands) => this.#machine.applyBatch?.(commands) ?? [],
+    );
     const next = responses.values();
-    return logs.map(({ type }) => {
-      return type === LogType.LogCommand ? copyValue(next.next().value) : undefined;
-    });
-  }
-
-  #decode({ index, data }: Log): Command {
-    const bytes = data ?? new Uint8Array();
-    try {
-      return this.#parse(bytes);
-    } catch (thrown) {
-      throw malformedCommand(index, bytes, thrown);
-    }
-  }
-
-  #parse(bytes: Uint8Array): Command {
-    const [machine, value] = [this.#machine, this.#codec.decode(bytes)];
-    if (machine.parseCommand === undefined) return value as Command;
-    return checkParsed('parseCommand', value, machine.parseCommand(value));
+    return isCommand.map((hasResponse) => (hasResponse ? next.next().value : undefined));
   }
 }
 
@@ -257,7 +198,7 @@ export class TypedRaft<Command, Response> {
  */
 export function typed<Command, Response, Item>(
   raft: RaftNode,
-  fsm: TypedFSM<Command, Response, Item>,
+  fsm: TypedFSM<Command, Response, Item> | TypedDurableFSM<Command, Response, Item>,
 ): TypedRaft<Command, Response> {
   return new TypedRaft(raft, fsm);
 }

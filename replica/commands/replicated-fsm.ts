@@ -7,7 +7,7 @@ import { wrapError } from '../../raft/errors.ts';
 import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { copyLog, type Log, type MaybePromise } from '../../raft/ports/log.ts';
 import { copyValue } from '../../raft/typed/copy-value.ts';
-import { encodeCommand, malformedCommand } from '../../raft/typed/typed-fsm.ts';
+import { encodeCommand, malformedCommand } from '../../raft/typed/typed-values.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
 import type { CommandOutcome, MachineVersions, SessionInput } from './client-session.ts';

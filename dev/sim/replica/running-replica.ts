@@ -1,5 +1,6 @@
 import { randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
+import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
 import { Raft } from '../../../raft/raft.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
@@ -159,7 +160,7 @@ class SimulatedPlatform implements Platform {
       ...parts,
       limits: this.#start.limits,
       newRaft: (config, fsm, logs, stable, snaps, trans) =>
-        Raft.start({ config, fsm, logs, stable, snaps, trans, limits }),
+        Raft.start({ config, fsm: runnableFSM(fsm), logs, stable, snaps, trans, limits }),
     });
     return this.runner;
   };

@@ -5,7 +5,10 @@ import type { HashedItem, HashedState } from '../../compare/digest.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM } from '../../ports/fsm.ts';
 import { type Log, LogType } from '../../ports/log.ts';
+import type { NodeContext } from '../context.ts';
+import type { DurableState } from '../durable/durable-state.ts';
 import { hashSnapshot } from './hash-snapshot.ts';
+import { SnapshotStream } from './snapshot-stream.ts';
 
 /** A comparison ends when its caller has not asked for this long. */
 const EXPIRY_MS = 60_000;
@@ -33,6 +36,7 @@ export function markOf(name: string): Uint8Array {
  */
 export class Comparisons implements Omit<Comparer, 'mark'> {
   readonly #fsm: FSM;
+  readonly #durable: DurableState | null;
   readonly #clock: Clock;
   readonly #finishedIndex: () => number;
   #open: Comparison | null = null;
@@ -43,8 +47,9 @@ export class Comparisons implements Omit<Comparer, 'mark'> {
   #isNodeSnapshotOpen = false;
   #isStopped = false;
 
-  constructor(fsm: FSM, clock: Clock, finishedIndex: () => number) {
-    this.#fsm = fsm;
+  constructor({ parts, durable, clock }: NodeContext, finishedIndex: () => number) {
+    this.#fsm = parts.fsm;
+    this.#durable = durable;
     this.#clock = clock;
     this.#finishedIndex = finishedIndex;
   }
@@ -102,7 +107,7 @@ export class Comparisons implements Omit<Comparer, 'mark'> {
       return;
     }
     const [fsm, clock] = [this.#fsm, this.#clock];
-    const taken = (async () => checkSnapshot(await fsm.snapshot()))();
+    const taken = this.#durable?.snapshot() ?? streamOf(fsm);
     const hash = async (): Promise<void> => {
       try {
         due.state = await hashSnapshot(fsm, await taken, clock, due.ending.signal);
@@ -151,6 +156,10 @@ export class Comparisons implements Omit<Comparer, 'mark'> {
     this.#open?.ending.abort();
     this.#open = null;
   }
+}
+
+async function streamOf(fsm: FSM): Promise<SnapshotStream> {
+  return new SnapshotStream(checkSnapshot(await fsm.snapshot()));
 }
 
 /** The comparer of a node. `appendBarrier` resolves with the index of the entry. */

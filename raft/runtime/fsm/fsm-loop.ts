@@ -5,7 +5,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import { applyFailure, SkippedEntries } from '../../apply-failure.ts';
 import { decodeConfiguration } from '../../configuration-codec.ts';
-import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, wrapError } from '../../errors.ts';
+import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import {
   type BatchingFSM,
   checkResponses,
@@ -16,13 +16,13 @@ import {
   isConfigurationStore,
 } from '../../ports/fsm.ts';
 import { copyLog, isLogType, type Log, LogType } from '../../ports/log.ts';
-import type { OpenSnapshot } from '../../ports/snapshot.ts';
 import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
 import { Comparisons } from './comparisons.ts';
-import { restoreFsm } from './restore-fsm.ts';
+import { IndexWaiters } from './index-waiters.ts';
+import { type Opened, restoreFsm } from './restore-fsm.ts';
 
 const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 
@@ -30,10 +30,10 @@ const { LogCommand, LogBarrier, LogConfiguration } = LogType;
 const SLICE_MS = 5;
 
 /** A snapshot of the FSM, and the last entry in it. */
-export interface CapturedState {
+export interface CapturedState<Snapshot = FSMSnapshot> {
   readonly index: number;
   readonly term: number;
-  readonly snapshot: FSMSnapshot;
+  readonly snapshot: Snapshot;
   /** How long no command could be applied. */
   readonly heldUpMs: number;
 }
@@ -44,7 +44,7 @@ export interface Replacement {
   readonly index: number;
   readonly term: number;
   /** Called before the FSM restores it. */
-  readonly open: () => Promise<OpenSnapshot>;
+  readonly open: () => Promise<Opened>;
   /** Called after that, and before anybody may read the new state. */
   readonly keep: () => Promise<void>;
 }
@@ -52,15 +52,9 @@ export interface Replacement {
 /** A task other than applying, during which the FSM does nothing else. */
 interface FsmTask {
   /** Runs once all entries up to here are applied. */
-  readonly after: number;
+  readonly after: () => number;
   readonly run: () => Promise<void>;
   readonly drop: (error: Error) => void;
-}
-
-interface IndexWaiter {
-  readonly index: number;
-  readonly wake: () => void;
-  readonly fail: (error: Error) => void;
 }
 
 /**
@@ -89,7 +83,7 @@ export class FsmLoop {
   /** True while a restore replaces the state: reads must wait. */
   #isReplaced = false;
   readonly #tasks = new RingBuffer<FsmTask>();
-  readonly #indexWaiters = new Set<IndexWaiter>();
+  readonly #indexWaiters = new IndexWaiters();
   /** Applies entries and performs tasks, as long as there are any. */
   #run: Promise<void> | null = null;
   #sliceStartMs = 0;
@@ -102,13 +96,17 @@ export class FsmLoop {
     this.#ahead = new ReadAhead(context.entries, parts.limits);
     this.#onProgress = onProgress;
     this.#fsm = parts.fsm;
-    this.comparisons = new Comparisons(parts.fsm, context.clock, () => this.#finished);
+    this.comparisons = new Comparisons(context, () => this.#finished);
     this.#maxBatch = parts.config.maxAppendEntries;
     this.#log = node.log;
     this.#telemetry = telemetry;
     this.#enqueued = node.lastApplied;
     this.#finished = node.snapshotIndex;
     this.#replayedTo = node.lastApplied;
+    if (context.durable !== null) {
+      // The store has no snapshot to send in its place.
+      [this.#lastIndex, this.#lastTerm] = [node.snapshotIndex, node.snapshotTerm];
+    }
     this.#skipped = new SkippedEntries(parts.config.skipEntries ?? [], node.log);
     this.#telemetry.fsmThreadSaturation?.sleeping();
     if (this.#finished < this.#enqueued) this.#start();
@@ -141,19 +139,11 @@ export class FsmLoop {
     return this.untilFinished(due);
   }
 
-  /**
-   * Resolves when the FSM has finished `index`; undefined when it has already.
-   *
-   * @param caller removed when it cancels: the FSM may not reach `index` for days
-   */
+  /** Resolves when the FSM has finished `index`; undefined when it has already. */
   untilFinished(index: number, caller?: Awaited): Promise<void> | undefined {
     if (index <= this.#finished && !this.#isReplaced) return undefined;
     if (this.#stopped !== null) return Promise.reject(this.#stopped);
-    return new Promise((wake, fail) => {
-      const waiter = { index, wake, fail };
-      this.#indexWaiters.add(waiter);
-      caller?.whenSettled(() => this.#indexWaiters.delete(waiter));
-    });
+    return this.#indexWaiters.until(index, caller);
   }
 
   /**
@@ -163,7 +153,7 @@ export class FsmLoop {
   restore({ index, term, open, keep }: Replacement): Promise<void> {
     // Nobody waits for the results of a replay, and the node does not vote until this is done.
     const after = this.#enqueued > this.#replayedTo ? this.#enqueued : 0;
-    return this.#task(after, async () => {
+    const replace = async (): Promise<void> => {
       const { clock, telemetry } = this.#context;
       const sources = { fsm: this.#fsm, log: this.#log, clock, telemetry };
       this.#isReplaced = true;
@@ -175,35 +165,40 @@ export class FsmLoop {
       this.#lastTerm = term;
       this.#telemetry.delays.finished(index);
       this.#finish(index);
-    });
+    };
+    return this.#task(replace, () => after);
   }
 
-  /** Takes a snapshot between two batches. */
+  /** Takes what the snapshot store gets: a snapshot, or a checkpoint of an FSM with databases. */
   takeSnapshot(): Promise<CapturedState> {
-    return this.#task(0, async () => {
+    const { durable, fail } = this.#context;
+    return this.capture(async () =>
+      checkSnapshot(await (durable?.checkpoint(fail) ?? this.#fsm.snapshot())),
+    );
+  }
+
+  /** Calls `take` between two batches, once the replay has reached every database. */
+  capture<Snapshot>(take: () => Promise<Snapshot>): Promise<CapturedState<Snapshot>> {
+    const work = async (): Promise<CapturedState<Snapshot>> => {
       if (this.#lastIndex === 0) throw ErrNothingNewToSnapshot;
       const [index, term] = [this.#lastIndex, this.#lastTerm];
       const startMs = this.#telemetry.nowMs();
-      try {
-        const snapshot = checkSnapshot(await this.#fsm.snapshot());
-        this.#telemetry.took('raft.fsm.snapshot', startMs);
-        return { index, term, snapshot, heldUpMs: this.#telemetry.nowMs() - startMs };
-      } catch (error) {
-        throw wrapError('ERR_SNAPSHOT', 'failed to start snapshot', error);
-      }
-    });
+      const snapshot = await performStep('ERR_SNAPSHOT', 'failed to start snapshot', take);
+      this.#telemetry.took('raft.fsm.snapshot', startMs);
+      return { index, term, snapshot, heldUpMs: this.#telemetry.nowMs() - startMs };
+    };
+    return this.#task(work, () => this.#context.durable?.index ?? 0);
   }
 
   /** Stops applying. Resolves when the call in progress has returned. */
   stop(reason: Error): Promise<void> {
     this.#stopped ??= reason;
-    for (const { fail } of this.#indexWaiters) fail(ErrRaftShutdown);
-    this.#indexWaiters.clear();
+    this.#indexWaiters.failAll(ErrRaftShutdown);
     for (const { drop } of this.#tasks.drain()) drop(ErrRaftShutdown);
     return this.comparisons.stop(this.#run);
   }
 
-  #task<T>(after: number, work: () => Promise<T>): Promise<T> {
+  #task<T>(work: () => Promise<T>, after: () => number): Promise<T> {
     if (this.#stopped !== null) return Promise.reject(ErrRaftShutdown);
     return new Promise((resolve, drop) => {
       const run = (): Promise<void> => work().then(resolve, drop);
@@ -225,7 +220,7 @@ export class FsmLoop {
       this.#sliceStartMs = this.#context.clock.monotonicMs();
       while (this.#stopped === null) {
         const task = this.#tasks.at(0);
-        if (task !== undefined && task.after <= this.#finished) {
+        if (task !== undefined && task.after() <= this.#finished) {
           this.#tasks.shift();
           await task.run();
           // Still set if a restore has rejected: the state is unknown, so no entry may follow.
@@ -260,6 +255,9 @@ export class FsmLoop {
   #applyBatch(): Promise<void> | undefined {
     const first = this.#finished + 1;
     const last = Math.min(this.#enqueued, this.#finished + this.#maxBatch);
+    // A majority may have an entry before this node's disk has it; a database must not.
+    const writing = this.#context.durable && this.#context.untilDurable(last);
+    if (writing) return writing;
     const { fsmBatchBytes } = this.#context.parts.limits;
     const logs = this.#ahead.read(first, last, this.#enqueued, fsmBatchBytes);
     if (!isPromiseLike(logs)) return this.#apply(logs);
@@ -387,11 +385,7 @@ export class FsmLoop {
 
   #finish(index: number): void {
     this.#finished = index;
-    for (const waiter of this.#indexWaiters) {
-      if (waiter.index > index) continue;
-      this.#indexWaiters.delete(waiter);
-      waiter.wake();
-    }
+    this.#indexWaiters.wakeUpTo(index);
     this.#onProgress();
   }
 }

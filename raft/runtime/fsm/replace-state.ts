@@ -9,7 +9,7 @@ import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { FsmLoop } from './fsm-loop.ts';
-import { checkRestore } from './restore-fsm.ts';
+import { checkRestore, type Opened } from './restore-fsm.ts';
 
 /** The components that replace the state of an FSM. */
 export interface Replacers {
@@ -20,7 +20,7 @@ export interface Replacers {
 
 /**
  * Why the snapshot in `sink` is refused: the store cannot finish writing it, or the FSM could not
- * read it. Null if it is accepted, or cannot be read before it is closed. Changes nothing.
+ * read it. Null if it is accepted, or cannot be read before it is closed. Changes nothing in use.
  */
 export async function validateReplacement(
   context: NodeContext,
@@ -28,7 +28,7 @@ export async function validateReplacement(
 ): Promise<Error | null> {
   if (!isReadableSnapshotSink(sink)) return null;
   try {
-    await checkRestore(context.parts.fsm, await read(context, sink), context.clock);
+    await check(context, await read(context, sink));
     return null;
   } catch (thrown) {
     return asError(thrown);
@@ -39,6 +39,7 @@ export async function validateReplacement(
  * Restores the FSM from the snapshot in `sink`, and then makes that the newest one in the store: a
  * start must not find an unreadable snapshot in place of the last good one. If this rejects, the
  * node must stop. Its next start finds the mark in the stable store, and restores the FSM again.
+ * Databases need no mark, as they are swapped only when the snapshot is in the store.
  */
 export function replaceState(
   { context, fsm, writer }: Replacers,
@@ -51,18 +52,32 @@ export function replaceState(
     step('failed to close snapshot', () =>
       context.watchdog.whileSnapshot('close of a snapshot', sink.close()),
     );
-  const open = async (): Promise<OpenSnapshot> => {
-    await writer.persistRestoring(true);
-    const failure = 'failed to open snapshot';
-    if (isReadableSnapshotSink(sink)) return step(failure, () => read(context, sink));
+  const failure = 'failed to open snapshot';
+  const openClosed = async (): Promise<OpenSnapshot> => {
     await close();
     return step(failure, () => context.parts.snaps.open(sink.id()));
   };
+  const { durable } = context;
+  const open = async (): Promise<Opened> => {
+    if (durable === null) {
+      await writer.persistRestoring(true);
+      return isReadableSnapshotSink(sink) ? step(failure, () => read(context, sink)) : openClosed();
+    }
+    if (!isReadableSnapshotSink(sink)) await check(context, await openClosed());
+    return { meta: { id: sink.id(), index, term, size: 0 }, reader: durable.staged() };
+  };
   const keep = async (): Promise<void> => {
     if (isReadableSnapshotSink(sink)) await close();
-    await writer.persistRestoring(false);
+    if (durable === null) await writer.persistRestoring(false);
+    else await durable.swap({ id: sink.id(), index, term });
   };
   return fsm.restore({ index, term, open, keep });
+}
+
+/** An FSM with databases checks a snapshot by staging it. */
+function check({ durable, parts, clock }: NodeContext, opened: Opened): Promise<void> {
+  const checker = durable && { checkRestore: durable.stage.bind(durable) };
+  return checkRestore(checker ?? parts.fsm, opened, clock);
 }
 
 function read({ watchdog }: NodeContext, sink: ReadableSnapshotSink): Promise<OpenSnapshot> {

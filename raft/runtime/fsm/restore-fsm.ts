@@ -71,7 +71,7 @@ export type ReadableSnapshots = Pick<SnapshotStore, 'list' | 'open'>;
 
 /** An FSM, its snapshots, and where the progress of a restore is logged and measured. */
 export interface RestoreSources {
-  readonly fsm: FSM;
+  readonly fsm: Pick<FSM, 'restore'>;
   readonly snaps: ReadableSnapshots;
   readonly log: Logger;
   readonly telemetry?: Telemetry;
@@ -86,7 +86,8 @@ function fieldsOf({ id, index, term, size }: Described) {
   return { id, 'last-index': index, 'last-term': term, 'size-in-bytes': size };
 }
 
-type Opened = Pick<OpenSnapshot, 'reader'> & { readonly meta: Described };
+/** What an FSM restores. */
+export type Opened = Pick<OpenSnapshot, 'reader'> & { readonly meta: Described };
 
 /** Lets a method of the FSM read a snapshot, and releases it. Rejects with `ERR_FSM_RESTORE`. */
 async function readWith(
@@ -112,7 +113,11 @@ async function readWith(
 }
 
 /** Rejects if the FSM says that it could not restore an open snapshot. */
-export function checkRestore(fsm: FSM, opened: Opened, clock: Clock): Promise<void> {
+export function checkRestore(
+  fsm: Pick<FSM, 'checkRestore'>,
+  opened: Opened,
+  clock: Clock,
+): Promise<void> {
   return readWith((reader) => fsm.checkRestore?.(reader), opened, silentLogger, clock);
 }
 

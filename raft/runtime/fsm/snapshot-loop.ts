@@ -1,27 +1,22 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import { lastIndexOf } from '../../core/node-state.ts';
-import type { NewSnapshot } from '../../core/state-parts.ts';
 import { randomTimeoutMs } from '../../core/timers.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
+import type { FullSnapshots } from '../durable/full-snapshots.ts';
 import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';
 import { persistInto } from './persist.ts';
+import { configurationAt } from './snapshot-configuration.ts';
 
 /** If taking a snapshot holds up commands this long, the log says so. */
 const SLOW_SNAPSHOT_MS = 250;
 const SLOW_SNAPSHOT =
   'taking a snapshot held up commands: declare immutableItems on a state machine whose items ' +
   'never change, or let a plain FSM encode in persist(); see "A large state" in docs/replicas.md';
-
-/** The configuration and the cluster ID that a snapshot contains. */
-type SnapshotConfiguration = Pick<
-  NewSnapshot,
-  'configuration' | 'configurationIndex' | 'clusterID'
->;
 
 /** The future of a snapshot that a user requested. */
 export class UserSnapshotFuture extends SettableFuture<void> implements SnapshotFuture {
@@ -48,14 +43,21 @@ export class SnapshotLoop {
   readonly #context: NodeContext;
   readonly #fsm: FsmLoop;
   readonly #onTaken: (index: number, term: number) => void;
+  readonly #full: FullSnapshots | null;
   #timer: TimerHandle | null = null;
   #tail: Promise<void> = Promise.resolve();
   readonly #asked = new Set<UserSnapshotFuture>();
   #stopped = false;
 
   /** @param onTaken called when a snapshot was written: the main lane may compact the log */
-  constructor(context: NodeContext, fsm: FsmLoop, onTaken: (index: number, term: number) => void) {
+  constructor(
+    context: NodeContext,
+    fsm: FsmLoop,
+    onTaken: (index: number, term: number) => void,
+    full: FullSnapshots | null = null,
+  ) {
     this.#context = context;
+    this.#full = full;
     this.#fsm = fsm;
     this.#onTaken = onTaken;
   }
@@ -89,7 +91,7 @@ export class SnapshotLoop {
     const { node, parts } = this.#context;
     try {
       const id = await this.#fsm.comparisons.alone(() => this.#takeSnapshot());
-      future.taken(async () => parts.snaps.open(id));
+      future.taken(async () => this.#full?.open() ?? parts.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
       // "Nothing new to snapshot" is a normal result, not a problem (upstream #638).
@@ -113,19 +115,10 @@ export class SnapshotLoop {
    * them.
    */
   #isWorthwhile(): boolean {
-    const { node, parts } = this.#context;
+    const { node, parts, durable } = this.#context;
+    if (durable?.needsCheckpoint) return true;
     if (lastIndexOf(node) - node.snapshotIndex < parts.config.snapshotThreshold) return false;
     return this.#fsm.finishedIndex > node.snapshotIndex;
-  }
-
-  /** Asks the main lane for the committed configuration. */
-  #configuration(): Promise<SnapshotConfiguration> {
-    const { isStopped, pendingReplies, post } = this.#context;
-    if (isStopped) return Promise.reject(ErrRaftShutdown);
-    return new Promise((resolve, fail) => {
-      const settle = (value: unknown): void => resolve(value as SnapshotConfiguration);
-      post({ kind: 'snapshotConfiguration', requestID: pendingReplies.open({ settle, fail }) });
-    });
   }
 
   async #takeSnapshot(): Promise<string> {
@@ -147,16 +140,8 @@ export class SnapshotLoop {
   }
 
   async #persist({ index, term, snapshot }: CapturedState): Promise<string> {
-    const { node, telemetry } = this.#context;
-    const members = await this.#configuration();
-    const { configurationIndex } = members;
-    if (index < configurationIndex) {
-      throw new RaftError(
-        'ERR_SNAPSHOT_TOO_EARLY',
-        'cannot take snapshot now, wait until the configuration entry at ' +
-          `${configurationIndex} has been applied (have applied ${index})`,
-      );
-    }
+    const { node, telemetry, durable } = this.#context;
+    const members = await configurationAt(this.#context, index);
     node.log.info({ index }, 'starting snapshot up to');
     const startMs = telemetry.nowMs();
     const sink = await performStep('ERR_SNAPSHOT', 'failed to create snapshot', () =>
@@ -164,6 +149,7 @@ export class SnapshotLoop {
     );
     telemetry.took('raft.snapshot.create', startMs);
     await this.#write(sink, () => persistInto(sink, snapshot));
+    durable?.checkpointStored({ index, term });
     this.#onTaken(index, term);
     node.log.info({ index }, 'snapshot complete up to');
     return sink.id();

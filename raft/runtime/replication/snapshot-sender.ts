@@ -9,16 +9,29 @@ import { asError, DAMAGE_ADVICE, isDamage } from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
+import type { FullSnapshots } from '../durable/full-snapshots.ts';
 import { isCurrent } from './peer-sender.ts';
+
+/** Election timeouts without an answer, after which a follower gets no full snapshot. */
+const SILENT_TIMEOUTS = 3;
 
 /** Sends snapshots to followers that need deleted entries (§7). Go: `sendLatestSnapshot`. */
 export class SnapshotSender {
   readonly #context: NodeContext;
-  /** Size of the last snapshot sent, 0 before the first. */
-  sentBytes = 0;
+  readonly #full: FullSnapshots | null;
+  #sentBytes = 0;
+  /** Full snapshots whose size is not known yet. */
+  #counting = 0;
 
-  constructor(context: NodeContext) {
+  /** @param full set if the snapshot store has only checkpoints */
+  constructor(context: NodeContext, full: FullSnapshots | null = null) {
     this.#context = context;
+    this.#full = full;
+  }
+
+  /** Size of the last snapshot sent; 0 before the first, and infinite while one is counted. */
+  get sentBytes(): number {
+    return this.#counting > 0 ? Number.POSITIVE_INFINITY : this.#sentBytes;
   }
 
   /** Sends the snapshot. The reply or the error becomes an input of the peer's lane. */
@@ -39,13 +52,11 @@ export class SnapshotSender {
       });
     let reader: HeldReader | null = null;
     try {
-      const id = await this.#find(effect);
-      node.log.info({ id }, 'opening snapshot');
-      const opened = await this.#open(id);
+      const opened = await (this.#full ? this.#make(this.#full, effect) : this.#open(effect));
       reader = new HeldReader(opened.reader);
       const { meta } = opened;
       index = meta.index;
-      this.sentBytes = meta.size;
+      this.#sentBytes = meta.size;
       if (!isCurrent(this.#context, effect)) return;
       const { self } = node;
       const request = new InstallSnapshotRequest({
@@ -68,6 +79,23 @@ export class SnapshotSender {
     }
   }
 
+  /** Counting reads the whole database, so it is done only while the follower answers. */
+  async #make(full: FullSnapshots, effect: EffectOf<'sendSnapshot'>): Promise<OpenSnapshot> {
+    const { node, clock } = this.#context;
+    const { peer } = effect;
+    const isWanted = (): boolean =>
+      isCurrent(this.#context, effect) &&
+      clock.monotonicMs() - peer.lastContactMs <= SILENT_TIMEOUTS * node.config.electionTimeoutMs;
+    this.#counting += 1;
+    try {
+      const opened = await full.open({ isWanted });
+      this.#sentBytes = opened.meta.size;
+      return opened;
+    } finally {
+      this.#counting -= 1;
+    }
+  }
+
   /**
    * The id of the snapshot that the core has named. If the store has dropped that for a later one,
    * the later one, provided that the core has its last entry. The newest in the store may be a
@@ -86,7 +114,9 @@ export class SnapshotSender {
   }
 
   /** Opens a snapshot. A damaged one is never sent: the node stops and names it. */
-  async #open(id: string): Promise<OpenSnapshot> {
+  async #open(named: EffectOf<'sendSnapshot'>): Promise<OpenSnapshot> {
+    const id = await this.#find(named);
+    this.#context.node.log.info({ id }, 'opening snapshot');
     try {
       return await this.#context.parts.snaps.open(id);
     } catch (error) {

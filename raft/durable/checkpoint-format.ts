@@ -1,0 +1,57 @@
+import { bytesEqual, concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import type { Position } from '../ports/durable-fsm.ts';
+
+/** The first line of a checkpoint. The second has the positions; the state in memory follows. */
+export const CHECKPOINT_MARK = utf8('\0quorate checkpoint 1\n');
+const NEWLINE = 0x0a;
+
+/** The position of each database that has one, by the name of its state machine. */
+export type Positions = ReadonlyMap<string, Position>;
+
+/** True if these first bytes of a stored snapshot say that it is a checkpoint. */
+export function isCheckpoint(beginning: Uint8Array): boolean {
+  return bytesEqual(beginning.subarray(0, CHECKPOINT_MARK.length), CHECKPOINT_MARK);
+}
+
+/** The first two lines of a checkpoint. */
+export function encodeCheckpoint(positions: Positions): Uint8Array {
+  return concatBytes([CHECKPOINT_MARK, utf8(`${JSON.stringify([...positions])}\n`)]);
+}
+
+/**
+ * Begins to read a stored snapshot. For a checkpoint, `rest` is the state in memory. For a full
+ * snapshot it is all bytes, and `positions` is `null`.
+ */
+export async function readCheckpoint(
+  reader: AsyncIterable<Uint8Array>,
+): Promise<{ readonly positions: Positions | null; readonly rest: AsyncIterable<Uint8Array> }> {
+  const source = reader[Symbol.asyncIterator]();
+  let bytes: Uint8Array = new Uint8Array();
+  const readWhile = async (needsMore: () => boolean): Promise<void> => {
+    while (needsMore()) {
+      const next = await source.next();
+      if (next.done === true) return;
+      bytes = concatBytes([bytes, next.value]);
+    }
+  };
+  async function* from(start: number): AsyncGenerator<Uint8Array, void> {
+    if (start < bytes.length) yield bytes.slice(start);
+    yield* { [Symbol.asyncIterator]: () => source };
+  }
+  await readWhile(() => bytes.length < CHECKPOINT_MARK.length);
+  if (!isCheckpoint(bytes)) return { positions: null, rest: from(0) };
+  const endOfLine = (): number => bytes.indexOf(NEWLINE, CHECKPOINT_MARK.length);
+  await readWhile(() => endOfLine() < 0);
+  const line = utf8ToString(bytes.subarray(CHECKPOINT_MARK.length, Math.max(endOfLine(), 0)));
+  return { positions: decodePositions(line), rest: from(endOfLine() + 1) };
+}
+
+function decodePositions(line: string): Positions {
+  try {
+    return new Map(JSON.parse(line));
+  } catch (cause) {
+    const text = 'expected the positions of a checkpoint, got other bytes';
+    throw new RaftError('ERR_MALFORMED_SNAPSHOT', text, { cause });
+  }
+}

@@ -1,0 +1,54 @@
+import { hasMethod } from '../../internal/has-method.ts';
+import { isItemized } from '../compare/state-item.ts';
+import { throwIfError } from '../errors.ts';
+import { type DurableFSM, isDurable } from '../ports/durable-fsm.ts';
+import { type BatchingFSM, checkResponses, type FSM } from '../ports/fsm.ts';
+import { type Log, LogType } from '../ports/log.ts';
+import { DATABASES, Database, type FSMWithDatabases } from './database.ts';
+
+/** One for each durable FSM: a node knows by it that an earlier node still uses the FSM. */
+const adapters = new WeakMap<DurableFSM, FSM>();
+
+/** The FSM that a node runs for the one that its user gave. */
+export function runnableFSM(fsm: FSM | DurableFSM): FSM {
+  if (!isDurable(fsm)) return fsm;
+  const adapter = adapters.get(fsm) ?? newDatabaseFSM(fsm);
+  adapters.set(fsm, adapter);
+  return adapter;
+}
+
+/** An FSM whose whole state is one database. */
+function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
+  const database = new Database('', fsm);
+  async function applyBatch(logs: readonly Log[]): Promise<readonly unknown[]> {
+    const isNew = logs.map((log) => log.type === LogType.LogCommand && log.index > database.index);
+    const commands = logs.filter((_, at) => isNew[at]);
+    const last = commands.at(-1);
+    if (last === undefined) return logs.map(() => undefined);
+    const results = await database.commit(last, (at) => fsm.applyBatch([...commands], at));
+    checkResponses(commands, results);
+    const next = results.values();
+    return isNew.map((wasApplied) => (wasApplied ? next.next().value : undefined));
+  }
+  return {
+    applyBatch,
+    apply: async (log) => (await applyBatch([log]))[0],
+    snapshot: () => ({ persist() {}, release() {} }),
+    async restore(reader) {
+      for await (const { length } of reader) {
+        if (length > 0) throw new Error('expected the checkpoint of a node, got that of a replica');
+      }
+    },
+    ...(hasMethod(fsm, 'checkCommand') && { checkCommand: fsm.checkCommand?.bind(fsm) }),
+    ...(isItemized(fsm) && { stateItemsIn: fsm.stateItemsIn.bind(fsm) }),
+    [DATABASES]: {
+      all: [database],
+      snapshot: () => fsm.snapshot(),
+      async stage(reader) {
+        throwIfError(await fsm.stage(reader));
+        return [];
+      },
+      swapped() {},
+    },
+  };
+}

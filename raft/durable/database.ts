@@ -1,0 +1,120 @@
+import { describe } from '../../internal/checks.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { performStep, throwIfError } from '../errors.ts';
+import type { DurableStorage, Position } from '../ports/durable-fsm.ts';
+import type { FSM, FSMSnapshot } from '../ports/fsm.ts';
+import type { Log, MaybePromise } from '../ports/log.ts';
+import { indexOf, positionAfter } from './position.ts';
+
+/** The database of one durable state machine: knows which entries it has. */
+export class Database {
+  /** The name of its state machine; `''` for the main one. */
+  readonly name: string;
+  readonly #storage: DurableStorage;
+  #position: Position | null = null;
+  #index = 0;
+  /** False until the machine has shown that its transactions store the position. */
+  #isProven = false;
+
+  constructor(name: string, storage: DurableStorage) {
+    this.name = name;
+    this.#storage = storage;
+  }
+
+  get position(): Position | null {
+    return this.#position;
+  }
+
+  /** It has all entries up to here. */
+  get index(): number {
+    return this.#index;
+  }
+
+  /** How errors name it. */
+  toString(): string {
+    const name = this.name === '' ? '' : ` ${JSON.stringify(this.name)}`;
+    return `the database of the state machine${name}`;
+  }
+
+  /** Asks the machine where it is. */
+  async open(): Promise<void> {
+    this.#moveTo(await this.#stored());
+  }
+
+  /**
+   * Runs a transaction, which must store the position that it gets.
+   *
+   * @param last the last entry of the transaction, as the log has it
+   */
+  async commit<T>(last: Log, transaction: (position: Position) => MaybePromise<T>): Promise<T> {
+    const position = positionAfter(last);
+    const result = await transaction(position);
+    this.#moveTo(position);
+    if (!this.#isProven) await this.expectPosition();
+    this.#isProven = true;
+    return result;
+  }
+
+  /** Throws unless the machine has stored its position: a start would apply commands again. */
+  async expectPosition(): Promise<void> {
+    const stored = await this.#stored();
+    if (stored === this.#position) return;
+    throw new RaftError(
+      'ERR_FSM_ANSWER',
+      `expected position() to give ${describe(this.#position)}, got ${describe(stored)}: ` +
+        'applyBatch() and swap() must store the position that they get',
+    );
+  }
+
+  sync(): Promise<void> {
+    return this.#step('sync', () => this.#storage.sync());
+  }
+
+  async swap(position: Position): Promise<void> {
+    await this.#step('swap', () => this.#storage.swap(position));
+    this.#moveTo(position);
+    await this.expectPosition();
+  }
+
+  #step(verb: string, work: () => MaybePromise<void>): Promise<void> {
+    const failure = `failed to ${verb} ${this}`;
+    return performStep('ERR_STORE_FAILED', failure, async () => throwIfError(await work()));
+  }
+
+  async #stored(): Promise<Position | null> {
+    const stored: unknown = (await this.#storage.position()) ?? null;
+    if (stored === null || (typeof stored === 'string' && indexOf(stored) > 0)) return stored;
+    const text = 'expected position() to give the string that applyBatch() got last, or null';
+    throw new RaftError('ERR_FSM_ANSWER', `${text}, got ${describe(stored)}`);
+  }
+
+  #moveTo(position: Position | null): void {
+    this.#position = position;
+    this.#index = indexOf(position);
+  }
+}
+
+/**
+ * The part of an FSM's state that is on disk. Such an FSM's own `snapshot` and `restore` cover only
+ * the part in memory, which goes into checkpoints. It leaves out the commands that a database has.
+ */
+export interface Databases {
+  readonly all: readonly Database[];
+  /** A snapshot of both parts. */
+  snapshot(): MaybePromise<FSMSnapshot>;
+  /**
+   * Stages every database from a snapshot of both parts, and changes nothing that is in use.
+   * Returns the part in memory, for `FSM.restore`.
+   */
+  stage(reader: AsyncIterable<Uint8Array>): Promise<readonly Uint8Array[]>;
+  /** The part in memory is restored, and after that every database is swapped. */
+  swapped(): void;
+}
+
+/** The key of an FSM's {@link Databases}. No user's FSM has it. */
+export const DATABASES = Symbol('databases');
+
+/** An FSM that may have databases. */
+export interface FSMWithDatabases extends FSM {
+  readonly [DATABASES]?: Databases | null;
+}

@@ -1,0 +1,168 @@
+import { RaftError } from '../../../internal/raft-error.ts';
+import {
+  encodeCheckpoint,
+  type Positions,
+  readCheckpoint,
+} from '../../durable/checkpoint-format.ts';
+import {
+  DATABASES,
+  type Database,
+  type Databases,
+  type FSMWithDatabases,
+} from '../../durable/database.ts';
+import { positionOfSnapshot } from '../../durable/position.ts';
+import { asError, ErrRaftShutdown } from '../../errors.ts';
+import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
+import type { SnapshotIdentity } from '../../ports/snapshot.ts';
+import type { SnapshotEnd } from '../../ports/stable.ts';
+import { SnapshotStream } from '../fsm/snapshot-stream.ts';
+
+/**
+ * Makes the checkpoints of an FSM with databases, and replaces its state by a full snapshot.
+ *
+ * The snapshot store decides after a crash. If its newest snapshot is a checkpoint, the databases
+ * are at least as far. If it is a full one, their state is unknown, and the start replaces it.
+ */
+export class DurableState {
+  /** Called after a swap: until the next checkpoint, each start would stage the snapshot again. */
+  onSwapped: () => void = () => {};
+  readonly #fsm: FSM;
+  readonly #databases: Databases;
+  readonly #streams = new Set<SnapshotStream>();
+  /** The part in memory of the snapshot that is staged. */
+  #staged: readonly Uint8Array[] = [];
+  /** Syncs and swaps run one after the other: a swap closes the files that a sync uses. */
+  #tail: Promise<unknown> = Promise.resolve();
+  /** The snapshot of the last swap, until a checkpoint follows it. */
+  #swapped: SnapshotEnd | null = null;
+  #isStopped = false;
+
+  private constructor(fsm: FSM, databases: Databases) {
+    this.#fsm = fsm;
+    this.#databases = databases;
+  }
+
+  /** `null` for an FSM whose whole state is in memory. */
+  static of(fsm: FSMWithDatabases): DurableState | null {
+    const databases = fsm[DATABASES] ?? null;
+    return databases && new DurableState(fsm, databases);
+  }
+
+  get databases(): readonly Database[] {
+    return this.#databases.all;
+  }
+
+  /** True while the newest snapshot in the store is a full one. */
+  get needsCheckpoint(): boolean {
+    return this.#swapped !== null;
+  }
+
+  /** The last entry that a database has. After a start, the replay is behind it for a while. */
+  get index(): number {
+    return Math.max(...this.databases.map(({ index }) => index));
+  }
+
+  /**
+   * Takes a checkpoint between two batches. Its `persist` first syncs the databases, because the
+   * log is compacted behind it.
+   *
+   * @param fail stops the node: a failed sync may lose data, even if the next one succeeds
+   */
+  async checkpoint(fail: (error: Error) => void = () => {}): Promise<FSMSnapshot> {
+    const positions = new Map<string, string>();
+    for (const database of this.databases) {
+      await database.expectPosition();
+      if (database.position !== null) positions.set(database.name, database.position);
+    }
+    const inMemory = checkSnapshot(await this.#fsm.snapshot());
+    return {
+      persist: async (sink) => {
+        try {
+          await this.#inTurn((database) => database.sync());
+        } catch (thrown) {
+          fail(asError(thrown));
+          throw thrown;
+        }
+        await sink.write(encodeCheckpoint(positions));
+        return inMemory.persist(sink);
+      },
+      release: () => inMemory.release(),
+    };
+  }
+
+  /** A checkpoint is in the store. It may have been taken before the last swap. */
+  checkpointStored({ index, term }: SnapshotEnd): void {
+    const swapped = this.#swapped;
+    if (swapped && (term - swapped.term || index - swapped.index) >= 0) this.#swapped = null;
+  }
+
+  /** Takes a full snapshot between two batches. A swap or the shutdown ends it. */
+  async snapshot(): Promise<SnapshotStream> {
+    const snapshot = checkSnapshot(await this.#databases.snapshot());
+    const stream = new SnapshotStream(snapshot);
+    this.#streams.add(stream);
+    stream.whenEnded(() => this.#streams.delete(stream));
+    return stream;
+  }
+
+  /** Builds new databases from a full snapshot. The state in use does not change. */
+  async stage(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    const { positions, rest } = await readCheckpoint(reader);
+    if (positions !== null) {
+      const text = 'expected a full snapshot, got a checkpoint, which has none of the data';
+      throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
+    }
+    this.#staged = await this.#databases.stage(this.#untilStopped(rest));
+  }
+
+  /** The part in memory of the staged snapshot, for `FSM.restore`. */
+  async *staged(): AsyncGenerator<Uint8Array, void> {
+    yield* this.#staged;
+  }
+
+  /**
+   * At a start: restores the part in memory from a stored snapshot, and stages it if it is a full
+   * one. Returns the positions of a checkpoint, else `null`.
+   */
+  async load(reader: AsyncIterable<Uint8Array>): Promise<Positions | null> {
+    const { positions, rest } = await readCheckpoint(reader);
+    if (positions === null) await this.stage(rest);
+    await this.#fsm.restore(positions === null ? this.staged() : rest);
+    return positions;
+  }
+
+  /** Puts the staged databases in place. Their snapshot must be the newest in the store. */
+  async swap(snapshot: SnapshotIdentity): Promise<void> {
+    this.#staged = [];
+    await this.endSnapshots(new RaftError('ERR_SNAPSHOT', 'a newer snapshot replaced the state'));
+    await this.#inTurn((database) => database.swap(positionOfSnapshot(snapshot)));
+    this.#swapped = snapshot;
+    this.#databases.swapped();
+    this.onSwapped();
+  }
+
+  /** Fails a `stage` that is under way. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Resolves when all full snapshots are released. */
+  async endSnapshots(reason: Error): Promise<void> {
+    await Promise.allSettled([...this.#streams].map((stream) => stream.end(reason)));
+  }
+
+  #inTurn(work: (database: Database) => Promise<void>): Promise<void> {
+    const done = this.#tail.then(async () => {
+      for (const database of this.databases) await work(database);
+    });
+    this.#tail = done.catch(() => {});
+    return done;
+  }
+
+  async *#untilStopped(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+    for await (const chunk of chunks) {
+      if (this.#isStopped) throw ErrRaftShutdown;
+      yield chunk;
+    }
+  }
+}

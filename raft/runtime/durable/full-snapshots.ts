@@ -1,0 +1,140 @@
+import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
+import { encodePeers } from '../../configuration-codec.ts';
+import { type OpenSnapshot, SnapshotVersionMax } from '../../ports/snapshot.ts';
+import type { NodeContext } from '../context.ts';
+import type { FsmLoop } from '../fsm/fsm-loop.ts';
+import { configurationAt } from '../fsm/snapshot-configuration.ts';
+import { inSlices, type SnapshotStream } from '../fsm/snapshot-stream.ts';
+import type { DurableState } from './durable-state.ts';
+
+/** A snapshot that nobody reads for this long is released: its database reuses no space meanwhile. */
+export const IDLE_LIMIT_MS = 30_000;
+
+type Chunks = AsyncIterable<Uint8Array>;
+
+/** How to make a full snapshot. */
+export interface FullSnapshotOptions {
+  /** Changes the bytes before they are counted and read. */
+  readonly convert?: (chunks: Chunks) => Chunks;
+  /** Counting fails once this is false. */
+  readonly isWanted?: () => boolean;
+}
+
+/** The length and the checksum of bytes. */
+class Tally {
+  size = 0;
+  checksum = 0;
+
+  add(chunk: Uint8Array): void {
+    this.size += chunk.length;
+    this.checksum = crc32(chunk, 0, chunk.length, this.checksum);
+  }
+}
+
+/** Makes snapshots of an FSM with databases, for followers and backups. None is stored. */
+export class FullSnapshots {
+  readonly #context: NodeContext;
+  readonly #fsm: FsmLoop;
+  readonly #durable: DurableState;
+
+  constructor(context: NodeContext, fsm: FsmLoop, durable: DurableState) {
+    this.#context = context;
+    this.#fsm = fsm;
+    this.#durable = durable;
+  }
+
+  /**
+   * Opens a snapshot of the present state. The protocol sends the size first, so this takes two
+   * snapshots between the same batches, and resolves when it has counted one of them.
+   */
+  async open(options: FullSnapshotOptions = {}): Promise<OpenSnapshot> {
+    const { convert = (chunks) => chunks, isWanted = () => true } = options;
+    const { node, clock } = this.#context;
+    const streams: SnapshotStream[] = [];
+    const take = async (): Promise<SnapshotStream> => {
+      const stream = await this.#durable.snapshot();
+      streams.push(stream);
+      return stream;
+    };
+    const chunksOf = (stream: SnapshotStream): Chunks => inSlices(convert(stream.chunks()), clock);
+    const expectWanted = (): void => {
+      if (!isWanted()) throw new RaftError('ERR_SNAPSHOT', 'the follower does not answer');
+    };
+    try {
+      expectWanted();
+      const { index, term, snapshot } = await this.#fsm.capture(async () => ({
+        counted: await take(),
+        read: await take(),
+      }));
+      const { clusterID, ...members } = await configurationAt(this.#context, index);
+      const tally = new Tally();
+      for await (const chunk of chunksOf(snapshot.counted)) {
+        expectWanted();
+        tally.add(chunk);
+      }
+      await snapshot.counted.end();
+      const meta = {
+        ...{ version: SnapshotVersionMax, id: `${term}-${index}-${clock.wallTime().getTime()}` },
+        ...{ index, term, size: tally.size, ...(clusterID !== '' && { clusterID }) },
+        configuration: members.configuration.clone(),
+        configurationIndex: members.configurationIndex,
+        peers: encodePeers(members.configuration, node.self),
+      };
+      const chunks = verified(chunksOf(snapshot.read), tally);
+      return { meta, reader: readerOf(chunks, snapshot.read, clock) };
+    } catch (error) {
+      await Promise.allSettled(streams.map((stream) => stream.end()));
+      throw error;
+    }
+  }
+}
+
+/** Fails in place of the last chunk unless the bytes are those that were counted. */
+async function* verified(chunks: Chunks, counted: Tally): AsyncGenerator<Uint8Array, void> {
+  const tally = new Tally();
+  let last: Uint8Array | null = null;
+  for await (const chunk of chunks) {
+    tally.add(chunk);
+    if (tally.size < counted.size) yield chunk;
+    else if (tally.size > counted.size) break;
+    else last ??= chunk;
+  }
+  if (tally.size !== counted.size || tally.checksum !== counted.checksum) {
+    const text =
+      'expected two snapshots of the same state to have the same bytes: snapshot() of a durable ' +
+      'state machine must begin a read transaction before it returns, and read in a fixed order';
+    throw new RaftError('ERR_FSM_ANSWER', text);
+  }
+  if (last !== null) yield last;
+}
+
+/** Ends `stream` when its reader ends, fails, leaves or is silent. */
+function readerOf(chunks: AsyncIterator<Uint8Array>, stream: SnapshotStream, clock: Clock): Chunks {
+  const end = (reason?: Error): Promise<void> => stream.end(reason).catch(() => {});
+  const expire = (): void => {
+    const text = `the snapshot was released, as nobody has read it for ${IDLE_LIMIT_MS} ms`;
+    void end(new RaftError('ERR_SNAPSHOT', text));
+  };
+  const startTimer = () => (stream.hasEnded ? null : clock.setTimer(IDLE_LIMIT_MS, expire));
+  let idle = startTimer();
+  stream.whenEnded(() => idle?.cancel());
+  const iterator: AsyncIterator<Uint8Array> = {
+    async next() {
+      idle?.cancel();
+      const next = await chunks.next().catch(async (error: unknown) => {
+        await end();
+        throw error;
+      });
+      if (next.done === true) await end();
+      idle = startTimer();
+      return next;
+    },
+    async return() {
+      await end();
+      return { done: true, value: undefined };
+    },
+  };
+  return { [Symbol.asyncIterator]: () => iterator };
+}

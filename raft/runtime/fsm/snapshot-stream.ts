@@ -1,0 +1,94 @@
+import { copyBytes } from '../../../internal/bytes.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
+import type { FSMSnapshot } from '../../ports/fsm.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
+import { persistInto } from './persist.ts';
+
+/** A reader of a whole state yields to the event loop after this time. */
+const SLICE_MS = 5;
+const PIECE_BYTES = 64 * 1024;
+
+/** The bytes of an FSM's snapshot, which it writes as fast as they are read. */
+export class SnapshotStream {
+  readonly #snapshot: FSMSnapshot;
+  readonly #listeners: (() => void)[] = [];
+  readonly #pipe: TransformStream<Uint8Array, Uint8Array>;
+  #break: (reason: Error) => void = () => {};
+  #persisted: Promise<void> | null = null;
+  #ending: Promise<void> | null = null;
+
+  constructor(snapshot: FSMSnapshot) {
+    this.#snapshot = snapshot;
+    this.#pipe = new TransformStream({
+      start: (controller) => {
+        this.#break = (reason) => controller.error(reason);
+      },
+    });
+  }
+
+  /** True from the call of {@link end}. */
+  get hasEnded(): boolean {
+    return this.#ending !== null;
+  }
+
+  /** Calls `listener` when the snapshot is released. */
+  whenEnded(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** May be called once. It rejects with the error of `persist`, or the reason of {@link end}. */
+  async *chunks(): AsyncGenerator<Uint8Array, void> {
+    const reader = this.#pipe.readable.getReader();
+    if (this.#ending === null) this.#persisted = this.#persist();
+    for (let next = await reader.read(); !next.done; next = await reader.read()) {
+      const { value } = next;
+      for (let at = 0; at < value.length; at += PIECE_BYTES) {
+        yield value.subarray(at, at + PIECE_BYTES);
+      }
+    }
+  }
+
+  /** Fails the next write of `persist`, waits until that has returned, and releases the snapshot. */
+  end(reason = new Error('the snapshot is no longer read')): Promise<void> {
+    this.#ending ??= (async () => {
+      this.#break(reason);
+      await this.#persisted;
+      try {
+        this.#snapshot.release();
+      } finally {
+        for (const listener of this.#listeners) listener();
+      }
+    })();
+    return this.#ending;
+  }
+
+  async #persist(): Promise<void> {
+    const writer = this.#pipe.writable.getWriter();
+    const sink: SnapshotSink = {
+      id: () => 'stream',
+      async write(bytes) {
+        await writer.write(copyBytes(bytes));
+        return bytes.length;
+      },
+      close: async () => {},
+      cancel: async () => {},
+    };
+    try {
+      await persistInto(sink, this.#snapshot);
+      await writer.close();
+    } catch (error) {
+      await writer.abort(error).catch(() => {}); // the stream has ended with another reason
+    }
+  }
+}
+
+/** Passes on `parts`, and lets heartbeats and commands run in between. */
+export async function* inSlices<T>(parts: AsyncIterable<T>, clock: Clock): AsyncGenerator<T, void> {
+  let startMs = clock.monotonicMs();
+  for await (const part of parts) {
+    yield part;
+    if (clock.monotonicMs() - startMs < SLICE_MS) continue;
+    await new Promise<void>((resume) => clock.afterIO(resume));
+    startMs = clock.monotonicMs();
+  }
+}

@@ -1,0 +1,50 @@
+import { clockOf, loggerOf, randomOf } from '../config.ts';
+import { formatServers } from '../configuration.ts';
+import { NodeState } from '../core/node-state.ts';
+import { supportsPreVote } from '../ports/transport.ts';
+import { DurableState } from './durable/durable-state.ts';
+import { CheckedLogs, withTimeLimit } from './log/checked-stores.ts';
+import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
+import { coreConfigOf, type Parts, selfOf } from './parts.ts';
+import { readRecoveredState } from './recovery.ts';
+import { diskLimitMs } from './time-limits.ts';
+
+/** A node before its lanes run. */
+export interface Started {
+  readonly node: NodeState;
+  readonly telemetry: Telemetry;
+  readonly durable: DurableState | null;
+}
+
+/** Reads the stores, starts the FSM, and builds the state of the core. */
+export async function readNode(given: Parts): Promise<Started> {
+  const { config, trans } = given;
+  const log = loggerOf(config);
+  const self = selfOf(config, trans);
+  const preVote = !config.preVoteDisabled && supportsPreVote(trans);
+  if (!preVote && !config.preVoteDisabled) {
+    log.warn({}, 'pre-vote is disabled because it is not supported by the Transport');
+  }
+  const telemetry = startTelemetry(given);
+  const clock = clockOf(config);
+  const inTime = <S extends object>(store: S): S =>
+    withTimeLimit(store, clock, diskLimitMs(config));
+  const durable = DurableState.of(given.fsm);
+  const initial = await readRecoveredState({
+    ...given,
+    isOneStore: Object.is(given.logs, given.stable),
+    logs: inTime(new CheckedLogs(given.logs)),
+    stable: inTime(given.stable),
+    snaps: inTime(given.snaps),
+    durable,
+    self,
+    log,
+    clock,
+    telemetry,
+  });
+  const { latest, latestIndex } = initial.configurations;
+  log.info({ index: latestIndex, servers: formatServers(latest.servers) }, 'initial configuration');
+  const coreConfig = coreConfigOf(config, preVote, given.limits);
+  const node = new NodeState(self, coreConfig, randomOf(config), log, initial);
+  return { node, telemetry, durable };
+}

@@ -1,0 +1,114 @@
+import type { RaftError } from '../../internal/raft-error.ts';
+import { checkParts } from '../arguments.ts';
+import { type StateItem, stateItemOf } from '../compare/state-item.ts';
+import { wrapError } from '../errors.ts';
+import { checkResponses, type FSMSnapshot } from '../ports/fsm.ts';
+import type { Log, MaybePromise } from '../ports/log.ts';
+import { copyValue } from './copy-value.ts';
+import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
+import { checkParsed } from './parsed.ts';
+import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
+
+/** A decoded command and its log entry. */
+export interface TypedLog<Command> {
+  /** The command, decoded. */
+  readonly command: Command;
+  /** Its log entry, with index, term and time. */
+  readonly log: Log;
+}
+
+/** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` if it cannot be encoded. */
+export function encodeCommand(codec: Codec, command: unknown): Uint8Array {
+  try {
+    return codec.encode(command);
+  } catch (thrown) {
+    throw wrapError('ERR_INVALID_ARGUMENT', 'command must be a value that can be encoded', thrown);
+  }
+}
+
+/** The error for a committed entry that is no command; it shows the first bytes. */
+export function malformedCommand(index: number, data: Uint8Array, thrown: unknown): RaftError {
+  const hex = [...data.subarray(0, 16)].map((byte) => byte.toString(16).padStart(2, '0'));
+  const excerpt = `${data.length} bytes (${hex.join(' ')}${data.length > 16 ? ' ...' : ''})`;
+  const failure = `expected a command at index ${index}, got ${excerpt}`;
+  return wrapError('ERR_MALFORMED_COMMAND', failure, thrown);
+}
+
+/** The methods by which a state machine validates values. */
+interface Parsers<Command, Item> {
+  parseCommand?(value: unknown, version: number): Command;
+  parseItem?(value: unknown, version: number): Item;
+}
+
+/** Converts between the bytes of a node and the commands and items of a typed state machine. */
+export class TypedValues<Command, Item> {
+  readonly #machine: Parsers<Command, Item>;
+  readonly #codec: Codec;
+  readonly #format: ItemFormat;
+
+  constructor(machine: Parsers<Command, Item>, codec: Codec, format = framesOf(codec)) {
+    checkParts({ machine });
+    this.#machine = machine;
+    this.#codec = codec;
+    this.#format = format;
+  }
+
+  encode(command: Command): Uint8Array {
+    return encodeCommand(this.#codec, command);
+  }
+
+  /** Throws for bytes that are not a command. */
+  parse(data: Uint8Array | null): Command {
+    const [machine, value] = [this.#machine, this.#codec.decode(data ?? new Uint8Array())];
+    if (machine.parseCommand === undefined) return value as Command;
+    return checkParsed('parseCommand', value, machine.parseCommand(value, 1));
+  }
+
+  /** The command of a committed entry. Throws `ERR_MALFORMED_COMMAND`. */
+  commandOf({ index, data }: Log): Command {
+    try {
+      return this.parse(data);
+    } catch (thrown) {
+      throw malformedCommand(index, data ?? new Uint8Array(), thrown);
+    }
+  }
+
+  /** Decodes commands for `apply`, and copies its responses. */
+  async applyAll<Response>(
+    logs: readonly Log[],
+    apply: (commands: TypedLog<Command>[]) => MaybePromise<readonly Response[]>,
+  ): Promise<readonly Response[]> {
+    const responses = await apply(logs.map((log) => ({ command: this.commandOf(log), log })));
+    checkResponses(logs, responses);
+    return responses.map((response) => copyValue(response));
+  }
+
+  capture(items: SnapshotItems<Item>, areImmutable: boolean): Promise<FSMSnapshot> {
+    return captureItems(items, this.#format, areImmutable);
+  }
+
+  /** Passes the items of a snapshot to the machine's method of this name. */
+  read(
+    reader: AsyncIterable<Uint8Array>,
+    use: (items: AsyncIterable<Item>) => MaybePromise<void>,
+    method = 'restore',
+  ): Promise<void> {
+    return restoreItems(this.#format.read(reader), (value) => this.#itemOf(value), use, method);
+  }
+
+  /** Decodes and parses all items of a snapshot, and keeps none. */
+  async check(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const value of this.#format.read(reader)) this.#itemOf(value);
+  }
+
+  async *stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
+    for await (const value of this.#format.read(reader)) yield stateItemOf('', value);
+  }
+
+  #itemOf(value: unknown): Item {
+    const machine = this.#machine;
+    // Without `parseItem`, the items are trusted to be what `snapshot` returned.
+    if (machine.parseItem === undefined) return value as Item;
+    return checkParsed('parseItem', value, machine.parseItem(value, 1));
+  }
+}
