@@ -44,11 +44,32 @@ export class SkippedEntries {
   }
 }
 
+/** The first and the last index of some entries. */
+interface IndexRange {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** What `applyBatch` of an FSM throws if it knows which entries of the batch have failed. */
+export class FailureInBatch extends Error {
+  readonly range: IndexRange;
+
+  constructor(range: IndexRange, cause: unknown) {
+    super(asError(cause).message, { cause });
+    this.range = range;
+  }
+}
+
 /**
  * The error that stops a node after its FSM threw while applying `entries`. Logs what an operator
  * needs, because the FSM gets the same entries again after a restart.
  */
 export function applyFailure(entries: readonly Log[], thrown: unknown, log: Logger): RaftError {
+  if (thrown instanceof FailureInBatch) {
+    const { range } = thrown;
+    const failed = entries.filter(({ index }) => index >= range.first && index <= range.last);
+    return applyFailure(failed, thrown.cause, log);
+  }
   const cause = asError(thrown);
   const [first] = entries;
   const last = entries.at(-1);

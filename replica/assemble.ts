@@ -27,7 +27,7 @@ import {
   readStore,
   readStream,
 } from './arguments/replica-options.ts';
-import type { StateMachine } from './commands/state-machine.ts';
+import type { AnyMachine } from './commands/state-machine.ts';
 import { MapMachine } from './map/map-machine.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
@@ -78,7 +78,7 @@ export interface Platform {
 
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
-  ReplicaOptions<StateMachine>,
+  ReplicaOptions<AnyMachine>,
   'cluster' | 'data' | 'restore' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
 >;
 
@@ -98,7 +98,7 @@ function placeOf({
   discover,
   stream,
   address: given,
-}: Pick<ReplicaOptions<StateMachine>, 'id' | 'peers' | 'address' | 'discover' | 'stream'>): Place {
+}: Pick<ReplicaOptions<AnyMachine>, 'id' | 'peers' | 'address' | 'discover' | 'stream'>): Place {
   const names = Object.keys(peers);
   const address = given ?? (names.length === 0 ? stream?.addr() : undefined);
   if (address === undefined && discover === undefined) {
@@ -123,7 +123,7 @@ function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
 
 /** Whether a replica votes. Throws if one that does not would have to found a cluster. */
 function isVoter(
-  { voter, join, discover }: Pick<ReplicaOptions<StateMachine>, 'voter' | 'join' | 'discover'>,
+  { voter, join, discover }: Pick<ReplicaOptions<AnyMachine>, 'voter' | 'join' | 'discover'>,
   platform: Platform,
 ): boolean {
   const votes = voter ?? platform.isVoter;
@@ -149,7 +149,7 @@ function checkedOptions(
 async function claimMachines(
   claim: Claim,
   { machine, machines }: AnyOptions,
-): Promise<Record<string, StateMachine>> {
+): Promise<Record<string, AnyMachine>> {
   const all = { ...machines, '': machine };
   claim.take(Object.entries(all).map(([name, one]) => [optionOf(name), one]));
   for (const [name, one] of Object.entries(all)) {

@@ -74,7 +74,8 @@ export interface ReplicaOptions<
    * Your data, and how a command changes them. All replicas apply the same commands in the same
    * order, so `apply` must depend on nothing else: not on the time, nor on random numbers. Return
    * errors from it; if it throws, the replica stops. Must be empty at the start: an object that
-   * an earlier replica has used is refused, unless its `snapshot()` has no items.
+   * an earlier replica has used is refused, unless its `snapshot()` has no items. A `DurableMachine`
+   * keeps its state, which belongs to `data`; open its database before, and close it afterwards.
    */
   readonly machine: M;
   /**

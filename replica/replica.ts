@@ -8,6 +8,7 @@ import {
 import type { Raft } from '../raft/raft.ts';
 import { raftStateToString } from '../raft/state.ts';
 import type { Timeout, TimeoutOptions } from '../raft/timeout.ts';
+import type { DurableMachine } from '../raft/typed/durable-machine.ts';
 import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
 import { readTimeout } from './arguments/call-timeout.ts';
 import { readName } from './arguments/replica-options.ts';
@@ -31,15 +32,19 @@ import type { Secrets } from './secrets.ts';
 /** The commands of a state machine; of a map, those for one key. */
 export type CommandOf<M extends Machine> = M extends StateMachine
   ? Parameters<M['apply']>[0]
-  : M extends ReplicatedMap<infer K, infer V>
-    ? MapCommand<K, V>
-    : never;
+  : M extends DurableMachine
+    ? Parameters<M['applyBatch']>[0][number]['command']
+    : M extends ReplicatedMap<infer K, infer V>
+      ? MapCommand<K, V>
+      : never;
 /** The result of a command. An `Error` that `apply` returns is thrown to the caller. */
 export type ResponseOf<M extends Machine> = M extends StateMachine
   ? Exclude<Awaited<ReturnType<M['apply']>>, Error>
-  : M extends ReplicatedMap<infer _K, infer V>
-    ? V | undefined
-    : never;
+  : M extends DurableMachine
+    ? Exclude<Awaited<ReturnType<M['applyBatch']>>[number], Error>
+    : M extends ReplicatedMap<infer _K, infer V>
+      ? V | undefined
+      : never;
 /** The transactions of a map. Other state machines have none. */
 export type TransactionOf<M extends Machine> =
   M extends ReplicatedMap<infer K, infer V> ? MapTransaction<K, V> : never;

@@ -8,7 +8,7 @@ import type { ServerAddressProvider, Transport } from '../raft/ports/transport.t
 import type { newRaft } from '../raft/raft.ts';
 import type { Backup } from '../snapshot/archive/backup.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
-import type { StateMachine } from './commands/state-machine.ts';
+import type { AnyMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';
 import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { RemovalPolicy } from './membership/dead-replicas.ts';
@@ -43,7 +43,7 @@ export interface RunnerParts extends Repair {
   readonly priority: number;
   readonly removal: RemovalPolicy;
   /** By name; `''` for the main one. */
-  readonly machines: Readonly<Record<string, StateMachine>>;
+  readonly machines: Readonly<Record<string, AnyMachine>>;
   /** Listeners that miss nothing, as they are there before the start. */
   readonly listeners: ReplicaListeners;
   readonly config: Config;

@@ -20,7 +20,7 @@ import { takeBackup } from './backup/take-backup.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
-import type { StateMachine } from './commands/state-machine.ts';
+import type { AnyMachine } from './commands/state-machine.ts';
 import { VersionRecord } from './commands/version-record.ts';
 import { validateCode } from './commands/version-table.ts';
 import { NodeEvents } from './events/node-events.ts';
@@ -35,6 +35,7 @@ import { VoterWatch } from './membership/voter-watch.ts';
 import { bindIfEmpty, openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
+import { refuseFilledDatabases } from './repair/filled-databases.ts';
 import { repeat } from './repeat.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { RunnerParts } from './runner-parts.ts';
@@ -117,6 +118,7 @@ export class ReplicaRunner {
   static async open(parts: RunnerParts): Promise<ReplicaRunner> {
     const { logs, stable, snapshots } = parts;
     const hasData = !parts.damage && (await hasExistingState(logs, stable, snapshots));
+    if (!hasData) await refuseFilledDatabases(parts);
     const node = new ReplicaRunner(parts, hasData);
     if (!hasData) return node;
     try {
@@ -265,12 +267,13 @@ export class ReplicaRunner {
     });
   }
 
-  #newFSM(machines: Readonly<Record<string, StateMachine>>): ReplicatedFSM {
+  #newFSM(machines: Readonly<Record<string, AnyMachine>>): ReplicatedFSM {
     const fail = (error: unknown): void => void this.#stop(asError(error));
     return new ReplicatedFSM({
       server: this.id,
       machines,
       logger: this.#logger,
+      clock: this.#clock,
       isHeld: (token) => this.locks.table.isHeld(token),
       expired: () => this.events.changed(),
       tellClient: (input) => this.#session.tell(input),
@@ -303,7 +306,7 @@ export class ReplicaRunner {
   }
 
   /** Tells a map its limits, and when its watches end. */
-  #host(machine: StateMachine): void {
+  #host(machine: AnyMachine): void {
     if (!(machine instanceof MapMachine)) return;
     machine.history.maxBytes = this.#parts.limits.historyBytes;
     onAbort(this.#closing.signal, () => machine.history.close());

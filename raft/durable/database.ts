@@ -30,6 +30,11 @@ export class Database {
     return this.#index;
   }
 
+  /** True for an entry that it must not get again. */
+  has({ index }: Log): boolean {
+    return index <= this.#index;
+  }
+
   /** How errors name it. */
   toString(): string {
     const name = this.name === '' ? '' : ` ${JSON.stringify(this.name)}`;

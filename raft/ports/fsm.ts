@@ -111,7 +111,10 @@ export function isConfigurationStore(fsm: FSM): fsm is ConfigurationStore {
 }
 
 /** Throws `ERR_FSM_RESPONSES` unless `applyBatch` returned one result for each entry. */
-export function checkResponses(logs: readonly Log[], results: unknown): void {
+export function checkResponses(
+  logs: readonly Log[],
+  results: unknown,
+): asserts results is readonly unknown[] {
   // An async `apply` in `logs.map()` would go on beside the next entries, in any order.
   if (Array.isArray(results) && results.some(isPromiseLike)) {
     const text =

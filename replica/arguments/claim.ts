@@ -1,6 +1,6 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
-import type { StateMachine } from '../commands/state-machine.ts';
+import { type AnyMachine, isDurableMachine } from '../commands/state-machine.ts';
 
 const inUse = new WeakSet<object>();
 /** Machines that a replica has started with, and stream layers that one has closed. */
@@ -43,7 +43,7 @@ export class Claim {
 }
 
 /** Remembers that a replica applies commands to this machine, or closes this stream layer. */
-export function markUsed(object: StateMachine | StreamLayer): void {
+export function markUsed(object: AnyMachine | StreamLayer): void {
   used.add(object);
 }
 
@@ -55,10 +55,11 @@ export function refuseUsedStream(stream: StreamLayer): void {
 /**
  * Rejects with `ERR_INVALID_ARGUMENT` for a machine that still has the state of an earlier replica.
  * The new replica applies the log again, so each command would count twice. Calling `restore()`
- * without items would be no cure: a machine whose state is one item keeps it then.
+ * without items would be no cure: a machine whose state is one item keeps it then. A durable
+ * machine is meant to keep its state.
  */
-export async function refuseUsedMachine(name: string, machine: StateMachine): Promise<void> {
-  if (!used.has(machine)) return;
+export async function refuseUsedMachine(name: string, machine: AnyMachine): Promise<void> {
+  if (!used.has(machine) || isDurableMachine(machine)) return;
   const items = await machine.snapshot(machine.version ?? 1);
   try {
     for await (const _item of items) {

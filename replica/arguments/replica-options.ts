@@ -16,9 +16,10 @@ import {
 } from '../../internal/readers.ts';
 import { checkName, checkParts } from '../../raft/arguments.ts';
 import { MAX_SERVERS } from '../../raft/configuration.ts';
+import { DURABLE_METHODS, isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { PEM, TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
-import type { StateMachine } from '../commands/state-machine.ts';
+import type { AnyMachine } from '../commands/state-machine.ts';
 import { isVersion } from '../commands/version-list.ts';
 import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
 import { machineOf } from '../map/replicated-map.ts';
@@ -28,7 +29,7 @@ import { isClusterName } from '../peers/cluster-name.ts';
 import { readConfig } from './raft-config.ts';
 
 /** The options of a replica, without the types of its state machines. */
-export type AnyOptions = ReplicaOptions<StateMachine, Record<string, StateMachine>>;
+export type AnyOptions = ReplicaOptions<AnyMachine, Record<string, AnyMachine>>;
 
 /** The entry that opens a session lists the machines, and an entry has a limit for its parts. */
 const MAX_MACHINES = 256;
@@ -57,7 +58,8 @@ const readMachineName: Reader<string> = (name, value) => {
   return text;
 };
 
-const OPTIONAL_KEYS = ['version', 'immutableItems', 'parseCommand', 'parseItem'];
+const OPTIONAL_METHODS = ['applyBatch', 'parseCommand', 'parseItem'];
+const OPTIONAL_KEYS = ['version', 'immutableItems', ...OPTIONAL_METHODS];
 
 /** A machine may have any other key, so only wrong case and swapped letters count as misspelled. */
 function checkSpelling(name: string, machine: object): void {
@@ -70,11 +72,11 @@ function checkSpelling(name: string, machine: object): void {
   }
 }
 
-const readMachine: Reader<StateMachine> = (name, given) => {
+const readMachine: Reader<AnyMachine> = (name, given) => {
   if (typeof given === 'function') throwInvalid(name, 'an object, such as replicatedMap()', given);
   const value = machineOf(given);
-  checkMethods(name, value, ['apply', 'snapshot', 'restore']);
-  const optional = ['parseCommand', 'parseItem'].filter((key) => Object(value)[key] !== undefined);
+  checkMethods(name, value, isDurable(value) ? DURABLE_METHODS : ['apply', 'snapshot', 'restore']);
+  const optional = OPTIONAL_METHODS.filter((key) => Object(value)[key] !== undefined);
   checkMethods(name, value, optional);
   checkSpelling(name, Object(value));
   const { version = 1, immutableItems = false } = Object(value);
@@ -82,7 +84,7 @@ const readMachine: Reader<StateMachine> = (name, given) => {
   if (typeof immutableItems !== 'boolean') {
     throwInvalid(`${name}.immutableItems`, 'true or false', immutableItems);
   }
-  return value as StateMachine;
+  return value as AnyMachine;
 };
 
 /** Checks the methods of a store. */

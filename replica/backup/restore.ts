@@ -2,6 +2,7 @@ import { supportsLogger } from '../../internal/log/part-logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemRandom } from '../../internal/random.ts';
 import { Configuration } from '../../raft/configuration.ts';
+import { DATABASES } from '../../raft/durable/database.ts';
 import { type Future, rejectedFuture } from '../../raft/future.ts';
 import { type SnapshotSink, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
 import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
@@ -19,7 +20,8 @@ const FIRST_TERM = 1;
 /**
  * Founds a cluster whose only voter is this replica, and gives `fsm` the state of the backup. The
  * stores count as empty until the last step, the closing of the snapshot; so after a failure or a
- * crash before it, the next start does all of this again.
+ * crash before it, the next start does all of this again. An `fsm` with databases gets the state
+ * only from the start of the node, which finds a full snapshot in the store.
  */
 export async function foundFromBackup(
   request: RestoreRequest,
@@ -49,7 +51,8 @@ export async function foundFromBackup(
       clusterID,
     );
     try {
-      await fsm.restore(copiedTo(sink, backupState(state)));
+      if (fsm[DATABASES] === null) await fsm.restore(copiedTo(sink, backupState(state)));
+      else for await (const chunk of backupState(state)) await sink.write(chunk);
       await sink.close();
     } catch (error) {
       await sink.cancel();

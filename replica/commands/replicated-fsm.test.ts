@@ -18,6 +18,7 @@ function newFSM(machine: StateMachine) {
     server: 'a',
     machines: { '': machine },
     logger,
+    clock: { monotonicMs: () => 0, afterIO: () => {} },
     tellClient: (input) => void told.push(input),
     isHeld: () => false,
     applied: () => undefined,

@@ -1,72 +1,73 @@
-import { isPromiseLike } from '../../internal/deferred.ts';
-import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { runSteps, type Steps } from '../../internal/steps.ts';
+import { FailureInBatch } from '../../raft/apply-failure.ts';
 import type { StateItem } from '../../raft/compare/state-item.ts';
-import { type Configuration, type ServerID, votersOf } from '../../raft/configuration.ts';
+import { type Configuration, votersOf } from '../../raft/configuration.ts';
+import { decodeConfiguration } from '../../raft/configuration-codec.ts';
+import { DATABASES, type Databases } from '../../raft/durable/database.ts';
 import { wrapError } from '../../raft/errors.ts';
-import type { CheckingFSM, ConfigurationStore, FSMSnapshot } from '../../raft/ports/fsm.ts';
-import { copyLog, type Log, type MaybePromise } from '../../raft/ports/log.ts';
-import { copyValue } from '../../raft/typed/copy-value.ts';
+import type { BatchingFSM, CheckingFSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
+import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-values.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
-import type { CommandOutcome, MachineVersions, SessionInput } from './client-session.ts';
-import { decodeEntry, isMarked, type Nothing, type SessionCommand } from './entry.ts';
+import type { CommandOutcome, MachineVersions } from './client-session.ts';
+import { CommandRun } from './command-run.ts';
+import {
+  decodeEntry,
+  isMarked,
+  type Nothing,
+  type OpenSession,
+  type SessionCommand,
+} from './entry.ts';
+import type { ReplicatedFSMOptions } from './fsm-options.ts';
+import { MachineSet } from './machine-set.ts';
+import { ReplicaSnapshots } from './replica-snapshots.ts';
 import { SessionTable } from './session-table.ts';
-import { captureSnapshot, restoreMachine, SnapshotReader } from './snapshot-format.ts';
 import { stateItemsOfReplica } from './state-items.ts';
-import { commandOf, type StateMachine, versionsOf } from './state-machine.ts';
+import { commandOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
 
-/** What a {@link ReplicatedFSM} needs. */
-export interface ReplicatedFSMOptions {
-  readonly server: ServerID;
-  /** By name; `''` for the main one. */
-  readonly machines: Readonly<Record<string, StateMachine>>;
-  readonly logger: Logger;
-  /** True while the lock with this token is held. */
-  readonly isHeld: (token: number) => boolean;
-  /** A state machine has applied a command. The next one waits for the promise, if there is one. */
-  readonly applied: (machine: string, command: Log, version: number) => Promise<void> | undefined;
-  /** A tick has removed data that users can read. */
-  readonly expired: () => void;
-  /** Learns what happens to the session of this server. */
-  readonly tellClient: (input: SessionInput) => void;
-  /** Receives every committed configuration. */
-  readonly configured: (configuration: Configuration) => void;
-  /** A snapshot has replaced the state. */
-  readonly restored: () => void;
-  /** The versions in force have changed; the list has the machines that have had a command. */
-  readonly versionsChanged: (inForce: VersionList) => void;
-  /** The code of this process is too old for the state: the replica must stop. */
-  readonly outdated: (error: RaftError) => void;
-}
+/** The outcome of a command that a database had at the start. Its caller was an earlier process. */
+const APPLIED_EARLIER: CommandOutcome = { kind: 'applied', response: undefined };
 
 /**
  * Applies each command of a session once, and keeps several state machines beside each other. It is
  * the state machine that a replica gives to Raft.
+ *
+ * Sessions, versions, time and locks never depend on what a user's machine answers. So a start can
+ * replay the log for them, and leave out the commands that a database has.
  */
-export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVersions {
+export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions {
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
   readonly code: VersionList;
+  readonly [DATABASES]: Databases | null;
   readonly #timed: readonly TimedMachine[];
   readonly #options: ReplicatedFSMOptions;
-  readonly #machines: ReadonlyMap<string, StateMachine>;
+  readonly #machines: MachineSet;
   readonly #sessions = new SessionTable();
   readonly #versions = new VersionTable(this.#sessions);
-  /** The machines that have got a command or items in this process. */
-  readonly #withState = new Set<string>();
-  /** True from the beginning of a restore until one has succeeded. */
-  #isPartial = false;
+  readonly #snapshots: ReplicaSnapshots;
 
   constructor(options: ReplicatedFSMOptions) {
     this.#options = options;
-    this.code = versionsOf(options.machines);
-    this.#machines = new Map(Object.entries(options.machines));
+    this.#machines = new MachineSet(options.server, options.machines);
+    this.code = this.#machines.code;
     this.#timed = Object.values<object>(options.machines).filter(isTimed);
     for (const machine of this.#timed) machine.useTime(this.time);
+    this.#snapshots = new ReplicaSnapshots({
+      server: options.server,
+      outdated: options.outdated,
+      machines: this.#machines,
+      sessions: this.#sessions,
+      versions: this.#versions,
+      time: this.time,
+      follow: (inForce) => this.#follow(inForce),
+      replaced: () => this.#replaced(),
+    });
+    this[DATABASES] = this.#snapshots.databases;
   }
 
   /** True while something waits for time to pass. */
@@ -85,7 +86,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
 
   /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` for one that its machine cannot take. */
   encode(name: string, command: unknown): Uint8Array {
-    const machine = this.#machineOf(name);
+    const { machine } = this.#machines.get(name);
     const data = encodeCommand(msgpackCodec, command);
     const own = versionIn(this.code, name);
     // The version in force may still rise to that of this code: until then the leader decides.
@@ -106,7 +107,7 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     }
     const entry = decodeEntry(data);
     if (entry.kind !== 'command') return;
-    const machine = this.#machineOf(entry.machine);
+    const { machine } = this.#machines.get(entry.machine);
     const version = entry.version === 0 ? versionIn(this.code, entry.machine) : entry.version;
     if (version > versionIn(this.code, entry.machine)) {
       throw new RaftError('ERR_MACHINE_VERSION', `the leader does not have version ${version} yet`);
@@ -114,26 +115,103 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     commandOf(machine, entry.data, version);
   }
 
+  /** Applies a command or a configuration. */
   apply(log: Log): MaybePromise<void> {
-    if (!isMarked(log.data)) {
-      this.#options.logger.warn({ index: log.index }, 'ignored a command that no replica wrote');
-      return;
-    }
-    const entry = decodeEntry(log.data);
-    if (entry.kind === 'tick') return this.#tick(entry, log);
-    const isOwn = entry.server === this.#options.server;
-    if (entry.kind === 'open') {
-      this.#sessions.open(entry);
-      this.#raiseVersions();
-      if (isOwn) this.#tellSession(entry.session);
-    } else if (!this.#sessions.accept(entry)) {
-      if (isOwn) this.#tellSession(null);
-    } else if (entry.kind === 'nothing') {
-      this.#accepted(entry, { kind: 'not-applied', error: null });
-    } else return this.#applyCommand(entry, log);
+    return runSteps(this.#applyAll([log], new CommandRun(this.#options)));
   }
 
-  storeConfiguration(_index: number, configuration: Configuration): void {
+  /** The results are empty: the session of a caller answers it. */
+  applyBatch(logs: readonly Log[]): MaybePromise<readonly unknown[]> {
+    return runSteps(this.#applyBatch(logs));
+  }
+
+  /** With durable machines, only the part in memory. */
+  snapshot(): Promise<FSMSnapshot> {
+    return this.#snapshots.take();
+  }
+
+  /** The items of a full snapshot, for `quorate compare`. */
+  stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
+    return stateItemsOfReplica(reader, (name) => this.#machines.get(name).machine);
+  }
+
+  checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#snapshots.check(reader);
+  }
+
+  restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    return this.#snapshots.restore(reader);
+  }
+
+  *#applyBatch(logs: readonly Log[]): Steps<readonly unknown[]> {
+    const run = new CommandRun(this.#options);
+    try {
+      yield* this.#applyAll(logs, run);
+    } catch (thrown) {
+      throw new FailureInBatch(run.working, thrown);
+    }
+    return logs.map(() => undefined);
+  }
+
+  /** Whatever is not the next command of the run waits for the run, so all keeps its order. */
+  *#applyAll(logs: readonly Log[], run: CommandRun): Steps {
+    for (const log of logs) {
+      run.workOn(log);
+      const isEntry = log.type === LogType.LogCommand && isMarked(log.data);
+      const entry = isEntry ? decodeEntry(log.data) : null;
+      if (run.machine !== null && (entry?.kind !== 'command' || entry.machine !== run.machine)) {
+        yield* run.flush();
+        run.workOn(log);
+      }
+      if (entry === null) this.#applyOther(log);
+      else if (entry.kind === 'tick') yield* this.#tick(entry, log);
+      else if (entry.kind === 'open') this.#open(entry);
+      else if (!this.#sessions.accept(entry)) {
+        yield* run.flush();
+        if (entry.server === this.#options.server) this.#tellSession(null);
+      } else {
+        const outcome = this.#addTo(run, entry, log);
+        if (outcome === null) continue;
+        yield* run.flush();
+        this.#accepted(entry, outcome);
+      }
+    }
+    yield* run.flush();
+  }
+
+  /** Adds a command that has its turn to the run. Otherwise returns what has become of it. */
+  #addTo(run: CommandRun, entry: SessionCommand | Nothing, log: Log): CommandOutcome | null {
+    if (entry.kind === 'nothing') return { kind: 'not-applied', error: null };
+    const { machine: name, data } = entry;
+    const refusal = this.#validate(entry);
+    if (refusal !== null) return { kind: 'not-applied', error: refusal };
+    if (!this.#versions.isUsed(name)) {
+      this.#versions.use(name);
+      this.#follow(this.inForce);
+    }
+    const [target, version] = [this.#machines.get(name), this.versionOf(name)];
+    if (target.database?.has(log)) return APPLIED_EARLIER;
+    let command: unknown;
+    try {
+      command = commandOf(target.machine, data, version);
+    } catch (thrown) {
+      // The leader accepted it under the same version, so the two have different code.
+      if (version === entry.version) throw malformedCommand(log.index, data, thrown);
+      const failure = `version ${version} came into force, and refuses the command`;
+      return { kind: 'not-applied', error: wrapError('ERR_INVALID_COMMAND', failure, thrown) };
+    }
+    this.#machines.withState.add(name);
+    run.add(target, version, { entry, log, command });
+    return null;
+  }
+
+  #applyOther({ type, index, data }: Log): void {
+    if (type === LogType.LogConfiguration) {
+      this.#configure(decodeConfiguration(data ?? new Uint8Array()));
+    } else this.#options.logger.warn({ index }, 'ignored a command that no replica wrote');
+  }
+
+  #configure(configuration: Configuration): void {
     this.#sessions.retainMembers(configuration);
     this.#versions.setVoters(votersOf(configuration).map(({ id }) => id));
     this.#raiseVersions();
@@ -141,67 +219,32 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     this.#options.configured(configuration);
   }
 
-  /** Leaves out the machines that have had no command, so code without them can restore it. */
-  snapshot(): Promise<FSMSnapshot> {
-    const { voters, used: machines } = this.#versions;
-    const time = this.time.snapshot();
-    const header = { sessions: this.#sessions.entries(), voters, time, machines };
-    return captureSnapshot(header, (name) => this.#machineOf(name));
+  #open(entry: OpenSession): void {
+    this.#sessions.open(entry);
+    this.#raiseVersions();
+    if (entry.server === this.#options.server) this.#tellSession(entry.session);
   }
 
-  /** The items of a snapshot, for `quorate compare`. */
-  stateItemsIn(reader: AsyncIterable<Uint8Array>): AsyncIterable<StateItem> {
-    return stateItemsOfReplica(reader, (name) => this.#machineOf(name));
+  *#tick(tick: Tick, log: Log): Steps {
+    const fromMs = this.time.timeMs;
+    if (!this.time.apply(tick)) return;
+    for (const { name, machine, database } of this.#machines.all) {
+      // A machine without a command is in no snapshot, so a tick must not change it.
+      if (!isTimed(machine) || !this.#versions.isUsed(name)) continue;
+      if (database === null) {
+        if (machine.expire(fromMs, log)) this.#options.expired();
+      } else if (!database.has(log) && machine.endsSomething?.(fromMs)) {
+        const expiring = database.commit(log, (position) => machine.expire(fromMs, log, position));
+        if (yield expiring) this.#options.expired();
+      }
+    }
   }
 
-  async checkRestore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    const snapshot = new SnapshotReader(reader);
-    const { machines } = await snapshot.header();
-    // Code that is too old for the cluster must not go on: `restore` stops the replica.
-    if (validateCode(this.#options.server, this.code, machines) !== null) return;
-    for (const [name, version] of machines) await snapshot.check(this.#machineOf(name), version);
-    await snapshot.expectEnd();
-  }
-
-  async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    const snapshot = new SnapshotReader(reader);
-    const { sessions, voters, time, machines } = await snapshot.header();
-    this.#follow(machines);
-    const lacking = [...this.#withState].filter((name) => versionIn(machines, name) === 0);
-    // A start tries an older snapshot after a failure. A machine that this one lacks may have got
-    // items from the newer one, and would keep them if its whole state is one item.
-    if (this.#isPartial && lacking.length > 0) {
-      const text = `expected a snapshot with ${lacking.map(nameOfMachine).join(' and ')}`;
-      throw new RaftError('ERR_MALFORMED_SNAPSHOT', `${text}, which a failed restore has changed`);
-    }
-    this.#isPartial = true;
-    for (const [name, version] of machines) {
-      this.#withState.add(name);
-      await snapshot.restore(this.#machineOf(name), version);
-    }
-    await snapshot.expectEnd();
-    // A backup may be older than the first command of a machine.
-    for (const name of lacking) {
-      await restoreMachine(this.#machineOf(name), noItems(), versionIn(this.code, name));
-    }
-    this.#isPartial = false;
-    this.time.restore(time);
-    this.#sessions.replace(sessions);
-    this.#versions.replace(voters, machines);
+  #replaced(): void {
     this.#tellSession(null);
     // An entry that was to open a session may be among those that the snapshot replaces.
     this.#options.tellClient({ kind: 'resend' });
     this.#options.restored();
-  }
-
-  #tick(tick: Tick, log: Log): void {
-    const fromMs = this.time.timeMs;
-    if (!this.time.apply(tick)) return;
-    for (const [name, machine] of this.#machines) {
-      // A machine without a command is in no snapshot, so a tick must not change it.
-      if (!isTimed(machine) || !this.#versions.isUsed(name)) continue;
-      if (machine.expire(fromMs, log)) this.#options.expired();
-    }
   }
 
   #raiseVersions(): void {
@@ -236,37 +279,6 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     return new RaftError('ERR_LOCK_LOST', `the lock with the token ${token} is no longer held`);
   }
 
-  #applyCommand(entry: SessionCommand, entryLog: Log): MaybePromise<void> {
-    const { machine: name, data } = entry;
-    const refusal = this.#validate(entry);
-    if (refusal !== null) return this.#accepted(entry, { kind: 'not-applied', error: refusal });
-    if (!this.#versions.isUsed(name)) {
-      this.#versions.use(name);
-      this.#follow(this.inForce);
-    }
-    const [machine, version] = [this.#machineOf(name), this.versionOf(name)];
-    let command: unknown;
-    try {
-      command = commandOf(machine, data, version);
-    } catch (thrown) {
-      // The leader accepted it under the same version, so the two have different code.
-      if (version === entry.version) throw malformedCommand(entryLog.index, data, thrown);
-      const failure = `version ${version} came into force, and refuses the command`;
-      const error = wrapError('ERR_INVALID_COMMAND', failure, thrown);
-      return this.#accepted(entry, { kind: 'not-applied', error });
-    }
-    const log = { ...entryLog, data };
-    const applied = (result: unknown): MaybePromise<void> => {
-      const response = entry.server === this.#options.server ? copyValue(result) : undefined;
-      const tell = (): void => this.#accepted(entry, { kind: 'applied', response });
-      const stored = this.#options.applied(name, log, version);
-      return stored === undefined ? tell() : stored.then(tell);
-    };
-    this.#withState.add(name);
-    const result = machine.apply(command, copyLog(log), version);
-    return isPromiseLike(result) ? Promise.resolve(result).then(applied) : applied(result);
-  }
-
   #accepted(entry: SessionCommand | Nothing, outcome: CommandOutcome): void {
     if (entry.server !== this.#options.server) return;
     this.#options.tellClient({ kind: 'accepted', entry, outcome });
@@ -276,13 +288,4 @@ export class ReplicatedFSM implements CheckingFSM, ConfigurationStore, MachineVe
     const session = this.#sessions.get(this.#options.server);
     this.#options.tellClient({ kind: 'session', session: session && { ...session }, opened });
   }
-
-  #machineOf(name: string): StateMachine {
-    const machine = this.#machines.get(name);
-    if (machine !== undefined) return machine;
-    const text = `${this.#options.server} does not have ${nameOfMachine(name)} yet`;
-    throw new RaftError('ERR_UNKNOWN_MACHINE', `${text}: update or remove it`);
-  }
 }
-
-async function* noItems(): AsyncGenerator<never> {}

@@ -1,12 +1,14 @@
+import { copyBytes } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
-import { FrameReader, framesOf } from '../../raft/typed/item-frames.ts';
+import { FrameReader, framesOf, writeItems } from '../../raft/typed/item-frames.ts';
 import { captureItems, restoreItems } from '../../raft/typed/snapshot-items.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ClockItem } from '../time/cluster-clock.ts';
+import type { MachineSet } from './machine-set.ts';
 import type { Session } from './session-table.ts';
-import { itemOf, type StateMachine } from './state-machine.ts';
+import { type AnyMachine, isDurableMachine, itemOf } from './state-machine.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
 
 /** The replicated state that belongs to no state machine. */
@@ -16,6 +18,15 @@ export interface SnapshotHeader {
   readonly time: ClockItem;
   /** The state machines whose items follow, in this order, with their versions in force. */
   readonly machines: VersionList;
+  /** Only in a checkpoint: those of `machines` whose items are in a database, and do not follow. */
+  readonly durable?: readonly string[];
+  /** Never stored: the databases of this state are staged, and not in place yet. */
+  readonly isStaged?: true;
+}
+
+/** The state machines whose items follow a header. */
+export function listedIn({ machines, durable = [] }: SnapshotHeader): VersionList {
+  return machines.filter(([name]) => !durable.includes(name));
 }
 
 const format = framesOf(msgpackCodec);
@@ -26,17 +37,18 @@ const format = framesOf(msgpackCodec);
  */
 export async function captureSnapshot(
   header: SnapshotHeader,
-  machineOf: (name: string) => StateMachine,
+  machines: MachineSet,
 ): Promise<FSMSnapshot> {
   const parts = [await captureItems([header], format, false)];
   const release = (): void => {
     for (const part of parts.splice(0)) part.release();
   };
   try {
-    for (const [name, version] of header.machines) {
-      const machine = machineOf(name);
+    for (const [name, version] of listedIn(header)) {
+      const { machine, database } = machines.get(name);
+      const areImmutable = database !== null || machine.immutableItems === true;
       const items = await machine.snapshot(version);
-      parts.push(await captureItems(items, format, machine.immutableItems === true));
+      parts.push(await captureItems(items, format, areImmutable));
     }
   } catch (error) {
     release();
@@ -64,18 +76,39 @@ export class SnapshotReader {
   }
 
   /** Gives the next list of items to its state machine. */
-  restore(machine: StateMachine, version: number): Promise<void> {
-    return restoreMachine(machine, this.#frames.list(), version);
+  give(machine: AnyMachine, version: number): Promise<void> {
+    return giveItems(machine, this.#frames.list(), version);
   }
 
   /** Parses the next list of items, and keeps none. */
-  async check(machine: StateMachine, version: number): Promise<void> {
+  async check(machine: AnyMachine, version: number): Promise<void> {
     for await (const value of this.#frames.list()) itemOf(machine, value, version);
+  }
+
+  /** The next list of items. Each is parsed after its use, as `parseItem` may change it. */
+  async *checked(machine: AnyMachine, version: number): AsyncGenerator<unknown, void> {
+    for await (const value of this.#frames.list()) {
+      yield value;
+      itemOf(machine, value, version);
+    }
   }
 
   /** The last step. */
   expectEnd(): Promise<void> {
     return this.#frames.expectEnd();
+  }
+}
+
+/** Lists of items in memory, which a {@link SnapshotReader} can read. */
+export class SnapshotCopy {
+  readonly chunks: Uint8Array[] = [];
+
+  add(items: Iterable<unknown> | AsyncIterable<unknown>): Promise<void> {
+    const write = async (bytes: Uint8Array): Promise<number> => {
+      this.chunks.push(copyBytes(bytes));
+      return bytes.length;
+    };
+    return writeItems({ write }, items, msgpackCodec);
   }
 }
 
@@ -91,17 +124,16 @@ export async function readHeader(
   throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
 }
 
-/** Replaces the state of a machine by decoded items. */
-export function restoreMachine(
-  machine: StateMachine,
+/** Lets a machine in memory restore decoded items, and a durable one stage them. */
+export function giveItems(
+  machine: AnyMachine,
   values: AsyncIterable<unknown>,
   version: number,
 ): Promise<void> {
-  return restoreItems(
-    values,
-    (value) => itemOf(machine, value, version),
-    (items) => machine.restore(items, version),
-  );
+  const parse = (value: unknown): unknown => itemOf(machine, value, version);
+  return isDurableMachine(machine)
+    ? restoreItems(values, parse, (items) => machine.stage(items, version), 'stage')
+    : restoreItems(values, parse, (items) => machine.restore(items, version));
 }
 
 function isHeader(value: unknown): value is SnapshotHeader {

@@ -4,7 +4,7 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { MapMachine } from '../map/map-machine.ts';
 import { stateItemsOfMap } from '../map/map-snapshot.ts';
 import { readHeader } from './snapshot-format.ts';
-import type { StateMachine } from './state-machine.ts';
+import type { AnyMachine } from './state-machine.ts';
 
 /** In a comparison, the name of the state that belongs to no state machine. */
 const SESSIONS = 'quorate/sessions';
@@ -12,7 +12,7 @@ const SESSIONS = 'quorate/sessions';
 /** The items of the snapshot of a replica, for a comparison. A map gives one for each key. */
 export async function* stateItemsOfReplica(
   reader: AsyncIterable<Uint8Array>,
-  machineOf: (name: string) => StateMachine,
+  machineOf: (name: string) => AnyMachine,
 ): AsyncGenerator<StateItem, void> {
   const frames = new FrameReader(reader, msgpackCodec);
   const { sessions, ...rest } = await readHeader(frames.list(), (item) => item);

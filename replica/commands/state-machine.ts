@@ -1,6 +1,9 @@
+import { isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import { checkParsed } from '../../raft/typed/parsed.ts';
 import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
+import type { TypedLog } from '../../raft/typed/typed-values.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { VersionList } from './version-list.ts';
 
@@ -25,6 +28,17 @@ export interface StateMachine {
    * @param version the version in force at this entry
    */
   apply(command: unknown, log: Log, version: number): unknown;
+  /**
+   * Optional: takes the place of `apply` for consecutive commands, and gives one response for each,
+   * in order. Replicas cut their batches at different places, so the result must be that of `apply`
+   * for each command. The responses are copied when it returns.
+   *
+   * @param version the version in force at all of these entries
+   */
+  applyBatch?(
+    commands: readonly TypedLog<unknown>[],
+    version: number,
+  ): MaybePromise<readonly unknown[]>;
   /**
    * The current state, item by item. All items are encoded into memory before the next command is
    * applied, so a generator must not wait for a command.
@@ -61,20 +75,28 @@ export interface StateMachine {
   parseItem?(value: unknown, version: number): unknown;
 }
 
+/** A state machine in memory or on disk. */
+export type AnyMachine = StateMachine | DurableMachine;
+
+/** True for a state machine on disk. */
+export function isDurableMachine(machine: AnyMachine): machine is DurableMachine {
+  return isDurable(machine);
+}
+
 /** Decodes and parses a command. Throws if it is none in this version. */
-export function commandOf(machine: StateMachine, data: Uint8Array, version: number): unknown {
+export function commandOf(machine: AnyMachine, data: Uint8Array, version: number): unknown {
   const value = msgpackCodec.decode(data);
   if (machine.parseCommand === undefined) return value;
   return checkParsed('parseCommand', value, machine.parseCommand(value, version));
 }
 
 /** Parses a decoded item of a snapshot. Throws if it is none in this version. */
-export function itemOf(machine: StateMachine, value: unknown, version: number): unknown {
+export function itemOf(machine: AnyMachine, value: unknown, version: number): unknown {
   if (machine.parseItem === undefined) return value;
   return checkParsed('parseItem', value, machine.parseItem(value, version));
 }
 
 /** The versions of the code of these state machines. */
-export function versionsOf(machines: Readonly<Record<string, StateMachine>>): VersionList {
+export function versionsOf(machines: Readonly<Record<string, AnyMachine>>): VersionList {
   return Object.entries(machines).map(([name, { version = 1 }]) => [name, version]);
 }

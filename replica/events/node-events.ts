@@ -12,7 +12,7 @@ import type { RPC } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import { commandOf, type StateMachine } from '../commands/state-machine.ts';
+import { type AnyMachine, commandOf } from '../commands/state-machine.ts';
 import { LOCKS } from '../locks/lock-command.ts';
 import { MapMachine } from '../map/map-machine.ts';
 import { repeat } from '../repeat.ts';
@@ -38,7 +38,7 @@ const SLOW_LISTENER =
 /** What {@link NodeEvents} need. */
 export interface NodeEventsOptions {
   /** By name; `''` for the main one. */
-  readonly machines: Readonly<Record<string, StateMachine>>;
+  readonly machines: Readonly<Record<string, AnyMachine>>;
   readonly listeners: ReplicaListeners;
   readonly logger: Logger;
   readonly clock: Clock;
@@ -49,7 +49,7 @@ export interface NodeEventsOptions {
 /** Turns what the node does into the events of the replica. */
 export class NodeEvents {
   readonly #hub: ReplicaEventHub;
-  readonly #machines: Readonly<Record<string, StateMachine>>;
+  readonly #machines: Readonly<Record<string, AnyMachine>>;
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #closing: AbortSignal;

@@ -1,4 +1,5 @@
 import { checkString, readOptions, throwInvalid } from '../../internal/checks.ts';
+import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import type { StateMachine } from '../commands/state-machine.ts';
 import { compareKeys, type MapKey } from './map-key.ts';
 import { MapMachine } from './map-machine.ts';
@@ -20,8 +21,8 @@ export interface ListOptions {
   readonly prefix?: string | undefined;
 }
 
-/** What `startReplica` takes as a machine: your own state machine, or a {@link ReplicatedMap}. */
-export type Machine = StateMachine | ReplicatedMap<MapKey, unknown>;
+/** What `startReplica` takes as a machine: your own, in memory or on disk, or a map. */
+export type Machine = StateMachine | DurableMachine | ReplicatedMap<MapKey, unknown>;
 
 /** The state machine behind each map, out of the reach of its users. */
 const machines = new WeakMap<object, MapMachine>();

@@ -1,3 +1,4 @@
+import type { Position } from '../../raft/ports/durable-fsm.ts';
 import type { Log } from '../../raft/ports/log.ts';
 
 /** How much time one tick usually may add, in milliseconds. */
@@ -23,11 +24,17 @@ export interface TimedMachine {
   /** True while there is something that will end. Otherwise the leader writes no ticks. */
   readonly hasDeadlines: boolean;
   /**
+   * A durable machine must have it: true if the tick that has moved the time on from `fromMs` ends
+   * something. Otherwise it gets no `expire`, and so no transaction.
+   */
+  endsSomething?(fromMs: number): boolean;
+  /**
    * The tick in `log` has moved the time on from `fromMs`: removes what has ended.
    *
+   * @param position for a durable machine, which stores it in the same transaction
    * @returns true if listeners of "updated" have to read the data again
    */
-  expire(fromMs: number, log: Log): boolean;
+  expire(fromMs: number, log: Log, position?: Position): boolean;
 }
 
 /** Marks the built-in machines that are a {@link TimedMachine}. No user's machine has this key. */

@@ -5,8 +5,8 @@ export const replicaCommandBugs: readonly PlantedBug[] = [
   {
     name: 'sessions-not-in-snapshots',
     title: 'a snapshot forgets which commands were applied',
-    file: 'replica/commands/replicated-fsm.ts',
-    find: 'sessions: this.#sessions.entries()',
+    file: 'replica/commands/replica-snapshots.ts',
+    find: 'sessions: sessions.entries()',
     replace: 'sessions: []',
     search: 'replicas',
     test: 'replica/commands/replicated-fsm.test.ts',

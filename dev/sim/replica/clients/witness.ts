@@ -1,6 +1,5 @@
 import { silentLogger } from '../../../../internal/log/logger.ts';
 import { hasVote } from '../../../../raft/configuration.ts';
-import { decodeConfiguration } from '../../../../raft/configuration-codec.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
 import { ReplicatedFSM } from '../../../../replica/commands/replicated-fsm.ts';
 import { LOCKS } from '../../../../replica/locks/lock-command.ts';
@@ -36,6 +35,7 @@ export class Witness {
       server: 'witness',
       machines: { '': this.#journal, [MAP]: machineOf(this.#map), [LOCKS]: locks },
       logger: silentLogger,
+      clock: { monotonicMs: () => 0, afterIO: ignored },
       isHeld: (token) => locks.isHeld(token),
       applied: (machine, { data }): undefined => {
         if (machine !== LOCKS && data !== null) this.#command = textOf(msgpackCodec.decode(data));
@@ -56,9 +56,8 @@ export class Witness {
     const { steps } = this.#history;
     for (const log of committed.slice(steps.length)) {
       this.#command = null;
-      if (log.type === LogType.LogCommand) void this.#fsm.apply(log);
-      else if (log.type === LogType.LogConfiguration && log.data !== null) {
-        this.#fsm.storeConfiguration(log.index, decodeConfiguration(log.data));
+      if (log.type === LogType.LogCommand || log.type === LogType.LogConfiguration) {
+        void this.#fsm.apply(log);
       }
       steps.push({
         index: log.index,

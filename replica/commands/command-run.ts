@@ -1,0 +1,123 @@
+import { isPromiseLike } from '../../internal/deferred.ts';
+import type { Steps } from '../../internal/steps.ts';
+import { checkResponses } from '../../raft/ports/fsm.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import { copyValue } from '../../raft/typed/copy-value.ts';
+import type { TypedLog } from '../../raft/typed/typed-values.ts';
+import type { SessionCommand } from './entry.ts';
+import type { ReplicatedFSMOptions } from './fsm-options.ts';
+import type { NamedMachine } from './machine-set.ts';
+
+/** A slow batch yields after this time, so that heartbeats and reads are not delayed. */
+const SLICE_MS = 5;
+
+/** A command that its session has accepted. */
+export interface AcceptedCommand {
+  readonly entry: SessionCommand;
+  /** As the log has it. */
+  readonly log: Log;
+  /** Decoded and parsed. */
+  readonly command: unknown;
+}
+
+/**
+ * Collects the consecutive commands of one state machine within a batch of entries, applies them
+ * together, and reports each one to the listeners and to its caller.
+ */
+export class CommandRun {
+  /** The entries that are to blame if something throws now. */
+  readonly working = { first: 0, last: 0 };
+  readonly #options: ReplicatedFSMOptions;
+  #target: NamedMachine | null = null;
+  #version = 0;
+  #commands: AcceptedCommand[] = [];
+  #sliceStartMs: number;
+
+  constructor(options: ReplicatedFSMOptions) {
+    this.#options = options;
+    this.#sliceStartMs = options.clock.monotonicMs();
+  }
+
+  /** The name of the state machine whose commands wait; `null` if none do. */
+  get machine(): string | null {
+    return this.#target?.name ?? null;
+  }
+
+  /** The commands that wait must be for the same machine and version. */
+  add(target: NamedMachine, version: number, command: AcceptedCommand): void {
+    this.#target = target;
+    this.#version = version;
+    this.#commands.push(command);
+  }
+
+  workOn(first: Log, last = first): void {
+    this.working.first = first.index;
+    this.working.last = last.index;
+  }
+
+  /** Applies the commands that wait. */
+  *flush(): Steps {
+    const [target, version, commands] = [this.#target, this.#version, this.#commands];
+    const [first, last] = [commands[0], commands.at(-1)];
+    if (target === null || first === undefined || last === undefined) return;
+    this.#target = null;
+    this.#commands = [];
+    const { machine, database } = target;
+    if (database === null && machine.applyBatch === undefined) {
+      for (const one of commands) {
+        if (this.#isSliceOver()) yield this.#pause();
+        this.workOn(one.log);
+        const result = machine.apply(one.command, logForMachine(one), version);
+        const reporting = this.#report(one, isPromiseLike(result) ? yield result : result);
+        if (reporting !== undefined) yield reporting;
+      }
+      return;
+    }
+    if (this.#isSliceOver()) yield this.#pause();
+    this.workOn(first.log, last.log);
+    const batch = commands.map(typedLogOf);
+    const result =
+      database === null
+        ? machine.applyBatch?.(batch, version)
+        : database.commit(last.log, (position) => machine.applyBatch(batch, position, version));
+    const responses = isPromiseLike(result) ? yield result : result;
+    const logs = commands.map(({ log }) => log);
+    checkResponses(logs, responses);
+    for (const [at, one] of commands.entries()) {
+      const reporting = this.#report(one, responses[at]);
+      if (reporting !== undefined) yield reporting;
+    }
+  }
+
+  /** The caller is answered after the listeners, which may store the command elsewhere. */
+  #report({ entry, log }: AcceptedCommand, result: unknown): Promise<void> | undefined {
+    const { server, applied, tellClient } = this.#options;
+    const isOwn = entry.server === server;
+    const response = isOwn ? copyValue(result) : undefined;
+    const stored = applied(entry.machine, { ...log, data: entry.data }, this.#version);
+    if (!isOwn) return stored;
+    const input = { kind: 'accepted', entry, outcome: { kind: 'applied', response } } as const;
+    if (stored !== undefined) return stored.then(() => tellClient(input));
+    tellClient(input);
+    return undefined;
+  }
+
+  #isSliceOver(): boolean {
+    return this.#options.clock.monotonicMs() - this.#sliceStartMs >= SLICE_MS;
+  }
+
+  async #pause(): Promise<void> {
+    const { clock } = this.#options;
+    await new Promise<void>((resume) => clock.afterIO(resume));
+    this.#sliceStartMs = clock.monotonicMs();
+  }
+}
+
+/** The node has copied the entry. Only the bytes of the command are read again afterwards. */
+function logForMachine({ entry, log }: AcceptedCommand): Log {
+  return { ...log, data: new Uint8Array(entry.data) };
+}
+
+function typedLogOf(accepted: AcceptedCommand): TypedLog<unknown> {
+  return { command: accepted.command, log: logForMachine(accepted) };
+}
