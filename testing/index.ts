@@ -1,7 +1,7 @@
 /**
  * For tests of your own, with any test runner: whole clusters in memory or on simulated networks
  * and disks, a node without a cluster (`FakeRaft`), a virtual clock, a check whether the answers to
- * clients were correct, and test cases for your own stores and transports.
+ * clients were correct, and test cases for your own stores, transports and durable machines.
  *
  * @example
  * ```ts
@@ -47,6 +47,11 @@ export {
   type Step,
 } from './check/index.ts';
 export type { ConformanceCase, StoreFactory } from './conformance/conformance.ts';
+export { durableMachineConformance } from './conformance/durable-machine.ts';
+export type {
+  DurableFSMFactory,
+  DurableMachineFactory,
+} from './conformance/durable-machine-factory.ts';
 export { logStoreConformance } from './conformance/log-store.ts';
 export {
   type SnapshotStoreTraits,

@@ -1,0 +1,103 @@
+import { checkMethods } from '../../internal/checks.ts';
+import { DURABLE_METHODS, type DurableFSM, type Position } from '../../raft/ports/durable-fsm.ts';
+import { checkResponses } from '../../raft/ports/fsm.ts';
+import { copyCommand, type Log, type MaybePromise } from '../../raft/ports/log.ts';
+import { type DurableMachine, TypedDurableFSM } from '../../raft/typed/durable-machine.ts';
+import { framesOf, type ItemFormat, ItemFrames } from '../../raft/typed/item-frames.ts';
+import { TypedValues } from '../../raft/typed/typed-values.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+
+/** Opens the `DurableMachine` under test, and makes its commands. */
+export interface DurableMachineFactory<Machine, Command> {
+  /**
+   * Opens the database in a directory, which must hold all its files. The directory exists; it is
+   * empty, or has what an earlier machine has left. Several directories are open at once.
+   */
+  open(directory: string): MaybePromise<Machine>;
+  /** Closes the database, and keeps its files. */
+  close(machine: Machine): MaybePromise<void>;
+  /**
+   * Command number `n`, from 0 to 11, and always the same for the same `n`. They are applied in
+   * this order to a new database, and each must change the state. Use every kind that you have.
+   */
+  command(n: number): Command;
+}
+
+/** Opens the `DurableFSM` under test, and makes its commands. */
+export interface DurableFSMFactory<FSM> extends Omit<DurableMachineFactory<FSM, never>, 'command'> {
+  /** The bytes of command number `n`; see `DurableMachineFactory.command`. */
+  data(n: number): Uint8Array;
+}
+
+/** An open state machine of either kind. */
+export interface Connection {
+  readonly fsm: DurableFSM;
+  dataOf(n: number): Uint8Array;
+  /** As `fsm.applyBatch`, but calls `onLast` when the state machine reads the last command. */
+  applyBatch(logs: Log[], position: Position, onLast: () => void): Promise<readonly unknown[]>;
+  close(): MaybePromise<void>;
+}
+
+/** Opens a state machine in a directory. */
+export type Connect = (directory: string) => Promise<Connection>;
+
+/** The usual bytes, with a write for each item: so a check can act between two items. */
+const ITEM_BY_ITEM: ItemFormat = {
+  ...framesOf(msgpackCodec),
+  async write(sink, items) {
+    const frames = new ItemFrames(msgpackCodec);
+    for await (const item of items) {
+      frames.add(item);
+      await sink.write(frames.take());
+    }
+    frames.end();
+    await sink.write(frames.take());
+  },
+};
+
+/** A copy of a list, whose last element calls `onRead` when its field `key` is read. */
+function watchLast<T extends object>(list: readonly T[], key: keyof T, onRead: () => void): T[] {
+  return list.map((element, at) => {
+    const get = (): unknown => {
+      onRead();
+      return element[key];
+    };
+    return at < list.length - 1 ? element : Object.defineProperty({ ...element }, key, { get });
+  });
+}
+
+export function connectMachine(factory: DurableMachineFactory<DurableMachine, unknown>): Connect {
+  checkMethods('factory', factory, ['open', 'close', 'command']);
+  return async (directory) => {
+    const machine = await factory.open(directory);
+    checkMethods('the result of open()', machine, DURABLE_METHODS);
+    const values = new TypedValues(machine, msgpackCodec);
+    return {
+      fsm: new TypedDurableFSM(machine, msgpackCodec, ITEM_BY_ITEM),
+      dataOf: (n) => copyCommand(values.encode(factory.command(n))),
+      applyBatch: (logs, position, onLast) =>
+        values.applyAll(logs, (commands) =>
+          machine.applyBatch(watchLast(commands, 'command', onLast), position, 1),
+        ),
+      close: () => factory.close(machine),
+    };
+  };
+}
+
+export function connectFSM(factory: DurableFSMFactory<DurableFSM>): Connect {
+  checkMethods('factory', factory, ['open', 'close', 'data']);
+  return async (directory) => {
+    const fsm = await factory.open(directory);
+    checkMethods('the result of open()', fsm, DURABLE_METHODS);
+    return {
+      fsm,
+      dataOf: (n) => copyCommand(factory.data(n)),
+      async applyBatch(logs, position, onLast) {
+        const responses = await fsm.applyBatch(watchLast(logs, 'data', onLast), position);
+        checkResponses(logs, responses);
+        return responses;
+      },
+      close: () => factory.close(fsm),
+    };
+  };
+}

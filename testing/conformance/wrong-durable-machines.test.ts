@@ -1,0 +1,243 @@
+import { appendFileSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, it } from 'vitest';
+import { typedFSM } from '../../index.ts';
+import type { Position } from '../../raft/ports/durable-fsm.ts';
+import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
+import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
+import type { TypedLog } from '../../raft/typed/typed-values.ts';
+import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { durableMachineConformance } from './durable-machine.ts';
+
+type Batch = readonly TypedLog<string>[];
+type Items = AsyncIterable<string>;
+
+/** A list of words in a file, whose first line is the position. */
+class Words implements DurableMachine<string, number, string> {
+  readonly directory: string;
+  readers = 0;
+
+  constructor(directory: string) {
+    this.directory = directory;
+  }
+
+  path(name: string): string {
+    return join(this.directory, name);
+  }
+
+  read(name = 'words'): string[] {
+    const text = existsSync(this.path(name)) ? readFileSync(this.path(name), 'utf8') : '';
+    return text.split('\n').slice(0, -1);
+  }
+
+  write(position: Position, words: readonly string[]): void {
+    writeFileSync(this.path('next'), [position, ...words, ''].join('\n'));
+    renameSync(this.path('next'), this.path('words'));
+  }
+
+  words(): string[] {
+    return this.read().slice(1);
+  }
+
+  position(): Position | null {
+    return this.read()[0] ?? null;
+  }
+
+  applyBatch(batch: Batch, position: Position): number[] {
+    const words = this.words();
+    const responses = batch.map(({ command }) => words.push(command));
+    this.write(position, words);
+    return responses;
+  }
+
+  async sync(): Promise<void> {}
+
+  snapshot(): SnapshotItems<string> {
+    this.readers += 1;
+    return Object.assign(this.words(), { release: () => void this.readers-- });
+  }
+
+  async stage(items: Items): Promise<void> {
+    writeFileSync(this.path('staged'), '');
+    await this.append(items);
+  }
+
+  async append(items: Items): Promise<void> {
+    for await (const item of items) appendFileSync(this.path('staged'), `${item}\n`);
+  }
+
+  swap(position: Position): void {
+    if (this.readers > 0) throw new Error('the database is in use');
+    this.write(position, this.read('staged'));
+  }
+
+  close(): void {}
+}
+
+/** Keeps its transactions in memory until `sync`, which the contract allows. */
+class Buffering extends Words {
+  unsynced: string[] | null = null;
+
+  override read(name = 'words'): string[] {
+    return (name === 'words' && this.unsynced) || super.read(name);
+  }
+
+  override write(position: Position, words: readonly string[]): void {
+    this.unsynced = [[position].join(), ...words];
+  }
+
+  override async sync(): Promise<void> {
+    const [position, ...words] = this.read();
+    if (position !== undefined) super.write(position, words);
+  }
+}
+
+/** Commits each command. */
+class OneByOne extends Words {
+  override applyBatch(batch: Batch, position: Position): number[] {
+    return batch.flatMap((one) => super.applyBatch([one], position));
+  }
+}
+
+/** Deletes the staged words only if this process has staged them. */
+class Leftover extends Words {
+  hasStaged = false;
+
+  override stage(items: Items): Promise<void> {
+    const done = this.hasStaged ? super.stage(items) : this.append(items);
+    this.hasStaged = true;
+    return done;
+  }
+}
+
+/** By the start of the name of the case that must fail. */
+const faults: Record<string, typeof Words> = {
+  'position() gives null': class extends Words {
+    override position = () => super.position()?.split(' ')[0] ?? null;
+  },
+  'a batch that fails': OneByOne,
+  'a batch whose position': class extends Words {
+    override write(position: Position, words: readonly string[]): void {
+      super.write(this.position() ?? '', words);
+      super.write(position, words);
+    }
+  },
+  'a database that is opened again': class extends Words {
+    override close = () => writeFileSync(this.path('words'), '');
+  },
+  'the same commands': class extends Words {
+    override applyBatch = (batch: Batch, position: Position) =>
+      super.applyBatch(batch, position).map(() => Date.now());
+  },
+  'applyBatch() and stage()': class extends Words {
+    override async sync(): Promise<void> {
+      renameSync(this.path('words'), this.path('syncing'));
+      await nextTurn();
+      renameSync(this.path('syncing'), this.path('words'));
+    }
+  },
+  'two snapshots': class extends Words {
+    count = 0;
+    override snapshot = () => (this.count++ === 0 ? this.words() : this.words().reverse());
+  },
+  'a snapshot has no command': class extends Words {
+    override *snapshot(): Generator<string> {
+      yield* this.words();
+    }
+  },
+  'several snapshots': class extends Words {
+    shared: string[] = [];
+    override snapshot = () => Object.assign(this.shared, this.words());
+  },
+  'a snapshot can be released': class extends Words {
+    override snapshot(): Generator<string> {
+      return this.releasing(this.words(), super.snapshot());
+    }
+    *releasing(words: string[], snapshot: SnapshotItems<string>): Generator<string> {
+      try {
+        yield* words;
+      } finally {
+        snapshot.release?.();
+      }
+    }
+  },
+  'commands and snapshots': class extends Words {
+    override stage = (items: Items) =>
+      super.stage(items).then(() => this.write('', this.read('staged')));
+  },
+  'stage() fails': class extends Words {
+    isStaging = false;
+    override async stage(items: Items): Promise<void> {
+      if (this.isStaging) throw new Error('the staged database is locked');
+      this.isStaging = true;
+      await super.stage(items);
+      this.isStaging = false;
+    }
+  },
+  'stage() discards': class extends Words {
+    override stage = (items: Items) => this.append(items);
+  },
+  'the snapshot of a new database': class extends Words {
+    override swap = (position: Position) =>
+      this.read('staged').length > 0 ? super.swap(position) : this.write(position, this.words());
+  },
+  'swap() replaces': class extends Words {
+    override swap = (position: Position) =>
+      this.write(position, [...new Set([...this.words(), ...this.read('staged')])]);
+  },
+  'after swap(), commands': class extends Words {
+    override applyBatch(batch: Batch, position: Position): number[] {
+      appendFileSync(this.path('counter'), '\n'.repeat(batch.length));
+      return super.applyBatch(batch, position).map(() => this.read('counter').length);
+    }
+  },
+  'a crash after sync()': class extends Buffering {
+    override sync = async () => {};
+  },
+  'a crash during or after a batch': OneByOne,
+  'a crash during or after stage()': Leftover,
+  'after a crash a swap': class extends Buffering {
+    override async sync(): Promise<void> {
+      if (!this.position()?.includes('snapshot')) await super.sync();
+    }
+  },
+};
+
+function casesOf(Machine: typeof Words, command = (n: number) => `word ${n}`) {
+  const open = (directory: string) => new Machine(directory);
+  return durableMachineConformance({ open, close: (machine) => machine.close(), command });
+}
+
+describe('the suite for durable state machines', () => {
+  const cases = casesOf(Words);
+
+  it('has a wrong machine for each of its cases', () => {
+    const starts = Object.keys(faults);
+    expect(cases.map(({ name }, at) => name.slice(0, starts[at]?.length))).toEqual(starts);
+  });
+
+  it.each(cases)('lets a sound machine pass: $name', ({ run }) => run());
+
+  it('lets a sound FSM pass, which writes only when it syncs', async () => {
+    const ofFSM = durableMachineConformance({
+      open: (directory) => typedFSM(new Buffering(directory)),
+      close() {},
+      data: (n) => msgpackCodec.encode(`word ${n}`),
+    });
+    for (const { run } of ofFSM) await run();
+  });
+
+  it.each(Object.entries(faults))('fails the wrong machine: %s', async (start, Machine) => {
+    const found = casesOf(Machine).find(({ name }) => name.startsWith(start));
+    await expect(found?.run()).rejects.toThrow(`\nRule: ${found?.name}\nRemedy: `);
+  });
+
+  it('refuses commands that change nothing', async () => {
+    class Unique extends Words {
+      override words = () => [...new Set(super.words())];
+    }
+    const [last] = casesOf(Unique, () => 'the same').slice(-1);
+    await expect(last?.run()).rejects.toThrow('expected command 7 of the factory to change');
+  });
+});
