@@ -1,26 +1,34 @@
 import process from 'node:process';
+import { moreRows, usualRows } from './plan/rows.ts';
 
 /** Each is loaded when it is asked for: some need large packages. */
 const COMMANDS = new Map<string, () => Promise<{ run(args: string[]): void | Promise<void> }>>([
   ['publish', () => import('./report/publish.ts')],
-  ['replicas', () => import('./replicas/main.ts')],
   ['profile', () => import('./profile/main.ts')],
+  ['discovery', () => import('./micro/discovery.ts')],
   ['micro', () => import('./micro/write-parts.ts')],
   ['crc64', () => import('./micro/crc64.ts')],
 ]);
 
-const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft
-npm run bench -- publish [FILE]     puts the newest results, or those of FILE, into the pages
-npm run bench -- replicas [OPTIONS] locks and the map; --beside DIR adds another built checkout
+const ROWS = [...usualRows(1), ...moreRows(1)].map(
+  ({ id, name, pair }) => `  ${id.padEnd(18)} ${name}: ${pair[0].name} against ${pair[1].name}`,
+);
+
+const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft and etcd
+npm run bench -- publish [FILE]     puts the last whole run, or that of FILE, into the pages
 npm run bench -- profile [OPTIONS]  what the processors do during each row; needs perf and root
+npm run bench -- discovery          what gossip costs with 10, 100 and 500 members
 npm run bench -- micro              what the parts of a write cost
 npm run bench -- crc64              how fast the checksum of a snapshot is
 
-  --quick      small rows, in two minutes: shows that the harness works, measures nothing
-  --only TEXT  only rows with this text in their name, or with one of several such texts
-  --rounds N   rounds of each contender, 5 by default; up to ten times as many failovers
-  --seconds N  length of a round under load, 5 by default, 10 with processes that just started
-  --json FILE  where the figures go, by default those of a whole run to dev/bench/results/DATE.json`;
+  --only ID    only this row, such as lock/16, or this group, such as lock; may be repeated
+  --all        the group "more", too
+  --quick      short rounds and small states: shows that the harness works, measures nothing
+  --rounds N   rounds of each contender, 5 by default; twice as many failovers, at most 3 long ones
+  --seconds N  length of a round under load, 4 by default
+  --json FILE  where the figures go, by default those of a whole run to dev/bench/results.json
+
+${ROWS.join('\n')}`;
 
 const args = process.argv.slice(2);
 const command = COMMANDS.get(args[0] ?? '');

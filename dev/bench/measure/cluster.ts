@@ -1,7 +1,7 @@
 import type { Line } from '../../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
-import type { Contender, LogLength } from '../plan/contenders.ts';
+import type { NodeContender } from '../plan/contenders.ts';
 import type { Runner } from './round.ts';
 
 /** hashicorp's defaults: the suite's own are shorter. */
@@ -14,10 +14,9 @@ const DEFAULT_TIMING = {
 const KEEP_ALL = { trailingLogs: 2 ** 31, snapshotThreshold: 2 ** 31, snapshotInterval: 3_600_000 };
 /** The size of the `LogCache` in Consul, Nomad and Vault. */
 const GO_CACHED_ENTRIES = 512;
-const NODE_NAMES = ['a', 'b', 'c', 'd', 'e'];
-const MAX_FILLERS = 1024;
-const BYTES_IN_FLIGHT = 2 ** 22;
-const FILL_SECONDS = 1;
+const NODE_NAMES = ['a', 'b', 'c'];
+/** Short, so that the log of a fast contender gets hardly longer than that of a slow one. */
+const FILL_LOAD = { mode: 'write', size: 256, concurrency: 1024, warmup: 0, seconds: 0.1 };
 const LOG_LINES = 8;
 const WAIT_MS = 240_000;
 
@@ -28,19 +27,17 @@ export function numberIn(line: Line, field: string): number {
   throw new Error(`expected a number called ${field} in ${JSON.stringify(line)}`);
 }
 
-/** Starts a cluster of one kind on empty disks; its logs stay whole unless `config` says. */
+/** Starts three nodes of one kind on empty disks; their logs stay whole unless `config` says. */
 export function startCluster(
-  { kind, store, config: own, hasProxies, cachedEntries = GO_CACHED_ENTRIES }: Contender,
-  nodes: number,
+  { kind, store, hasProxies }: NodeContender,
   config: object = {},
 ): Promise<ProcessCluster> {
-  const snapshots = store === 'inmem' ? 'inmem' : 'file';
-  const args = ['--store', store, '--snapshots', snapshots];
-  if (kind === 'go' && store !== 'inmem') args.push('--log-cache', String(cachedEntries));
+  const args = ['--store', store, '--snapshots', 'file'];
+  if (kind === 'go') args.push('--log-cache', String(GO_CACHED_ENTRIES));
   // By default, Go reports each request to a follower twice.
   const metrics = kind === 'go' ? { noLegacyTelemetry: true } : {};
-  const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...own, ...config };
-  const specs = NODE_NAMES.slice(0, nodes).map((id) => ({ id, kind, args, config: all }));
+  const all = { ...DEFAULT_TIMING, ...KEEP_ALL, ...metrics, ...config };
+  const specs = NODE_NAMES.map((id) => ({ id, kind, args, config: all }));
   return ProcessCluster.started(specs, hasProxies);
 }
 
@@ -54,13 +51,11 @@ export function besideRounds(cluster: ProcessCluster): Pick<Runner, 'logs' | 'cl
 }
 
 /** Writes raw commands until the leader has applied as many. */
-export async function fill(cluster: ProcessCluster, { entries, bytes }: LogLength): Promise<void> {
-  const concurrency = Math.min(MAX_FILLERS, BYTES_IN_FLIGHT / bytes);
-  const load = { mode: 'write', size: bytes, concurrency, warmup: 0, seconds: FILL_SECONDS };
+export async function fill(cluster: ProcessCluster, entries: number): Promise<void> {
   const isFull = async (): Promise<boolean> => {
     const leader = await cluster.leader();
     if (numberIn(await cluster.ask(leader, 'fsm'), 'count') >= entries) return true;
-    await cluster.ask(leader, 'bench', load);
+    await cluster.ask(leader, 'bench', FILL_LOAD);
     return false;
   };
   // On a busy machine a leader may lose its leadership meanwhile: the next one goes on.

@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
-import type { Contender } from '../plan/contenders.ts';
-import type { FailoverRow } from '../plan/rows.ts';
+import type { NodeContender } from '../plan/contenders.ts';
 import { besideRounds, startCluster } from './cluster.ts';
 import type { Runner } from './round.ts';
 
@@ -34,14 +33,10 @@ async function longestWait(cluster: ProcessCluster, leader: string, isOver: () =
 
 /** Ends the leader in each round, while clients write. */
 export async function failoverRunner(
-  { timeoutMs, how }: FailoverRow,
-  contender: Contender,
+  how: 'kill' | 'SIGTERM',
+  contender: NodeContender,
 ): Promise<Runner> {
-  const cluster = await startCluster(contender, 3, {
-    heartbeatTimeout: timeoutMs,
-    electionTimeout: timeoutMs,
-    leaderLeaseTimeout: timeoutMs / 2,
-  });
+  const cluster = await startCluster(contender);
   return {
     async round() {
       const leader = await cluster.leader();

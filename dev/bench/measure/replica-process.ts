@@ -1,29 +1,35 @@
+// A replica with the default options, and its clients. It answers its start and each order.
 import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { startReplica } from '../../../replica/index.ts';
-import { type LoadResult, measureLoad } from '../../processes/peer/bench.ts';
+import { replicatedMap, startReplica } from '../../../replica/index.ts';
+import { measureLoad } from '../../processes/peer/bench.ts';
+import type { ReplicaContender } from '../plan/contenders.ts';
+import type { Clients } from '../plan/rows.ts';
+import { LOCK_NAME, READ_KEY, randomKey } from './load.ts';
 
-/** What a {@link ReplicaProcess} is asked: to measure writes. */
-export interface Order {
-  readonly clients: number;
-  readonly bytes: number;
-  readonly warmUpSeconds: number;
-  readonly seconds: number;
+/** What the process is started with, as JSON. */
+export interface ProcessOptions {
+  readonly id: string;
+  readonly peers: Record<string, string>;
+  readonly data: string;
+  readonly machine: ReplicaContender['machine'];
+  /** Its start is over when the map has as many keys. */
+  readonly keys: number;
 }
 
-/** What it tells: the name of the leader, once it is ready, or what a load came to. */
-export type News = { readonly leader: string } | LoadResult;
+/** What the process is told to do. */
+export type Order =
+  | ({ readonly kind: 'load'; readonly seconds: number } & Clients)
+  /** Sets every `step`th of `keys` keys. */
+  | { readonly kind: 'fill'; readonly keys: number; readonly step: number; readonly bytes: number }
+  | { readonly kind: 'snapshot' | 'heap' | 'status' };
 
-/** One of three replicas that count; started with its name, all addresses and its directory. */
-const [id = '', addresses = '{}', data = ''] = process.argv.slice(2);
-const peers: Record<string, string> = JSON.parse(addresses);
-let count = 0;
-const replica = await startReplica({
-  id,
-  peers,
-  data,
-  logger: silentLogger,
-  machine: {
+const FILLERS = 1000;
+
+function newCounter() {
+  let count = 0;
+  return {
     apply: (_command: Uint8Array) => {
       count += 1;
     },
@@ -32,14 +38,82 @@ const replica = await startReplica({
     async restore(items: AsyncIterable<number>) {
       for await (const item of items) count = item;
     },
-  },
-});
+  };
+}
 
-const tell = (news: News): void => void process.send?.(news);
-process.on('message', async ({ bytes, ...load }: Order) => {
-  const command = new Uint8Array(bytes);
-  tell(await measureLoad(load, () => replica.apply(command)));
+async function start({ machine, keys, ...given }: ProcessOptions) {
+  const options = { ...given, logger: silentLogger };
+  if (machine === 'counter') {
+    const replica = await startReplica({ ...options, machine: newCounter() });
+    const write = (_key: string, value: Uint8Array) => replica.apply(value);
+    return { replica, write, get: (_key: string) => undefined };
+  }
+  if (machine === 'durableMap') throw new Error('this build has no durableMap');
+  const map = replicatedMap<string, Uint8Array>();
+  const replica = await startReplica({ ...options, machine: map });
+  while (map.size < keys) await sleep(1);
+  const write = (key: string, value: Uint8Array) => replica.apply({ set: [key, value] });
+  return { replica, write, get: (key: string) => map.get(key) };
+}
+
+const calledMs = performance.now();
+const { replica, write, get } = await start(JSON.parse(process.argv[2] ?? ''));
+const startMs = performance.now() - calledMs;
+
+async function actOf({ act, bytes }: Clients): Promise<() => Promise<unknown>> {
+  const value = new Uint8Array(bytes);
+  switch (act) {
+    case 'write':
+      return () => write(randomKey(), value);
+    case 'read':
+      await write(READ_KEY, value);
+      return () => replica.sync().then(() => get(READ_KEY));
+    case 'lock':
+      return async () => (await replica.lock(LOCK_NAME)).release();
+  }
+}
+
+async function fill(keys: number, step: number, value: Uint8Array): Promise<void> {
+  let next = 0;
+  const filler = async (): Promise<void> => {
+    while (next < keys) {
+      const key = `key/${String(next).padStart(8, '0')}`;
+      next += step;
+      await write(key, value);
+    }
+  };
+  await Promise.all(Array.from({ length: FILLERS }, filler));
+}
+
+async function follow(order: Order): Promise<object> {
+  switch (order.kind) {
+    case 'load':
+      return measureLoad({ ...order, warmUpSeconds: 0 }, await actOf(order));
+    case 'fill':
+      await fill(order.keys, order.step, new Uint8Array(order.bytes));
+      return {};
+    case 'snapshot': {
+      const beganMs = performance.now();
+      await replica.raft?.snapshot();
+      return { snapshotMs: performance.now() - beganMs };
+    }
+    case 'heap': {
+      globalThis.gc?.();
+      const { heapUsed, arrayBuffers } = process.memoryUsage();
+      return { heapBytes: heapUsed + arrayBuffers };
+    }
+    case 'status': {
+      await replica.sync(0);
+      const { leader, term } = replica.status();
+      return { isLeader: leader === replica.id, term };
+    }
+  }
+}
+
+const answer = (line: object): void => void process.send?.(line);
+process.on('message', (order: Order) => {
+  follow(order).then(answer, (error) => answer({ error: String(error) }));
 });
 process.once('disconnect', () => process.exit());
 await replica.sync(0);
-tell({ leader: replica.status().leader });
+answer({ startMs });

@@ -1,18 +1,21 @@
-/** What one round came to. `value` is what medians and ratios are made of. */
+/** What one round came to. */
 export interface Sample {
-  /** Operations a second of a load, MiB of the leader when idle, else milliseconds. */
+  /** Operations a second of a load, MB of the leader when idle, else milliseconds. */
   readonly value: number;
   readonly p50Ms?: number;
   readonly p99Ms?: number;
-  /** Processor time for one operation, of each node: the leader first. */
+  /** Processor time for one operation, of each process: the leader first. */
   readonly cpuMicroseconds?: readonly number[];
-  readonly peakBytes?: readonly number[];
+  /** Of a large state: a snapshot or a checkpoint, and heap and buffers after a start. */
+  readonly snapshotMs?: number;
+  readonly heapMB?: number;
 }
 
 /** A contender that is ready for the rounds of a row. */
 export interface Runner {
+  /** @throws Error when it has measured nothing, as when the leader changed */
   round(): Promise<Sample>;
   /** The ends of what its nodes have logged. */
-  logs(): string;
+  logs?(): string;
   close(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-import { type ContenderName, contenders } from '../plan/contenders.ts';
+import { contenders, type NodeContender } from '../plan/contenders.ts';
 import { startCluster } from './cluster.ts';
 
 const COMMANDS = 500;
@@ -19,8 +19,8 @@ function commands(): object[] {
   });
 }
 
-async function resultOf(name: ContenderName): Promise<string> {
-  const cluster = await startCluster(contenders[name], 3);
+async function resultOf(contender: NodeContender): Promise<string> {
+  const cluster = await startCluster(contender);
   try {
     const leader = await cluster.leader();
     const { results } = await cluster.ask(leader, 'applyMany', { cmds: commands() });
@@ -38,7 +38,7 @@ async function resultOf(name: ContenderName): Promise<string> {
 
 /** Doing something else is not being faster. @throws Error when the results differ */
 export async function checkSameResults(): Promise<void> {
-  const [ours, theirs] = [await resultOf('ours'), await resultOf('wal')];
+  const [ours, theirs] = [await resultOf(contenders.node), await resultOf(contenders.go)];
   if (ours === theirs) return;
   throw new Error(`the same commands came to different results:\n${ours}\n${theirs}`);
 }

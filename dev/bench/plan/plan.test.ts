@@ -1,23 +1,30 @@
 import { describe, expect, it } from 'vitest';
-import { planOf, secondsOfRun } from './plan.ts';
+import { planOf, RESULTS_FILE, secondsOfRun } from './plan.ts';
+
+const idsOf = (...args: string[]) => planOf(args).rows.map(({ id }) => id);
 
 describe('the plan of a benchmark', () => {
-  it('takes at most 55 minutes for everything, and less for less', () => {
-    const minutes = (...args: string[]) => secondsOfRun(planOf(args)) / 60;
-    expect(minutes()).toBeLessThan(55);
-    expect(minutes('--rounds', '1')).toBeLessThan(minutes() / 2);
-    expect(minutes('--only', 'idle')).toBeLessThan(2);
-    expect(minutes('--quick')).toBeLessThan(3);
+  it('takes at most 21 minutes for the table, and a minute for a row under load', () => {
+    expect(secondsOfRun(planOf([]))).toBeLessThan(21 * 60);
+    expect(secondsOfRun(planOf(['--only', 'lock/200']))).toBeLessThan(60);
   });
 
   it('keeps the results of a whole run only, but for a file that was named', () => {
-    expect(planOf([]).json).toMatch(/^dev\/bench\/results\/\d{4}-\d\d-\d\d\.json$/);
-    expect(planOf(['--only', 'idle']).json).toBeNull();
+    expect(planOf([]).json).toBe(RESULTS_FILE);
+    expect(planOf(['--only', 'go']).json).toBeNull();
     expect(planOf(['--quick']).json).toBeNull();
-    expect(planOf(['--only', 'idle', '--json', 'x.json']).json).toBe('x.json');
+    expect(planOf(['--only', 'go', '--json', 'x.json']).json).toBe('x.json');
+  });
+
+  it('finds rows by their whole id or their group, also those that need --all', () => {
+    expect(idsOf('--only', 'go/1')).toEqual(['go/1']);
+    expect(idsOf('--only', 'lock')).toEqual(['lock/1', 'lock/16', 'lock/200']);
+    expect(idsOf('--only', 'more/idle')).toEqual(['more/idle']);
+    expect(idsOf()).not.toContain('more/idle');
+    expect(idsOf('--all')).toContain('more/idle');
   });
 
   it('says which rows there are when none has the name', () => {
-    expect(() => planOf(['--only', 'nothing'])).toThrow(/no row has "nothing".*\n {2}1 × writes/);
+    expect(() => planOf(['--only', 'nothing'])).toThrow(/expected one of etcd\/1 .*got "nothing"/);
   });
 });

@@ -1,217 +1,139 @@
-import type { ContenderName } from './contenders.ts';
+import {
+  type Contender,
+  contenders,
+  type NodeContender,
+  type ReplicaContender,
+} from './contenders.ts';
 
-/** Closed-loop clients in the process of the leader, or of the replica that a contender names. */
-export interface LoadRow {
-  readonly kind: 'load';
-  /** `cold` are writes to processes that have just started, in each round new ones. */
-  readonly mode: 'write' | 'read' | 'replica' | 'cold';
+/** Two contenders that take turns: ours, and the one that it is compared with. */
+export type Pair<T> = readonly [ours: T, theirs: T];
+
+interface Compared<T extends Contender> {
+  /** What `--only` knows the row by: a group, a slash and a name. */
+  readonly id: string;
+  readonly name: string;
+  readonly pair: Pair<T>;
+  /** How many times as good ours is meant to be, at least. */
+  readonly aim?: number;
+}
+
+/** Clients that each begin an act when their last one is done. */
+export interface Clients {
+  /** A read is linearizable. `lock` takes the one lock that all want, and releases it at once. */
+  readonly act: 'write' | 'read' | 'lock';
   readonly clients: number;
   readonly bytes: number;
-  readonly nodes: number;
 }
 
-/** The longest time that a client waits for an answer to a write while the leader ends. */
-export interface FailoverRow {
-  readonly kind: 'failover';
-  readonly how: 'kill' | 'SIGTERM';
-  readonly timeoutMs: number;
-  /** Rounds for each one of other rows, because they are short and differ much. */
-  readonly times: number;
-}
-
-/** A follower has lost its disk, and gets `entries` again. */
-export interface CatchUpRow {
-  readonly kind: 'catchUp';
-  readonly entries: number;
-}
-
-/** All nodes start again on a log of `entries`, until a linearizable read is answered. */
-export interface RestartRow {
-  readonly kind: 'restart';
-  readonly entries: number;
-}
-
-/** A follower gets a snapshot of this size. */
-export interface InstallRow {
-  readonly kind: 'install';
+/** One replica whose map has `keys` values of `bytes` each. `aim` is that of its start. */
+export interface LargeState {
+  readonly keys: number;
   readonly bytes: number;
+  readonly snapshotAim: number;
+  readonly maxHeapMB: number;
 }
 
-/** Nothing is asked of the nodes. */
-export interface IdleRow {
-  readonly kind: 'idle';
-}
+/** What only plain nodes are measured with. */
+export type NodeTask =
+  /** Clients of processes that have just started, in each round new ones. */
+  | ({ readonly kind: 'cold' } & Clients)
+  /** The longest time that a client waits for an answer to a write while the leader ends. */
+  | { readonly kind: 'failover'; readonly how: 'kill' | 'SIGTERM' }
+  /** A follower has lost its disk, and gets `entries` again. */
+  | { readonly kind: 'catchUp'; readonly entries: number }
+  /** All nodes start again on a log of `entries`, until a linearizable read is answered. */
+  | { readonly kind: 'restart'; readonly entries: number }
+  /** A follower gets a snapshot of this size. */
+  | { readonly kind: 'install'; readonly bytes: number }
+  /** The memory of a leader of which nothing is asked. */
+  | { readonly kind: 'idle' };
 
-/** What ratios are meant to come to at least; above 1 the first contender is better. */
-export interface Aim {
-  /** Of the speeds, or of the times. */
-  readonly ratio?: number;
-  /** Of the times that the slowest 1 % of the operations take. */
-  readonly p99?: number;
-}
+/** What is measured, and whose medians are compared. */
+export type Row =
+  | (Compared<Contender> & { readonly kind: 'load' } & Clients)
+  | (Compared<ReplicaContender> & { readonly kind: 'large' } & LargeState)
+  | (Compared<NodeContender> & NodeTask);
 
-/** What is measured, and whose medians are compared: ours comes first. */
-export type Row = (LoadRow | FailoverRow | CatchUpRow | RestartRow | InstallRow | IdleRow) & {
-  readonly name: string;
-  readonly contenders: readonly ContenderName[];
-  readonly aims?: Readonly<Partial<Record<ContenderName, Aim>>>;
-  /** What the first contender is meant to take at most, whatever the others take. */
-  readonly limitMs?: number;
-};
-
-/** The name of the row that measures gossip; it has no contenders. */
-export const DISCOVERY = 'discovery with 10 members, and with 100 and 500 simulated ones';
-
-type Aims = Row['aims'];
-
-const PAIR = ['ours', 'wal'] as const;
-const WITH_BOLT = [...PAIR, 'bolt'] as const;
-const DURABLE = ['ours', 'oursBest', 'wal', 'walBest', 'bolt'] as const;
-const IN_MEMORY = ['oursInMemory', 'goInMemory'] as const;
-
-const WHAT = {
-  write: 'writes',
-  read: 'linear reads',
-  replica: 'writes through a replica',
-  cold: 'writes',
-};
+const { node, go, replica, etcd } = contenders;
+const WITH_GO = [node, go] as const;
+const WITH_ETCD = [replica, etcd] as const;
+const MAPS = [contenders.durable, contenders.inMemory] as const;
+const KIB = 1024;
+const USUAL_BYTES = 256;
+const WHO = { write: 'writer', read: 'linearizable reader', lock: 'lock waiter' };
 
 function load(
-  mode: LoadRow['mode'],
+  id: string,
+  pair: Pair<Contender>,
+  act: Clients['act'],
   clients: number,
-  bytes: number,
-  contenders: readonly ContenderName[],
-  aims: Aims = {},
-  nodes = 3,
+  bytes = USUAL_BYTES,
 ): Row {
-  const size = mode === 'read' ? '' : ` of ${bytes} B`;
-  const memory = contenders === IN_MEMORY ? ' in memory' : '';
-  const where = mode === 'cold' ? ' in the first ten seconds' : memory;
-  const count = `${nodes} ${nodes === 1 ? 'node' : 'nodes'}`;
-  const name = `${clients} × ${WHAT[mode]}${size}${where}, ${count}`;
-  return { kind: 'load', mode, clients, bytes, nodes, name, contenders, aims };
+  const who = `${clients.toLocaleString('en')} ${WHO[act]}${clients === 1 ? '' : 's'}`;
+  const size = bytes < KIB ? `${bytes} B` : `${bytes / KIB} KiB`;
+  const name = act === 'write' ? `${who}, ${size}` : who;
+  return { kind: 'load', id, name, pair, act, clients, bytes };
 }
 
-function writes(): Row[] {
-  const rows = [
-    load('write', 1, 256, WITH_BOLT, { wal: { ratio: 1.5 } }),
-    load('cold', 1, 256, PAIR, { wal: { ratio: 1.2 } }),
-    load('write', 16, 256, PAIR),
-    load('write', 64, 256, WITH_BOLT, { wal: { ratio: 3, p99: 1 } }),
-    load('write', 256, 256, PAIR),
-    load('write', 1024, 256, DURABLE, { wal: { ratio: 4 }, walBest: { ratio: 2.5 } }),
-  ];
-  for (const [bytes, ratio] of [
-    [4096, 1.3],
-    [65_536, 1.1],
-  ] as const) {
-    const aims = { wal: { ratio, p99: 1 } };
-    for (const clients of [16, 64, 256]) rows.push(load('write', clients, bytes, PAIR, aims));
-  }
-  for (const clients of [64, 1024]) rows.push(load('write', clients, 16, PAIR));
-  for (const nodes of [1, 5]) rows.push(load('write', 64, 256, PAIR, {}, nodes));
-  for (const clients of [1, 64]) rows.push(load('write', clients, 256, IN_MEMORY));
-  return rows;
-}
-
-/** Quorate beside itself: an aim below 1 is what the first one may cost. */
-function ownPairs(): Row[] {
-  const longLog = load('write', 256, 256, ['oursLong', 'oursShort'], { oursShort: { ratio: 0.9 } });
-  // The slowest writes may take 1.5 times as long.
-  const behind = load('write', 64, 256, ['oursBehind', 'oursLevel'], { oursLevel: { p99: 0.67 } });
-  const through = ['follower', 'leader'] as const;
+/** The rows of the table in docs/performance.md. `divisor` makes logs and states smaller. */
+export function usualRows(divisor: number): Row[] {
+  const entries = 300_000 / divisor;
+  const log = `${entries.toLocaleString('en')} entries`;
+  const large = { keys: 1_000_000 / divisor, bytes: 1000, snapshotAim: 100, maxHeapMB: 100 };
+  const pair = WITH_GO;
   return [
-    { ...longLog, name: '256 × writes of 256 B, 3 nodes, a long log' },
-    { ...behind, name: '64 × writes of 256 B, 3 nodes, one catches up' },
-    load('replica', 1, 256, through, { leader: { ratio: 0.67 } }),
-    load('replica', 64, 256, through, { leader: { ratio: 0.7 } }),
+    { ...load('etcd/1', WITH_ETCD, 'write', 1), aim: 2 },
+    { ...load('etcd/64', WITH_ETCD, 'write', 64), aim: 10 },
+    { ...load('etcd/reads', WITH_ETCD, 'read', 64), aim: 38 },
+    { ...load('lock/1', WITH_ETCD, 'lock', 1), aim: 2.5 },
+    { ...load('lock/16', WITH_ETCD, 'lock', 16), aim: 5 },
+    { ...load('lock/200', WITH_ETCD, 'lock', 200), aim: 5 },
+    { ...load('go/1', pair, 'write', 1), aim: 1.1 },
+    { ...load('go/64', pair, 'write', 64), aim: 2.5 },
+    { ...load('go/1024', pair, 'write', 1024), aim: 4 },
+    { ...load('go/4k', pair, 'write', 256, 4 * KIB), aim: 1.1 },
+    { ...load('go/64k', pair, 'write', 16, 64 * KIB), aim: 1 },
+    { kind: 'failover', id: 'recovery/kill', name: 'failover after `kill -9`', pair, how: 'kill' },
+    { kind: 'catchUp', id: 'recovery/catch-up', name: `catch-up, ${log}`, pair, entries },
+    { kind: 'restart', id: 'recovery/restart', name: `restart, ${log}`, pair, entries },
+    { ...load('replica/64', [contenders.counter, node], 'write', 64), aim: 0.75 },
+    { ...load('durable/64', MAPS, 'write', 64), aim: 0.6 },
+    {
+      kind: 'large',
+      id: 'durable/large',
+      name: `${1 / divisor} GB`,
+      pair: MAPS,
+      ...large,
+      aim: 10,
+    },
   ];
 }
 
-function failovers(): Row[] {
-  const killed = { kind: 'failover', how: 'kill', contenders: PAIR } as const;
+/** The rows that `--all` adds. */
+export function moreRows(divisor: number): Row[] {
+  const pair = WITH_GO;
+  const alone = { act: 'write', clients: 1, bytes: USUAL_BYTES } as const;
+  const bytes = Math.round(1e9 / divisor);
   return [
+    load('more/reads', pair, 'read', 64),
+    { kind: 'cold', id: 'more/cold', name: '1 writer, new processes', pair, ...alone },
+    { kind: 'install', id: 'more/install', name: `install, ${1 / divisor} GB`, pair, bytes },
+    { kind: 'idle', id: 'more/idle', name: 'memory when idle', pair },
+    load('more/boltdb', [node, contenders.bolt], 'write', 64),
+    load('more/follower', [contenders.follower, replica], 'write', 64),
     {
-      ...killed,
-      timeoutMs: 1000,
-      times: 10,
-      name: 'leader killed with -9, longest wait of a client',
-      aims: { wal: { ratio: 10 } },
-    },
-    {
-      ...killed,
-      timeoutMs: 1000,
-      times: 4,
-      name: 'leader killed behind a proxy, longest wait of a client',
-      contenders: ['oursProxied', 'ours'],
-      // It may take 1.5 times as long.
-      aims: { ours: { ratio: 0.67 } },
-    },
-    {
-      ...killed,
-      timeoutMs: 200,
-      times: 2,
-      name: 'leader killed with -9, timeouts of 200 ms',
+      kind: 'failover',
+      id: 'more/sigterm',
+      name: 'failover after SIGTERM',
+      pair: [node, contenders.goTransfer],
+      how: 'SIGTERM',
     },
     {
       kind: 'failover',
-      how: 'SIGTERM',
-      timeoutMs: 1000,
-      times: 2,
-      name: 'leader stopped with SIGTERM, longest wait of a client',
-      contenders: ['ours', 'wal', 'walTransfer'],
-      limitMs: 100,
+      id: 'more/proxy',
+      name: 'failover after `kill -9`',
+      pair: [contenders.proxied, node],
+      how: 'kill',
     },
-  ];
-}
-
-/** Every row of the table in docs/performance.md. */
-export function allRows(): Row[] {
-  const entries = 1_000_000;
-  return [
-    ...writes(),
-    load('read', 64, 256, PAIR),
-    ...failovers(),
-    {
-      kind: 'catchUp',
-      entries,
-      name: 'catch-up of a follower, 1,000,000 entries',
-      contenders: PAIR,
-      aims: { wal: { ratio: 3 } },
-    },
-    {
-      kind: 'install',
-      bytes: 2 ** 30,
-      name: 'install of a snapshot of 1 GiB',
-      contenders: PAIR,
-      aims: { wal: { ratio: 1.5 } },
-    },
-    {
-      kind: 'restart',
-      entries,
-      name: 'restart on 1,000,000 entries, to the first answered read',
-      contenders: PAIR,
-      aims: { wal: { ratio: 3.3 } },
-    },
-    ...ownPairs(),
-    { kind: 'idle', name: 'memory of an idle node', contenders: PAIR },
-  ];
-}
-
-/** The same kinds of rows, so small that all of them take two minutes. */
-export function quickRows(): Row[] {
-  const contenders = PAIR;
-  const killed = { kind: 'failover', how: 'kill', timeoutMs: 200, times: 1, contenders } as const;
-  return [
-    load('write', 64, 256, contenders),
-    load('write', 64, 256, IN_MEMORY),
-    load('cold', 1, 256, ['ours']),
-    load('read', 16, 256, contenders),
-    load('replica', 16, 256, ['follower', 'leader']),
-    { ...killed, name: 'leader killed with -9' },
-    { ...killed, how: 'SIGTERM', name: 'leader stopped with SIGTERM' },
-    { kind: 'catchUp', entries: 2000, name: 'catch-up of 2,000 entries', contenders },
-    { kind: 'restart', entries: 2000, name: 'restart on 2,000 entries', contenders },
-    { kind: 'install', bytes: 2 ** 24, name: 'install of 16 MiB', contenders },
   ];
 }

@@ -7,9 +7,7 @@ import process from 'node:process';
 import { startChild } from '../../processes/cluster/child-process.ts';
 import type { Runner } from '../measure/round.ts';
 import { newRunner } from '../measure/runners.ts';
-import { contenders } from '../plan/contenders.ts';
 import { planOf } from '../plan/plan.ts';
-import { rivalOf } from '../report/results.ts';
 import { ACTIVITIES, sharesOf } from './shares.ts';
 
 const MAX_REPORT_BYTES = 2 ** 28;
@@ -37,19 +35,14 @@ async function profileRows(args: string[]): Promise<void> {
   const { rows, length } = planOf(args);
   const directory = await mkdtemp(path.join(tmpdir(), 'quorate-profile-'));
   console.log(`| | ${ACTIVITIES.join(' | ')} |\n|${' --- |'.repeat(1 + ACTIVITIES.length)}`);
-  const runs = rows.flatMap((row) => {
-    const ours = new Set(row.contenders.map((name) => rivalOf(row, name)));
-    return [...ours].map((name) => ({ row, name }));
-  });
-  for (const [at, { row, name }] of runs.entries()) {
-    const runner = await newRunner(row, contenders[name], length);
+  for (const [at, row] of rows.entries()) {
+    const runner = await newRunner(row, 0, length);
     try {
       // In the first round, V8 still optimizes the code.
       await runner.round();
       const report = await profileRound(runner, path.join(directory, `${at + 1}.data`));
       const cells = sharesOf(report).map((share) => `${Math.round(100 * share)} %`);
-      const title = name === 'ours' ? row.name : `${row.name} (${contenders[name].name})`;
-      console.log(`| ${title} | ${cells.join(' | ')} |`);
+      console.log(`| ${row.id} | ${cells.join(' | ')} |`);
     } finally {
       await runner.close();
     }

@@ -1,31 +1,36 @@
-import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
-import path from 'node:path';
-import { chartsOf } from './charts.ts';
-import { measuredOf, rowsPageOf, withMeasured } from './performance-page.ts';
+import { readFile, writeFile } from 'node:fs/promises';
+import { RESULTS_FILE } from '../plan/plan.ts';
+import { usualRows } from '../plan/rows.ts';
+import { pictureOf } from './picture.ts';
+import { originOf, tablesOf } from './report.ts';
 import type { Results } from './results.ts';
 
-const RESULTS = 'dev/bench/results';
-const PAGE = 'docs/performance.md';
-const CHARTS = 'docs/performance';
+const PICTURE = 'pictures/performance.svg';
+const CAPTION = 'Operations a second of quorate, etcd and hashicorp/raft';
 
-async function newestRun(): Promise<string> {
-  const newest = (await readdir(RESULTS).catch(() => []))
-    .filter((name) => name.endsWith('.json'))
-    .sort()
-    .at(-1);
-  if (newest === undefined) throw new Error(`no run in ${RESULTS}: npm run bench makes one`);
-  return path.join(RESULTS, newest);
+/** The page with another text between two marks. @throws Error when the marks are not there */
+export function withPart(page: string, part: 'picture' | 'tables', text: string): string {
+  const begin = `<!-- ${part}: written by npm run bench -- publish -->`;
+  const end = `<!-- end of the ${part} -->`;
+  const [from, to] = [page.indexOf(begin), page.indexOf(end)];
+  if (from < 0 || to < from) throw new Error(`expected ${begin} and behind it ${end}`);
+  return `${page.slice(0, from)}${begin}\n\n${text}\n\n${page.slice(to)}`;
 }
 
-/** Puts the newest run, or the one in the file `named`, into the pages on performance. */
-export async function run([named]: string[]): Promise<void> {
-  const file = named ?? (await newestRun());
+async function rewrite(file: string, part: 'picture' | 'tables', text: string): Promise<void> {
+  await writeFile(file, withPart(await readFile(file, 'utf8'), part, text));
+}
+
+/** Puts the last whole run, or the one in `file`, into the page on performance and the README. */
+export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
   const results: Results = JSON.parse(await readFile(file, 'utf8'));
-  const charts = chartsOf(results.rows);
-  await mkdir(CHARTS, { recursive: true });
-  for (const chart of charts) await writeFile(path.join(CHARTS, chart.file), chart.svg);
-  await writeFile(path.join(CHARTS, 'rows.md'), rowsPageOf(results));
-  const page = await readFile(PAGE, 'utf8');
-  await writeFile(PAGE, withMeasured(page, measuredOf(results, charts)));
-  console.log(`${PAGE} shows ${file}, with ${charts.length} charts`);
+  const tables = `${tablesOf(results.rows)}\n\n${originOf(results)}`;
+  await writeFile(`docs/${PICTURE}`, pictureOf(results));
+  await rewrite('README.md', 'picture', `![${CAPTION}](docs/${PICTURE})`);
+  await rewrite('docs/performance.md', 'picture', `![${CAPTION}](${PICTURE})`);
+  await rewrite('docs/performance.md', 'tables', tables);
+  console.log(`docs/performance.md and README.md show ${file}`);
+  for (const { id } of usualRows(1)) {
+    if (!results.rows.some(({ row }) => row.id === id)) console.error(`the run lacks ${id}`);
+  }
 }

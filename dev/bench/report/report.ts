@@ -1,26 +1,10 @@
-import type { DiscoveryCost } from '../measure/discovery.ts';
-import { contenders } from '../plan/contenders.ts';
-import { DISCOVERY } from '../plan/rows.ts';
-import { type Interval, median } from '../statistics.ts';
-import {
-  comparisonsOf,
-  type Results,
-  type RowResult,
-  ratioTo,
-  unitOf,
-  valuesOf,
-} from './results.ts';
-
-const MIB = 2 ** 20;
+import type { Sample } from '../measure/round.ts';
+import { median } from '../statistics.ts';
+import { comparisonsOf, medianOf, type Results, type RowResult } from './results.ts';
 
 /** A number with as many digits as a measurement has. */
-export function shown(value: number): string {
-  if (Number.isNaN(value)) return '–';
-  return value.toLocaleString('en', { maximumSignificantDigits: value < 1000 ? 3 : 5 });
-}
-
-function rangeOf({ low, high }: Interval): string {
-  return `${shown(low)} to ${shown(high)}`;
+export function shown(value: number, digits = 3): string {
+  return value.toLocaleString('en', { maximumSignificantDigits: digits });
 }
 
 /** A line of a table in Markdown. */
@@ -33,86 +17,54 @@ export function tableHead(cells: readonly string[]): string[] {
   return [tableRow(cells), `|${'---|'.repeat(cells.length)}`];
 }
 
-function rowTable(result: RowResult): string[] {
-  const { row, samples, repeated } = result;
-  const unit = unitOf(row) === '/s' ? 'per second' : unitOf(row);
-  const lines = [
-    `## ${row.name}`,
-    '',
-    ...tableHead(['', unit, 'p50 ms', 'p99 ms', 'CPU µs', 'peak MiB', 'ratio, 95 %']),
-  ];
-  for (const name of row.contenders) {
-    const of = samples[name] ?? [];
-    const middle = (pick: (sample: (typeof of)[number]) => number | undefined): string =>
-      shown(median(of.map((sample) => pick(sample) ?? Number.NaN)));
-    const times = of[0]?.cpuMicroseconds?.map((_, i) => middle((s) => s.cpuMicroseconds?.[i]));
-    const peaks = of[0]?.peakBytes?.map((_, i) => middle((s) => (s.peakBytes?.[i] ?? 0) / MIB));
-    const isOurs = name === row.contenders[0] || name === 'oursBest';
-    const ratio = isOurs ? null : ratioTo(result, name);
-    const again = repeated[name] ?? 0;
-    lines.push(
-      tableRow([
-        contenders[name].name + (again > 0 ? ` (${again} rounds made again)` : ''),
-        shown(median(valuesOf(result, name))),
-        middle(({ p50Ms }) => p50Ms),
-        middle(({ p99Ms }) => p99Ms),
-        times?.join(', ') ?? '–',
-        peaks?.join(', ') ?? '–',
-        ratio === null ? '' : `**${shown(ratio.middle)}** (${rangeOf(ratio)})`,
-      ]),
-    );
+function latencyOf(samples: readonly Sample[]): string {
+  const times = [medianOf(samples, 'p50Ms'), medianOf(samples, 'p99Ms')];
+  return times.some(Number.isNaN) ? '' : times.map((ms) => shown(ms, 2)).join(', ');
+}
+
+function linesOf(result: RowResult): string[] {
+  return comparisonsOf(result).map(({ name, unit, medians, ratio, aim }) => {
+    const cellsOf = (side: 0 | 1): string[] => [
+      `${shown(medians[side])}${unit === '/s' ? '' : ' '}${unit}`,
+      latencyOf(result.samples[side]),
+    ];
+    const range = `${shown(ratio.low, 2)}–${shown(ratio.high, 2)}`;
+    const verdict = aim === null ? '' : `${aim.text}${aim.isReached ? '' : ', **missed**'}`;
+    const times = `**${shown(ratio.middle)}** (${range})`;
+    return tableRow([name, ...cellsOf(0), ...cellsOf(1), times, verdict]);
+  });
+}
+
+/** A table in Markdown for each pair of contenders. */
+export function tablesOf(rows: readonly RowResult[]): string {
+  const tables = new Map<string, string[]>();
+  for (const result of rows) {
+    const contenders = result.row.pair.flatMap(({ name }) => [name, 'p50, p99']);
+    const head = tableHead(['', ...contenders, 'ratio', 'aim']).join('\n');
+    tables.set(head, [...(tables.get(head) ?? []), ...linesOf(result)]);
   }
-  return [...lines, ''];
+  return [...tables].map(([head, lines]) => [head, ...lines].join('\n')).join('\n\n');
 }
 
-function discoveryTable(costs: readonly DiscoveryCost[]): string[] {
-  if (costs.length === 0) return [];
-  return [
-    `## ${DISCOVERY}`,
-    '',
-    'What each member does in a second:',
-    '',
-    ...tableHead(['members', 'packets', 'bytes', 'CPU ms']),
-    ...costs.map(({ members, packets, bytes, busyMs }) =>
-      tableRow([members, packets, bytes, busyMs].map(shown)),
-    ),
-    '',
-  ];
-}
-
-/** The ratios that were aimed at, in Markdown. */
-export function summaryOf({ rows }: Results): string {
-  return [
-    '**Above 1, quorate is better**: a ratio is its speed divided by theirs, or their time divided',
-    'by its time. Where quorate is compared with itself, the aim is what the first may cost.',
-    '',
-    ...tableHead(['', 'quorate', 'other', 'which is', 'ratio', '95 %', 'aim']),
-    ...comparisonsOf(rows).map(({ row, against, unit, ours, theirs, ratio, aim, isReached }) => {
-      const [own, other] = [ours, theirs].map((value) => `${shown(value)} ${unit}`);
-      const verdict = `${aim}, ${isReached ? 'reached' : 'missed'}`;
-      const middle = `**${shown(ratio.middle)}**`;
-      return tableRow([row, own ?? '', other ?? '', against, middle, rangeOf(ratio), verdict]);
-    }),
-  ].join('\n');
+/** What a row came to, and the processor time that each process needs for an operation. */
+export function progressOf(result: RowResult): string {
+  const costs = ([0, 1] as const).flatMap((side) => {
+    const rounds = result.samples[side].map(({ cpuMicroseconds = [] }) => cpuMicroseconds);
+    const times = rounds[0]?.map((_, at) => median(rounds.map((each) => each[at] ?? Number.NaN)));
+    if (times === undefined || times.length === 0) return [];
+    const sum = times.map((time) => shown(time)).join(' + ');
+    return [`${result.row.pair[side].name}: ${sum} µs of processor time, the leader first`];
+  });
+  return [...linesOf(result), ...costs].map((line) => `  ${line}`).join('\n');
 }
 
 /** Where and how a run was made, in Markdown. */
-export function originOf({ date, command, machine }: Results): string {
+export function originOf({ date, command, machine, etcd }: Results): string {
   const { cpu, cores, memoryGiB, system, node, go, fsyncMs } = machine;
+  const versions = [`Node ${node}`, go, ...(etcd === null ? [] : [`etcd ${etcd}`])].join(', ');
   return [
-    `Run of ${date.slice(0, 16).replace('T', ' ')} UTC by \`${command}\`.`,
-    `${cores} cores of ${cpu}, ${memoryGiB} GiB, ${system}; Node ${node}, ${go}.`,
-    `A block of 4 KiB is written and synced in ${shown(fsyncMs)} ms (median).`,
-  ].join('\n');
-}
-
-/** Every row of a run, in Markdown. */
-export function detailsOf({ rows, discovery = [] }: Results): string {
-  return [
-    'CPU is the processor time for one operation, and peak the most memory: of the leader, then of',
-    'each follower.',
-    '',
-    ...rows.flatMap(rowTable),
-    ...discoveryTable(discovery),
+    `One run of \`${command}\` on ${date.slice(0, 10)}, with ${versions}.`,
+    `All processes share ${cores} cores of ${cpu} and ${memoryGiB} GiB, on ${system}.`,
+    `An fsync of 4 KiB takes ${shown(fsyncMs, 2)} ms.`,
   ].join('\n');
 }

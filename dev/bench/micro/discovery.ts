@@ -8,7 +8,10 @@ import { nodeCipher } from '../../../gossip/wire/node-cipher.ts';
 import { decodePacket, encodePacket } from '../../../gossip/wire/packet.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { ScriptedCluster } from '../../sim/gossip/scripted-cluster.ts';
+import { shown, tableHead, tableRow } from '../report/report.ts';
 
+/** For each size of a cluster; virtual time for simulated ones. */
+const SECONDS = 20;
 const REAL_SIZE = 10;
 const SIMULATED_SIZES = [100, 500];
 const key = new Uint8Array(32);
@@ -22,7 +25,7 @@ const wire: WireOptions = {
 };
 
 /** What one member of a quiet cluster does in a second. */
-export interface DiscoveryCost {
+interface DiscoveryCost {
   readonly members: number;
   /** Packets that it sends. */
   readonly packets: number;
@@ -96,12 +99,15 @@ async function costOfSimulated(members: number, seconds: number): Promise<Discov
   };
 }
 
-/** Measures clusters of several sizes. @param seconds for each; virtual time for simulated ones */
-export async function measureDiscovery(seconds: number): Promise<DiscoveryCost[]> {
-  const real = await costOfReal(seconds);
+function print({ members, packets, bytes, busyMs }: DiscoveryCost): void {
+  console.log(tableRow([members, packets, bytes, busyMs].map((value) => shown(value))));
+}
+
+/** Prints what each member does in a second, in clusters of several sizes. */
+export async function run(): Promise<void> {
+  console.log(tableHead(['members', 'packets/s', 'bytes/s', 'CPU ms/s']).join('\n'));
+  print(await costOfReal(SECONDS));
   // The first run is slower, until the code is compiled.
-  await costOfSimulated(100, seconds);
-  const costs = [real];
-  for (const members of SIMULATED_SIZES) costs.push(await costOfSimulated(members, seconds));
-  return costs;
+  await costOfSimulated(100, SECONDS);
+  for (const members of SIMULATED_SIZES) print(await costOfSimulated(members, SECONDS));
 }

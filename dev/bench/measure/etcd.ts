@@ -1,0 +1,148 @@
+import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import process from 'node:process';
+import { Etcd3 } from 'etcd3';
+import { startChild } from '../../processes/cluster/child-process.ts';
+import { freeAddress } from '../../processes/cluster/ports.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
+import { measureLoad } from '../../processes/peer/bench.ts';
+import { ROOT } from '../../root.ts';
+import type { Length } from '../plan/estimate.ts';
+import type { Clients } from '../plan/rows.ts';
+import { EtcdLock } from './etcd-lock.ts';
+import { LOCK_NAME, READ_KEY, randomKey, sampleLoad } from './load.ts';
+import type { Runner, Sample } from './round.ts';
+
+const MODULE = join(ROOT, 'dev/bench/etcd');
+const PROGRAM = join(MODULE, 'bin/etcd');
+const LOG_CHARACTERS = 1000;
+const MAX_ELECTION_MS = 30_000;
+/** Longer than any row, so that no lease has to be renewed. */
+const LEASE_SECONDS = 86_400;
+
+interface Member {
+  readonly name: string;
+  /** Where clients connect. */
+  readonly address: string;
+  readonly peerURL: string;
+}
+
+/** Builds etcd, which takes minutes the first time, and gives its version. */
+export function buildEtcd(): string {
+  execFileSync('go', ['build', '-o', PROGRAM, '.'], { cwd: MODULE, stdio: 'inherit' });
+  const [first = ''] = execFileSync(PROGRAM, ['--version'], { encoding: 'utf8' }).split('\n');
+  return first.replace('etcd Version: ', '');
+}
+
+/** Starts a server with etcd's defaults. */
+function startServer(member: Member, all: readonly Member[], directory: string) {
+  const { name, address, peerURL } = member;
+  const child = startChild(PROGRAM, [
+    `--name=${name}`,
+    `--data-dir=${join(directory, name)}`,
+    `--listen-client-urls=http://${address}`,
+    `--advertise-client-urls=http://${address}`,
+    `--listen-peer-urls=${peerURL}`,
+    `--initial-advertise-peer-urls=${peerURL}`,
+    `--initial-cluster=${all.map((each) => `${each.name}=${each.peerURL}`).join(',')}`,
+  ]);
+  const server = { address, child, closed: once(child, 'close'), log: '' };
+  child.stderr.on('data', (text) => {
+    server.log = `${server.log}${text}`.slice(-LOG_CHARACTERS);
+  });
+  return server;
+}
+
+type Server = ReturnType<typeof startServer>;
+
+/** The term in which a server leads; `undefined` if it does not. */
+async function termLedBy({ address }: Server): Promise<string | undefined> {
+  const client = new Etcd3({ hosts: address });
+  try {
+    const { header, leader, raftTerm } = await client.maintenance.status();
+    return leader === header.member_id ? raftTerm : undefined;
+  } finally {
+    client.close();
+  }
+}
+
+async function findLeader(servers: readonly Server[]) {
+  for (const leader of servers) {
+    const term = await termLedBy(leader);
+    if (term !== undefined) return { leader, term };
+  }
+  return undefined;
+}
+
+/** Calls the client's RPCs directly, without the builders around them. */
+async function actOf(
+  { act, clients, bytes }: Clients,
+  { kv, leaseClient }: Etcd3,
+  lock: EtcdLock,
+): Promise<() => Promise<unknown>> {
+  const value = Buffer.alloc(bytes);
+  switch (act) {
+    case 'write':
+      return () => kv.put({ key: Buffer.from(randomKey()), value });
+    case 'read': {
+      const key = Buffer.from(READ_KEY);
+      await kv.put({ key, value });
+      return () => kv.range({ key });
+    }
+    case 'lock': {
+      const grant = () => leaseClient.leaseGrant({ TTL: LEASE_SECONDS });
+      const free = await Promise.all(Array.from({ length: clients }, grant));
+      return async () => {
+        const lease = free.pop();
+        if (lease === undefined) throw new Error('expected a lease for each waiter');
+        await lock.takeTurn(lease.ID);
+        free.push(lease);
+      };
+    }
+  }
+}
+
+async function round(servers: readonly Server[], row: Clients, length: Length): Promise<Sample> {
+  const look = () => findLeader(servers);
+  const { leader, term } = await waitFor('a leader of etcd', look, MAX_ELECTION_MS);
+  const leaderFirst = [leader, ...servers.filter((server) => server !== leader)];
+  const pids = [...leaderFirst.map(({ child }) => child.pid ?? Number.NaN), process.pid];
+  const client = new Etcd3({ hosts: leader.address });
+  const lock = new EtcdLock(leader.address, LOCK_NAME);
+  try {
+    const act = await actOf(row, client, lock);
+    const sample = await sampleLoad(pids, length, async (seconds) => ({
+      ...(await measureLoad({ clients: row.clients, warmUpSeconds: 0, seconds }, act)),
+    }));
+    if ((await termLedBy(leader)) !== term) throw new Error('the leader has changed');
+    return sample;
+  } finally {
+    client.close();
+    lock.close();
+  }
+}
+
+/** Three servers of etcd. The clients run in this process, and are connected to the leader. */
+export async function etcdRunner(row: Clients, length: Length): Promise<Runner> {
+  const directory = await mkdtemp(join(tmpdir(), 'quorate-bench-etcd-'));
+  const members: Member[] = [];
+  for (const name of ['a', 'b', 'c']) {
+    members.push({ name, address: await freeAddress(), peerURL: `http://${await freeAddress()}` });
+  }
+  const servers = members.map((member) => startServer(member, members, directory));
+  const logs = (): string => servers.map(({ log }) => log).join('\n');
+  // The other contender must not be measured while these servers start. A round reports a failure.
+  await waitFor('a leader of etcd', () => findLeader(servers), MAX_ELECTION_MS).catch(() => {});
+  return {
+    round: () => round(servers, row, length),
+    logs,
+    async close() {
+      for (const { child } of servers) child.kill('SIGKILL');
+      await Promise.all(servers.map(({ closed }) => closed));
+      await rm(directory, { recursive: true });
+    },
+  };
+}

@@ -1,0 +1,44 @@
+import type { Line } from '../../processes/cluster/peer-process.ts';
+import type { Length } from '../plan/estimate.ts';
+import { numberIn } from './cluster.ts';
+import { costOf } from './process-cost.ts';
+import type { Sample } from './round.ts';
+
+const MICROSECONDS = 1e6;
+const KEYS = 10_000;
+
+/** What the readers of a map read. */
+export const READ_KEY = 'read';
+/** What all waiters want. */
+export const LOCK_NAME = 'stock';
+
+/** What a writer of a map sets next. */
+export function randomKey(): string {
+  return `key/${Math.floor(Math.random() * KEYS)}`;
+}
+
+/**
+ * One round of a load, after its warm-up.
+ *
+ * @param pids the processes whose processor time counts, the leader first
+ * @param load lets the clients work for some seconds, and gives the fields of a `LoadResult`
+ */
+export async function sampleLoad(
+  pids: readonly number[],
+  { warmUpSeconds, seconds }: Length,
+  load: (seconds: number) => Promise<Line>,
+): Promise<Sample> {
+  if (warmUpSeconds > 0) await load(warmUpSeconds);
+  const before = await Promise.all(pids.map(costOf));
+  const result = await load(seconds);
+  const after = await Promise.all(pids.map(costOf));
+  const ops = numberIn(result, 'ops');
+  return {
+    value: ops / numberIn(result, 'seconds'),
+    p50Ms: numberIn(result, 'p50'),
+    p99Ms: numberIn(result, 'p99'),
+    cpuMicroseconds: after.map(
+      ({ cpuSeconds }, i) => ((cpuSeconds - (before[i]?.cpuSeconds ?? 0)) * MICROSECONDS) / ops,
+    ),
+  };
+}

@@ -1,0 +1,174 @@
+import { rm } from 'node:fs/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
+import type { NodeContender } from '../plan/contenders.ts';
+import type { Length } from '../plan/estimate.ts';
+import type { Clients, NodeTask } from '../plan/rows.ts';
+import { besideRounds, caughtUp, fill, startCluster } from './cluster.ts';
+import { failoverRunner } from './failover.ts';
+import { sampleLoad } from './load.ts';
+import { costOf } from './process-cost.ts';
+import type { Runner, Sample } from './round.ts';
+
+const LONG_MS = 240_000;
+const IDLE_MS = 3000;
+
+function pidsOf(cluster: ProcessCluster, leader: string): number[] {
+  const others = cluster.running().filter((id) => id !== leader);
+  return [leader, ...others].map((id) => cluster.peer(id).pid);
+}
+
+/** A cluster for the rounds of a row; it is closed when it cannot be made ready for them. */
+async function readied(
+  contender: NodeContender,
+  config: object,
+  prepare: (cluster: ProcessCluster) => Promise<unknown>,
+): Promise<ProcessCluster> {
+  const cluster = await startCluster(contender, config);
+  try {
+    await prepare(cluster);
+    return cluster;
+  } catch (error) {
+    await cluster.close();
+    throw error;
+  }
+}
+
+function otherThan(cluster: ProcessCluster, leader: string): string {
+  const other = cluster.running().find((id) => id !== leader);
+  if (other === undefined) throw new Error(`no node runs beside the leader ${leader}`);
+  return other;
+}
+
+/** Starts a follower again on an empty disk. */
+async function loseDisk(cluster: ProcessCluster, follower: string): Promise<void> {
+  await cluster.stop(follower);
+  await rm(cluster.node(follower).directory, { recursive: true });
+  await cluster.start(follower);
+}
+
+/** Lets clients in the process of the leader read or write. */
+async function measureClients(
+  cluster: ProcessCluster,
+  { act, clients, bytes }: Clients,
+  length: Length,
+): Promise<Sample> {
+  const leader = await cluster.leader();
+  const load = { mode: act, concurrency: clients, size: bytes, warmup: 0 };
+  return sampleLoad(pidsOf(cluster, leader), length, (seconds) =>
+    cluster.ask(leader, 'bench', { ...load, seconds }),
+  );
+}
+
+/** Three plain nodes, and clients in the process of the leader. */
+export async function nodeLoadRunner(
+  clients: Clients,
+  contender: NodeContender,
+  length: Length,
+): Promise<Runner> {
+  const cluster = await startCluster(contender);
+  return {
+    round: () => measureClients(cluster, clients, length),
+    ...besideRounds(cluster),
+    async close() {
+      try {
+        // A follower of Go that fell behind comes back by 64 entries in a commit timeout, which
+        // can take minutes.
+        if (contender.kind === 'ts') await cluster.agreement();
+      } finally {
+        await cluster.close();
+      }
+    },
+  };
+}
+
+/** Until a follower whose disk is lost has everything again. */
+async function timeToRefill(cluster: ProcessCluster): Promise<number> {
+  const leader = await cluster.leader();
+  const follower = otherThan(cluster, leader);
+  await loseDisk(cluster, follower);
+  const startMs = performance.now();
+  await caughtUp(cluster, follower, leader);
+  return performance.now() - startMs;
+}
+
+async function catchUpRunner(entries: number, contender: NodeContender): Promise<Runner> {
+  const cluster = await readied(contender, {}, (made) => fill(made, entries));
+  return {
+    async round() {
+      await cluster.agreement();
+      return { value: await timeToRefill(cluster) };
+    },
+    ...besideRounds(cluster),
+  };
+}
+
+async function restartRunner(entries: number, contender: NodeContender): Promise<Runner> {
+  const cluster = await readied(contender, {}, (made) => fill(made, entries));
+  const read = (id: string) => cluster.ask(id, 'get', { key: 'any', mode: 'linear' });
+  return {
+    async round() {
+      await cluster.agreement();
+      const ids = cluster.running();
+      await Promise.all(ids.map((id) => cluster.stop(id, 'shutdown')));
+      const startMs = performance.now();
+      await Promise.all(ids.map((id) => cluster.start(id)));
+      await waitFor('an answered read', () => Promise.any(ids.map(read)), LONG_MS);
+      return { value: performance.now() - startMs };
+    },
+    ...besideRounds(cluster),
+  };
+}
+
+async function installRunner(bytes: number, contender: NodeContender): Promise<Runner> {
+  const cluster = await readied(contender, { trailingLogs: 0 }, async (made) => {
+    const leader = await made.leader();
+    await made.ask(leader, 'apply', { cmd: { op: 'bulk', bytes } });
+    await made.peer(leader).ask('snapshot', {}, LONG_MS);
+  });
+  return { round: async () => ({ value: await timeToRefill(cluster) }), ...besideRounds(cluster) };
+}
+
+/** What the leader holds in memory while nothing is asked of it. */
+async function idle(cluster: ProcessCluster): Promise<Sample> {
+  const leader = await cluster.leader();
+  await sleep(IDLE_MS);
+  return { value: (await costOf(cluster.peer(leader).pid)).rssBytes / 1e6 };
+}
+
+/** A runner that starts a cluster in each round, and ends it. */
+function alwaysNew(
+  contender: NodeContender,
+  measure: (cluster: ProcessCluster) => Promise<Sample>,
+): Runner {
+  return {
+    async round() {
+      const cluster = await startCluster(contender);
+      return measure(cluster).finally(() => cluster.close());
+    },
+    close: async () => {},
+  };
+}
+
+/** Makes plain nodes ready for the rounds of a task. */
+export async function nodeTaskRunner(
+  task: NodeTask,
+  who: NodeContender,
+  { seconds }: Length,
+): Promise<Runner> {
+  switch (task.kind) {
+    case 'cold':
+      return alwaysNew(who, (made) => measureClients(made, task, { warmUpSeconds: 0, seconds }));
+    case 'failover':
+      return failoverRunner(task.how, who);
+    case 'catchUp':
+      return catchUpRunner(task.entries, who);
+    case 'restart':
+      return restartRunner(task.entries, who);
+    case 'install':
+      return installRunner(task.bytes, who);
+    case 'idle':
+      return alwaysNew(who, idle);
+  }
+}

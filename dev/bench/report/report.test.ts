@@ -1,0 +1,82 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { ROOT } from '../../root.ts';
+import { usualRows } from '../plan/rows.ts';
+import { pictureOf } from './picture.ts';
+import { withPart } from './publish.ts';
+import { originOf, tablesOf } from './report.ts';
+import type { Results } from './results.ts';
+
+/** A run in which ours is twice as good as the other in everything. */
+const run: Results = {
+  date: '2026-01-01T10:20:30Z',
+  command: 'made up',
+  machine: {
+    cpu: 'a processor',
+    cores: 2,
+    memoryGiB: 8,
+    system: 'linux 6',
+    node: 'v24.1.0',
+    go: 'go1.26',
+    fsyncMs: 0.3,
+  },
+  etcd: '3.7.0',
+  rows: usualRows(1).map((row) => {
+    const load = (value: number) => [{ value, p50Ms: 1000 / value, p99Ms: 4000 / value }];
+    const time = (value: number) => [{ value, snapshotMs: value / 10, heapMB: value / 5 }];
+    return {
+      row,
+      samples: row.kind === 'load' ? [load(2000), load(1000)] : [time(400), time(800)],
+    };
+  }),
+};
+
+describe('the tables of a run', () => {
+  const tables = tablesOf(run.rows);
+
+  it('have a ratio above 1 where ours is better, in speed, time or memory', () => {
+    expect(new Set(tables.match(/\*\*[\d.]+\*\*/g))).toEqual(new Set(['**2**']));
+  });
+
+  it('are one for each pair of contenders', () => {
+    expect(tables.split('\n\n')).toHaveLength(4);
+    expect(tables).toContain('|  | quorate replica | p50, p99 | etcd | p50, p99 | ratio | aim |');
+  });
+
+  it('say which aims are missed, and judge the heap by its size', () => {
+    expect(tables).toContain(
+      '| 1 writer, 256 B | 2,000/s | 0.5, 2 | 1,000/s | 1, 4 | **2** (2–2) | 2 |',
+    );
+    expect(tables).toContain('| 40 ms |  | 80 ms |  | **2** (2–2) | 100, **missed** |');
+    expect(tables).toContain('| 80 MB |  | 160 MB |  | **2** (2–2) | under 100 MB |');
+  });
+
+  it('come with the versions and the time of an fsync', () => {
+    expect(originOf(run)).toMatch(/Node v24\.1\.0, go1\.26, etcd 3\.7\.0.*takes 0\.3 ms/s);
+  });
+});
+
+describe('the picture of a run', () => {
+  it('has two bars for each load beside etcd or Go, as long as their speeds', () => {
+    const widths = [...pictureOf(run).matchAll(/<rect [^>]*width="([\d.]+)"/g)];
+    expect(widths.map(([, width]) => width)).toEqual(Array(11).fill(['165', '82.5']).flat());
+  });
+});
+
+describe('a page', () => {
+  it.each([
+    ['README.md', 'picture'],
+    ['docs/performance.md', 'picture'],
+    ['docs/performance.md', 'tables'],
+  ] as const)('%s takes a new %s in place of the old', async (file, part) => {
+    const page = await readFile(join(ROOT, file), 'utf8');
+    const once = withPart(page, part, 'the new text');
+    expect(once).toContain('the new text');
+    expect(withPart(withPart(page, part, 'another'), part, 'the new text')).toBe(once);
+  });
+
+  it('without marks is refused', () => {
+    expect(() => withPart('no marks', 'tables', '')).toThrow('expected <!-- tables');
+  });
+});
