@@ -3,7 +3,7 @@
  * condition "browser", which bundlers set. What runs in a page is the same code as in Node.js; the
  * rest fails with an error that says what to use instead.
  */
-import { RaftError } from './internal/raft-error.ts';
+import { needsNode } from './internal/needs-node.ts';
 
 export { GossipError } from './gossip/wire/errors.ts';
 export { newObserver, Observer } from './observer/observer.ts';
@@ -46,13 +46,6 @@ export {
   newNetworkTransportWithLogger,
 } from './transport/network/new-network-transport.ts';
 export { Mux, newMux } from './transport/stream/mux.ts';
-
-/** Returns a function or class that fails when it is used. @__NO_SIDE_EFFECTS__ */
-function needsNode(name: string, instead: string): () => never {
-  return function unavailable() {
-    throw new RaftError('ERR_NEEDS_NODE', `${name} needs Node.js; in a page, use ${instead}`);
-  };
-}
 
 const MESSAGES = "'quorate/transport/message'";
 export const SocketConnection = needsNode('SocketConnection', MESSAGES);

@@ -29,6 +29,7 @@ import {
 } from './arguments/replica-options.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import { MapMachine } from './map/map-machine.ts';
+import { OpenMaps } from './map/open-maps.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
@@ -153,8 +154,7 @@ async function claimMachines(
   const all = { ...machines, '': machine };
   claim.take(Object.entries(all).map(([name, one]) => [optionOf(name), one]));
   for (const [name, one] of Object.entries(all)) {
-    if (one instanceof MapMachine) one.clear();
-    else await refuseUsedMachine(name, one);
+    if (!(one instanceof MapMachine)) await refuseUsedMachine(name, one);
   }
   return all;
 }
@@ -210,7 +210,7 @@ export async function assembleReplica<
   Others extends Record<string, Machine> = Record<never, Machine>,
 >(given: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
   checkObject('options', 'ReplicaOptions', given);
-  const claim = new Claim();
+  const [claim, maps] = [new Claim(), new OpenMaps()];
   claimParts(claim, given);
   let { store, stream } = given;
   const { newTransport = newNetworkTransportWithConfig, openRunner = openWithSignals } = platform;
@@ -224,7 +224,7 @@ export async function assembleReplica<
       await discovery?.close();
       await open?.close?.();
     } finally {
-      claim.release();
+      await maps.close().finally(() => claim.release());
     }
   };
   try {
@@ -235,6 +235,7 @@ export async function assembleReplica<
     const log = loggerOf(options);
     const opened = await openDataOf(options, platform, settings, log);
     store = opened.store;
+    await maps.open(Object.values(machines));
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
     const hasDiscovery = discovery !== null;
@@ -247,7 +248,7 @@ export async function assembleReplica<
     Object.values(machines).forEach(markUsed);
     const node = await openRunner({
       ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots: store.snapshots },
-      ...{ logs: store, stable: store, closeStores, ...opened.repair },
+      ...{ logs: store, stable: store, closeStores, ...maps.includeIn(opened.repair) },
       ...withDefaults(options),
       limits: REPLICA_LIMITS,
       backup: await platform.findBackup(options),

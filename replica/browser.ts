@@ -3,6 +3,7 @@
  *
  * @packageDocumentation
  */
+import { needsNode } from '../internal/needs-node.ts';
 import { isCommitTracking } from '../raft/ports/log.ts';
 import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
@@ -12,6 +13,8 @@ import type { Replica } from './replica.ts';
 
 export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export { Replica } from './replica.ts';
+
+export const durableMap = needsNode('durableMap', 'replicatedMap()');
 
 const browser: Platform = {
   isVoter: false,

@@ -47,6 +47,7 @@ export type {
   LockRequestOptions,
   OnceOptions,
 } from './locks/lock-options.ts';
+export { durableMap } from './map/disk/durable-map.ts';
 export type {
   MapCheck,
   MapCommand,

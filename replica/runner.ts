@@ -305,9 +305,10 @@ export class ReplicaRunner {
     if (!this.#session.isOpen) throw new Error('its versions are not announced yet');
   }
 
-  /** Tells a map its limits, and when its watches end. */
+  /** Tells a map its limits, when its watches end, and whom to tell of a failure. */
   #host(machine: AnyMachine): void {
     if (!(machine instanceof MapMachine)) return;
+    machine.onFailure = (error) => void this.#stop(error);
     machine.history.maxBytes = this.#parts.limits.historyBytes;
     onAbort(this.#closing.signal, () => machine.history.close());
   }

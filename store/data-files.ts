@@ -1,5 +1,5 @@
 import { access, constants, open, readdir, stat, statfs, truncate } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { syncDirectory as syncNames } from '../internal/files/sync-directory.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { hasCode } from '../raft/errors.ts';
@@ -89,12 +89,24 @@ export async function checkDirectory(path: string): Promise<Watermark> {
     return watermark;
   }
   await checkNothingLost(path, watermark);
-  const free = await freeBytes(path);
-  if (free < MIN_FREE_BYTES) {
-    const text = `a new store needs ${MIN_FREE_BYTES} bytes, the disk has ${free}`;
-    throw new RaftError('ERR_STORE_FULL', text);
-  }
+  await checkRoom(path);
   return watermark;
+}
+
+/** Throws unless LMDB can create its files in the directory. */
+export async function checkRoom(path: string): Promise<void> {
+  await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
+  const free = await freeBytes(path);
+  if (free >= MIN_FREE_BYTES) return;
+  const text = `a new store needs ${MIN_FREE_BYTES} bytes, the disk has ${free}`;
+  throw new RaftError('ERR_STORE_FULL', text);
+}
+
+/** Throws unless LMDB will accept a data file that exists, and its lock file. Reads two pages. */
+export async function checkFile(path: string, lockPath: string): Promise<void> {
+  if ((await usableSize(lockPath)) === 0) await checkRoom(dirname(path));
+  await usableSize(path);
+  await lastTransaction(path, false);
 }
 
 /**
@@ -111,11 +123,10 @@ export async function freeBytes(path: string): Promise<number> {
 }
 
 /**
- * Extends the data file to at least `sizeBytes`, with zeros that use no space. Reading a mapped
+ * Extends a data file to at least `sizeBytes`, with zeros that use no space. Reading a mapped
  * page beyond the end of the file kills the process; a page of zeros only causes an error.
  */
-export async function growTo(directory: string, sizeBytes: number): Promise<void> {
-  const path = join(directory, DATA_FILE);
+export async function growTo(path: string, sizeBytes: number): Promise<void> {
   const { size } = await stat(path);
   if (size < sizeBytes) await truncate(path, sizeBytes);
 }

@@ -4,7 +4,13 @@ import { compareKeys, type MapKey } from './map-key.ts';
 /** Keys that end together. A tick adds at most as much time as a slot has. */
 const SLOT_MS = MAX_TICK_MS;
 
-const slotOf = (endsMs: number): number => Math.ceil(endsMs / SLOT_MS);
+/** The slot of the keys that end at this time. */
+export const slotOf = (endsMs: number): number => Math.ceil(endsMs / SLOT_MS);
+
+/** The slots that end in a span of time: from `first` to before `end`. */
+export function slotsIn(fromMs: number, toMs: number): { first: number; end: number } {
+  return { first: Math.floor(fromMs / SLOT_MS) + 1, end: Math.floor(toMs / SLOT_MS) + 1 };
+}
 
 /** The keys of a map by the time at which they end, so that a tick looks at no other keys. */
 export class Deadlines {
@@ -31,7 +37,8 @@ export class Deadlines {
    */
   endingIn(fromMs: number, toMs: number): MapKey[] {
     const ended: MapKey[] = [];
-    for (let slot = Math.floor(fromMs / SLOT_MS) + 1; slot * SLOT_MS <= toMs; slot += 1) {
+    const { first, end } = slotsIn(fromMs, toMs);
+    for (let slot = first; slot < end; slot += 1) {
       for (const key of this.#slots.get(slot) ?? []) ended.push(key);
     }
     return ended.sort(compareKeys);

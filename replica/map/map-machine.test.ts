@@ -1,14 +1,16 @@
-import { describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import { fc, runs } from '../../dev/fixtures/fast-check.ts';
-import { MapOnLog } from '../../dev/fixtures/replica/map-on-log.ts';
+import { MAP_KINDS, MapOnLog } from '../../dev/fixtures/replica/map-on-log.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { MapStore } from './map-store.ts';
 
+afterEach(() => MapOnLog.closeAll());
+
 const refused = { code: 'ERR_OTHER_VALUE' };
 
-describe('compare-and-set', () => {
-  it('changes a value only if it is the expected one', () => {
-    const log = new MapOnLog();
+describe.each(MAP_KINDS)('compare-and-set, %s', (kind) => {
+  it('changes a value only if it is the expected one', async () => {
+    const log = await MapOnLog.open(kind);
     expect(log.apply({ set: ['a', { n: 1 }], expected: undefined })).toBeUndefined();
     expect(log.apply({ set: ['a', 2], expected: undefined })).toMatchObject(refused);
     expect(log.apply({ set: ['a', 2], expected: { n: 2 } })).toMatchObject(refused);
@@ -17,7 +19,9 @@ describe('compare-and-set', () => {
     expect(log.apply({ delete: 'a', expected: 2 })).toBe(2);
     expect(log.map.size).toBe(0);
   });
+});
 
+describe('the comparison of values', () => {
   it.each([
     [{ a: 1, b: [{ c: 1, d: 2 }] }, { b: [{ d: 2, c: 1 }], a: 1 }, true],
     [
@@ -41,21 +45,21 @@ describe('compare-and-set', () => {
   });
 });
 
-describe('a revision', () => {
+describe.each(MAP_KINDS)('a revision, %s', (kind) => {
   it('rises with each set, also after a deletion and a snapshot', async () => {
-    const log = new MapOnLog();
+    const log = await MapOnLog.open(kind);
     log.set('a', 'b', 'a');
     expect(['a', 'b', 'c'].map((key) => log.map.revision(key))).toEqual([3, 2, 0]);
     log.apply({ delete: 'a' });
-    const copy = await new MapOnLog().restore(log);
+    const copy = await log.copy();
     copy.set('a');
     expect([copy.map.revision('a'), copy.map.revision('b')]).toEqual([5, 2]);
   });
 
   it('goes on above those that an old snapshot does not know', async () => {
-    const log = new MapOnLog();
+    const log = await MapOnLog.open(kind);
     log.nowSeconds = 10;
-    const old = await new MapOnLog().restore(log);
+    const old = await log.copy();
     log.set('a', 'a');
     old.nowSeconds = 11;
     old.set('a');
@@ -63,11 +67,11 @@ describe('a revision', () => {
   });
 });
 
-describe('a transaction', () => {
+describe.each(MAP_KINDS)('a transaction, %s', (kind) => {
   const changes = [{ delete: 'a' }, { set: ['b', 5] }, { set: ['c', 6], ttl: 100 }];
 
-  it('makes all changes with one revision if all checks hold', () => {
-    const log = new MapOnLog();
+  it('makes all changes with one revision if all checks hold', async () => {
+    const log = await MapOnLog.open(kind);
     log.set('a', 'b');
     const checks = [...log.map.list(), { key: 'c', revision: 0 }, { key: 'c', value: undefined }];
     expect(log.apply({ checks, changes })).toEqual({ ok: true, revision: 3 });
@@ -79,8 +83,8 @@ describe('a transaction', () => {
     expect([...log.map.keys()]).toEqual(['b']);
   });
 
-  it('changes nothing if a check fails, and names each that does', () => {
-    const log = new MapOnLog();
+  it('changes nothing if a check fails, and names each that does', async () => {
+    const log = await MapOnLog.open(kind);
     log.set('a', 'b', 'd', 'e');
     const before = log.map.list();
     const checks = [
@@ -95,14 +99,14 @@ describe('a transaction', () => {
   });
 });
 
-describe('time to live', () => {
+describe.each(MAP_KINDS)('time to live, %s', (kind) => {
   it('ends by the time that the leaders count, also after a snapshot', async () => {
-    const log = new MapOnLog();
+    const log = await MapOnLog.open(kind);
     log.apply({ set: ['a', 1], ttl: 1000 });
     log.apply({ set: ['b', 1], ttl: 60_000 });
     log.set('c');
     log.pass(900);
-    for (const one of [log, await new MapOnLog().restore(log)]) {
+    for (const one of [log, await log.copy()]) {
       expect([...one.map.keys()]).toEqual(['a', 'b', 'c']);
       one.pass(1100);
       expect([...one.map.keys()]).toEqual(['b', 'c']);
@@ -112,8 +116,8 @@ describe('time to live', () => {
     }
   });
 
-  it('begins anew with each set, and ends with one that has none or a deletion', () => {
-    const log = new MapOnLog();
+  it('begins anew with each set, and ends with one that has none or a deletion', async () => {
+    const log = await MapOnLog.open(kind);
     for (const key of ['a', 'b', 'c']) log.apply({ set: [key, 1], ttl: 1000 });
     log.pass(900);
     log.apply({ set: ['a', 2], ttl: 1000 });
@@ -126,9 +130,9 @@ describe('time to live', () => {
   });
 });
 
-describe('reads', () => {
+describe.each(MAP_KINDS)('reads, %s', (kind) => {
   it('share nothing with the map or with each other', async () => {
-    const log = new MapOnLog();
+    const log = await MapOnLog.open(kind);
     const { map } = log;
     const value = { list: [1], bytes: Uint8Array.of(1) };
     const watches = [map.watch('', { after: '' }), map.watch('', { after: '' }), map.watch()];
@@ -149,15 +153,15 @@ describe('reads', () => {
     expect(map.get('a')).toEqual(value);
   });
 
-  it('list numbers first, and keep 1 apart from its text', () => {
-    const log = new MapOnLog();
+  it('list numbers first, and keep 1 apart from its text', async () => {
+    const log = await MapOnLog.open(kind);
     log.set('b', 10, '1', -0, 9, 1, '');
     expect(log.map.list().map(({ key }) => key)).toEqual([0, 1, 9, 10, '', '1', 'b']);
     expect(log.map.list({ prefix: '1' }).map(({ key }) => key)).toEqual(['1']);
   });
 
-  it('list a prefix after any writes, without another look at all keys', () => {
-    const log = new MapOnLog();
+  it('list a prefix after any writes, without another look at all keys', async () => {
+    const log = await MapOnLog.open(kind);
     const keys = Array.from({ length: 1500 }, (_, at) => ((at * 7919) % 1500).toString(4));
     log.set(...keys.slice(0, 300));
     log.map.list({ prefix: '1' });

@@ -1,9 +1,10 @@
 import { shownValue } from '../../internal/log/shown-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { SHOWN_ITEM_LENGTH, type StateItem, stateItemOf } from '../../raft/compare/state-item.ts';
+import type { MaybePromise } from '../../raft/ports/log.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type MapKey, textOf } from './map-key.ts';
-import { MapStore, type Stored } from './map-store.ts';
+import type { MapStore, Stored } from './map-store.ts';
 import { type PackedBytes, pack, unpackInto } from './packed-bytes.ts';
 
 /** A page ends when it has about this many bytes. */
@@ -82,17 +83,24 @@ export function parseItem(item: unknown): MapItem {
   throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
 }
 
-/** Reads what {@link itemsOf} gave, and decodes no value. No items are an empty map. */
+/**
+ * Reads what {@link itemsOf} gave into an empty store, and decodes no value. No items are an empty
+ * map. Returns the position of the last change.
+ *
+ * @param run calls `fill`, which puts one item into the store; the next item waits for its result
+ */
 export async function readItems(
   items: AsyncIterable<MapItem>,
-): Promise<MapHeader & { readonly store: MapStore }> {
-  const store = new MapStore();
+  store: MapStore,
+  run = (fill: () => void): MaybePromise<void> => fill(),
+): Promise<string> {
   let header: MapHeader = { revision: 0, position: '' };
   for await (const item of items) {
-    if ('keys' in item) readPage(store, item);
+    if ('keys' in item) await run(() => readPage(store, item));
     else header = item;
   }
-  return { ...header, store };
+  store.revision = header.revision;
+  return header.position;
 }
 
 function readPage(store: MapStore, page: Page): void {

@@ -1,8 +1,5 @@
-import { type CowMapSnapshot, newCowMap } from '../../snapshot/cow-map.ts';
-import { Deadlines } from './deadlines.ts';
 import type { MapKey } from './map-key.ts';
 import { type PackedBytes, unpackValue } from './packed-bytes.ts';
-import { SortedKeys } from './sorted-keys.ts';
 
 /** What a map keeps for a key. It never changes: a write replaces it. */
 export interface Stored {
@@ -12,66 +9,32 @@ export interface Stored {
   readonly endsMs: number | null;
 }
 
-/** The entries of a map in memory, with their indexes by prefix and by deadline. */
-export class MapStore {
-  readonly #entries = newCowMap<MapKey, Stored>();
-  readonly #deadlines = new Deadlines();
-  /** Made by the first search for a prefix: without one, starts and writes sort nothing. */
-  #sorted: SortedKeys | null = null;
+/** The entries of a map, with their indexes by prefix and by deadline. It has no rules. */
+export abstract class MapStore {
+  /** The last revision that was given out. */
+  abstract revision: number;
+  abstract readonly size: number;
+  abstract readonly hasDeadlines: boolean;
 
-  get size(): number {
-    return this.#entries.size;
-  }
+  abstract get(key: MapKey): Stored | undefined;
 
-  get hasDeadlines(): boolean {
-    return !this.#deadlines.isEmpty;
-  }
+  /** Each key is in the store at the moment when it is given. */
+  abstract keys(): IterableIterator<MapKey>;
 
-  get(key: MapKey): Stored | undefined {
-    return this.#entries.get(key);
-  }
+  /** The keys with this prefix, in any order. */
+  abstract startingWith(prefix: string): MapKey[];
+
+  /** The keys that end in a span of time, sorted: see `slotsIn`. */
+  abstract endingIn(fromMs: number, toMs: number): MapKey[];
+
+  abstract set(key: MapKey, stored: Stored): void;
+
+  /** False if there was no such key. */
+  abstract delete(key: MapKey): boolean;
 
   /** Decodes the value of a key, so that it shares nothing with the store or another reader. */
   read(key: MapKey): unknown {
-    const stored = this.#entries.get(key);
+    const stored = this.get(key);
     return stored && unpackValue(stored.bytes);
-  }
-
-  /** In the order of their insertion. */
-  keys(): IterableIterator<MapKey> {
-    return this.#entries.keys();
-  }
-
-  /** The keys with this prefix: sorted, but for the empty prefix in the order of insertion. */
-  startingWith(prefix: string): MapKey[] {
-    if (prefix === '') return [...this.keys()];
-    this.#sorted ??= new SortedKeys(this.keys());
-    return this.#sorted.startingWith(prefix);
-  }
-
-  /** See {@link Deadlines.endingIn}. */
-  endingIn(fromMs: number, toMs: number): MapKey[] {
-    return this.#deadlines.endingIn(fromMs, toMs);
-  }
-
-  set(key: MapKey, stored: Stored): void {
-    const before = this.#entries.get(key);
-    if (before === undefined) this.#sorted?.add(key);
-    else if (before.endsMs !== null) this.#deadlines.delete(key, before.endsMs);
-    if (stored.endsMs !== null) this.#deadlines.add(key, stored.endsMs);
-    this.#entries.set(key, stored);
-  }
-
-  /** False if there was no such key. */
-  delete(key: MapKey): boolean {
-    const before = this.#entries.get(key);
-    if (before === undefined) return false;
-    if (before.endsMs !== null) this.#deadlines.delete(key, before.endsMs);
-    this.#sorted?.delete(key);
-    return this.#entries.delete(key);
-  }
-
-  snapshot(): CowMapSnapshot<MapKey, Stored> {
-    return this.#entries.snapshot();
   }
 }

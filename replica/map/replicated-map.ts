@@ -1,8 +1,9 @@
 import { checkString, readOptions, throwInvalid } from '../../internal/checks.ts';
 import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
-import type { StateMachine } from '../commands/state-machine.ts';
+import type { AnyMachine, StateMachine } from '../commands/state-machine.ts';
 import { compareKeys, type MapKey } from './map-key.ts';
-import { MapMachine } from './map-machine.ts';
+import type { MapMachine } from './map-machine.ts';
+import { MemoryMapMachine } from './memory-map-machine.ts';
 import { type MapChange, type WatchOptions, watchMap } from './watch.ts';
 
 /** What `list` of a {@link ReplicatedMap} gives. It can be used as a check of a transaction. */
@@ -31,15 +32,19 @@ const machines = new WeakMap<object, MapMachine>();
  * A map that every replica has. Read it here; change it by commands, such as
  * `replica.apply({ set: [key, value] })`. Every read gives a copy of the value, which you may
  * change. Reads are local: call `replica.sync()` first for the newest state. Made by
- * {@link replicatedMap}.
+ * {@link replicatedMap}, or by `durableMap`, which keeps it on disk.
  */
 export class ReplicatedMap<K extends MapKey, V> {
   // The machine does not know `K` and `V`. The types of the commands ensure the casts below.
-  readonly #machine = new MapMachine();
+  readonly #machine: MapMachine;
 
   /** Prefer {@link replicatedMap}. */
-  constructor() {
-    machines.set(this, this.#machine);
+  constructor();
+  /** @internal */
+  constructor(machine: MapMachine);
+  constructor(machine: MapMachine = new MemoryMapMachine()) {
+    this.#machine = machine;
+    machines.set(this, machine);
   }
 
   /** How many entries the map has. */
@@ -65,17 +70,20 @@ export class ReplicatedMap<K extends MapKey, V> {
     return this.#machine.store.get(key)?.revision ?? 0;
   }
 
-  /** The keys, in the order of their insertion. */
+  /**
+   * The keys, in the order of their insertion. A `durableMap` gives them in the order of `list`,
+   * except among keys whose first 500 characters are the same.
+   */
   keys(): IterableIterator<K> {
     return this.#machine.store.keys() as IterableIterator<K>;
   }
 
-  /** Copies of the values, in the order in which their keys were inserted. */
+  /** Copies of the values, in the order of {@link ReplicatedMap.keys}. */
   *values(): IterableIterator<V> {
     for (const [, value] of this.entries()) yield value;
   }
 
-  /** Keys and copies of their values, in the order of their insertion. */
+  /** Keys and copies of their values, in the order of {@link ReplicatedMap.keys}. */
   *entries(): IterableIterator<[K, V]> {
     const { store } = this.#machine;
     for (const key of store.keys()) yield [key, store.read(key)] as [K, V];
@@ -91,9 +99,9 @@ export class ReplicatedMap<K extends MapKey, V> {
     for (const [key, value] of this) visit(value, key, this);
   }
 
-  /** @internal Lets `console.log` show the entries. */
-  [Symbol.for('nodejs.util.inspect.custom')](): Map<K, V> {
-    return new Map(this);
+  /** @internal Lets `console.log` show the entries, unless they are on disk. */
+  [Symbol.for('nodejs.util.inspect.custom')](): Map<K, V> | string {
+    return this.#machine instanceof MemoryMapMachine ? new Map(this) : String(this.#machine);
   }
 
   /**
@@ -158,7 +166,7 @@ export function replicatedMap<K extends MapKey, V>(): ReplicatedMap<K, V> {
 }
 
 /** The state machine behind a map. Any other value is returned as it is. */
-export function machineOf(map: ReplicatedMap<MapKey, unknown>): MapMachine;
+export function machineOf(map: ReplicatedMap<MapKey, unknown>): MapMachine & AnyMachine;
 export function machineOf(value: unknown): unknown;
 export function machineOf(value: unknown): unknown {
   return machines.get(Object(value)) ?? value;

@@ -2,14 +2,16 @@ import { getEventListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { describe, expect, it, vi } from 'vitest';
-import { MapOnLog } from '../../dev/fixtures/replica/map-on-log.ts';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { MAP_KINDS, MapOnLog } from '../../dev/fixtures/replica/map-on-log.ts';
 import type { MapKey } from './map-key.ts';
 import { PrefixTree } from './prefix-tree.ts';
 import type { MapChange } from './watch.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');
+
+afterEach(() => MapOnLog.closeAll());
 
 type Watch = AsyncIterator<MapChange<MapKey, unknown>, undefined>;
 
@@ -29,9 +31,9 @@ async function nextPosition(watch: Watch): Promise<string | undefined> {
   return (await watch.next()).value?.position;
 }
 
-describe('a watch', () => {
+describe.each(MAP_KINDS)('a watch, %s', (kind) => {
   it('begins with everything, and then tells each change of its keys', async () => {
-    const log = new MapOnLog();
+    const log = await MapOnLog.open(kind);
     log.set('x/1', 'y/1');
     const watch = log.map.watch('x/');
     expect(await take(watch)).toEqual([['x/1']]);
@@ -45,7 +47,7 @@ describe('a watch', () => {
   });
 
   it('goes on in the middle of a transaction, also on another replica', async () => {
-    const [log, other] = [new MapOnLog(), new MapOnLog()];
+    const [log, other] = [await MapOnLog.open(kind), await MapOnLog.open(kind)];
     const changes = ['xc', 'xa', 'y', 'xb'].map((key) => ({ set: [key, 1] }));
     for (const one of [log, other]) one.apply({ changes });
     const { value: first } = await log.map.watch('x', { after: '' }).next();
@@ -60,7 +62,7 @@ describe('a watch', () => {
   });
 
   it('begins anew after a snapshot, even if it has told every change before', async () => {
-    const [log, other] = [new MapOnLog(), new MapOnLog()];
+    const [log, other] = [await MapOnLog.open(kind), await MapOnLog.open(kind)];
     const watch = log.map.watch();
     await take(watch);
     other.set('a');
@@ -70,7 +72,7 @@ describe('a watch', () => {
   });
 
   it('begins anew when it reads too slowly, but not for changes of other keys', async () => {
-    const log = new MapOnLog();
+    const log = await MapOnLog.open(kind);
     log.machine.history.maxBytes = 1000;
     const watches = ['busy', 'late', 'quiet'].map((prefix) => log.map.watch(prefix));
     for (const watch of watches) await take(watch);
@@ -80,14 +82,16 @@ describe('a watch', () => {
   });
 
   it('of another history with the same indexes begins anew', async () => {
-    const [one, other] = [new MapOnLog(), new MapOnLog()];
+    const [one, other] = [await MapOnLog.open(kind), await MapOnLog.open(kind)];
     other.nowSeconds = 60;
     one.set('a');
     other.set('b', 'c');
     const after = await nextPosition(one.map.watch());
     expect(await take(other.map.watch('', { after }))).toEqual([['b', 'c']]);
   });
+});
 
+describe('a watch', () => {
   it('ends while it waits: by its signal, by return(), and when the replica closes', async () => {
     const { map, machine } = new MapOnLog();
     const [stop, unused] = [new AbortController(), new AbortController()];

@@ -78,10 +78,14 @@ class Watch implements Subscriber {
     for (const number of numbers ?? []) this.#unread?.push(number);
     if (signal !== undefined) this.#stopListening = onAbort(signal, () => this.end());
     history.subscribe(this);
-    while (!this.#isEnded) {
-      const change = this.#take();
-      if (change !== null) yield change;
-      else await this.#untilWoken();
+    try {
+      while (!this.#isEnded) {
+        const change = this.#take();
+        if (change !== null) yield change;
+        else await this.#untilWoken();
+      }
+    } finally {
+      this.end();
     }
   }
 
@@ -98,6 +102,7 @@ class Watch implements Subscriber {
   }
 
   end(): void {
+    if (this.#isEnded) return;
     this.#isEnded = true;
     this.#unread = null;
     this.#map.history.unsubscribe(this);

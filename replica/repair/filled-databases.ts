@@ -1,16 +1,19 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import { MachineSet } from '../commands/machine-set.ts';
+import { MapMachine } from '../map/map-machine.ts';
 import type { RunnerParts } from '../runner-parts.ts';
 
 /**
  * For a replica whose log is missing or damaged: rejects with `ERR_STATE_DAMAGED` if a database has
  * commands. Its node would refuse that database, too, but only after the replica has founded a
- * cluster, or has had itself removed from one. A backup replaces the databases.
+ * cluster, or has had itself removed from one. A backup replaces the databases, and the repair
+ * of a damaged log empties a map.
  */
 export async function refuseFilledDatabases(parts: RunnerParts): Promise<void> {
   const { id, machines, damage, backup } = parts;
   if (backup !== null && !damage) return;
-  for (const { database } of new MachineSet(id, machines).all) {
+  for (const { machine, database } of new MachineSet(id, machines).all) {
+    if (damage && machine instanceof MapMachine) continue;
     await database?.open();
     if (database === null || database.position === null) continue;
     const text =

@@ -13,12 +13,23 @@ import { FailureFile } from '../failure-file.ts';
 import { checkKeys, type KeyDatabase, type SegmentEnd } from '../stable-keys.ts';
 import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
+import type { LMDBFile } from './lmdb-file.ts';
 
 const FORMAT_KEY = utf8('format');
 /** Address space reserved at the start; LMDB extends it, so this is no limit. */
 const RESERVED_MAP_BYTES = 2 ** 30;
 
 const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
+/**
+ * With overlappingSync, the default elsewhere, a commit is visible before it is durable. With
+ * eventTurnBatching, a failed commit also causes an unhandled rejection.
+ */
+const SETTINGS = {
+  overlappingSync: false,
+  eventTurnBatching: false,
+  mapSize: RESERVED_MAP_BYTES,
+  ...BINARY,
+} as const;
 
 type Bytes = Database<Uint8Array, Uint8Array>;
 type Root = RootDatabase<Uint8Array, Uint8Array>;
@@ -41,6 +52,25 @@ function checkAlone(root: Root): void {
   if (statistic(root.getStats(), 'numReaders') === 1) return;
   const text = 'it is open in another process, and a store belongs to one process at a time';
   throw new RaftError('ERR_STORE_LOCKED', text);
+}
+
+/** How many bytes the pages of an environment take. */
+function pagesBytes(root: Root): number {
+  const stats = root.getStats();
+  return (statistic(stats, 'lastPageNumber') + 1) * statistic(stats, 'pageSize');
+}
+
+/** Opens or makes a file with one database. The caller has checked that LMDB will accept it. */
+export async function openLMDBFile(path: string): Promise<LMDBFile> {
+  const root = open<Uint8Array, Uint8Array>({ path, noSubdir: true, ...SETTINGS });
+  try {
+    checkAlone(root);
+    await growTo(path, pagesBytes(root));
+    return root;
+  } catch (error) {
+    await root.close();
+    throw error;
+  }
 }
 
 /** Throws if the environment has an unknown format, or one of another release. */
@@ -126,24 +156,13 @@ export class LMDBEnvironment implements KeyDatabase {
     found: Watermark,
   ): Promise<LMDBEnvironment> {
     const { path } = lock;
-    // With overlappingSync, the default elsewhere, a commit is visible before it is durable. With
-    // eventTurnBatching, a failed commit also causes an unhandled rejection.
-    const root = open<Uint8Array, Uint8Array>({
-      path,
-      noSubdir: false,
-      overlappingSync: false,
-      eventTurnBatching: false,
-      mapSize: RESERVED_MAP_BYTES,
-      ...BINARY,
-    });
+    const root = open<Uint8Array, Uint8Array>({ path, noSubdir: false, ...SETTINGS });
     let watermark: WatermarkWriter | null = null;
     let failure: FailureFile | null = null;
     try {
       checkAlone(root);
       await lock.claim();
-      const stats = root.getStats();
-      const pages = statistic(stats, 'lastPageNumber') + 1;
-      await growTo(path, pages * statistic(stats, 'pageSize'));
+      await growTo(join(path, DATA_FILE), pagesBytes(root));
       await checkFormat(root, path, opener);
       watermark = await WatermarkWriter.open(path, found);
       failure = await FailureFile.open(path, () => lock.isOurs());

@@ -23,7 +23,7 @@ export const replicaMachineBugs: readonly PlantedBug[] = [
   {
     name: 'old-deadline-stays',
     title: 'a key that was set again ends at the time of its former value',
-    file: 'replica/map/map-store.ts',
+    file: 'replica/map/memory-store.ts',
     find: 'else if (before.endsMs !== null) this.#deadlines.delete(key, before.endsMs);',
     replace: '',
     search: 'replicas',

@@ -1,0 +1,203 @@
+import { cp, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { MapOnLog } from '../../../dev/fixtures/replica/map-on-log.ts';
+import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
+import { durableMap } from './durable-map.ts';
+import { DurableMapMachine } from './durable-map-machine.ts';
+
+afterEach(() => MapOnLog.closeAll());
+
+const FILES = ['map.mdb', 'map.mdb-lock', 'owner'];
+const withCode = (code: string) => expect.objectContaining({ code });
+
+/** A map on disk whose keys from 0 have 1,000 bytes each. */
+async function opened(count = 0) {
+  const log = await MapOnLog.open('on disk');
+  const { machine, map, directory } = log;
+  if (!(machine instanceof DurableMapMachine)) throw new Error('expected a map on disk');
+  const fill = async (letter: string): Promise<void> => {
+    for (let key = 0; key < count; key += 1) await log.apply({ set: [key, letter.repeat(1000)] });
+    await machine.sync();
+  };
+  await fill('a');
+  return { log, machine, map, directory, fill, file: join(directory, 'map.mdb') };
+}
+
+describe('a transaction of a map on disk', () => {
+  it('changes nothing and tells no watch if it fails', async () => {
+    const { log, machine, map } = await opened(1);
+    const watch = map.watch('', { after: machine.history.position });
+    const good = machine.parseCommand({ set: ['a', 1], ttl: 5 });
+    const write = { key: 'b', value: Symbol('cannot be encoded'), ttlMs: null };
+    const batch = [good, { kind: 'write', check: null, write } as const];
+    const commands = batch.map((command) => ({ command, log: log.nextEntry() }));
+    expect(() => machine.applyBatch(commands, '3')).toThrow();
+    expect([map.size, map.has('a'), machine.position()]).toEqual([1, false, '1']);
+    expect(machine.hasDeadlines).toBe(false);
+    log.set('c');
+    expect((await watch.next()).value).toMatchObject({ key: 'c', revision: 2 });
+  });
+
+  it('is in the file after sync(), with the position of its watches', async () => {
+    const { log, machine, file } = await opened(3);
+    const after = machine.history.position;
+    log.set('not synced');
+    const other = await opened();
+    await other.machine.close();
+    await cp(file, other.file);
+    await other.machine.open();
+    expect([other.machine.position(), ...other.map.keys()]).toEqual(['3', 0, 1, 2]);
+    other.log.set('next');
+    expect((await other.map.watch('', { after }).next()).value).toMatchObject({ key: 'next' });
+  });
+
+  it('waits while too much is not written', async () => {
+    const { log, map } = await opened();
+    for (let key = 0; key < 8; key += 1) log.apply({ set: [key, 'x'.repeat(2 ** 20)] });
+    const waiting = log.apply({ set: ['a', 1] });
+    expect(map.has('a')).toBe(false);
+    await waiting;
+    expect(map.has('a')).toBe(true);
+  });
+});
+
+describe('a reader of a map on disk', () => {
+  it('gets each snapshot as it was at the call', async () => {
+    const { log, machine, fill } = await opened(200);
+    log.apply({ delete: 0 });
+    const [before, first] = [log.map.list(), machine.snapshot()];
+    await fill('b');
+    const [between, second] = [log.map.list(), machine.snapshot()];
+    await fill('c');
+    for (const [snapshot, list] of [
+      [first, before],
+      [second, between],
+    ] as const) {
+      const copy = await opened();
+      await copy.machine.stage(log.items(snapshot));
+      await copy.machine.swap('1');
+      expect(copy.map.list()).toEqual(list);
+    }
+    await expect(
+      log
+        .items(first)
+        .next()
+        .then(() => Array.from(Object(first))),
+    ).rejects.toEqual(withCode('ERR_STORE_CLOSED'));
+  });
+
+  it('lets the file reuse its pages after a release, and beside a dropped iterator', async () => {
+    const { machine, map, file, fill } = await opened(200);
+    map.entries().next();
+    machine.snapshot().release?.();
+    for (let round = 0; round < 20; round += 1) await fill('b');
+    expect((await stat(file)).size).toBeLessThan(8 * 200 * 1000);
+  });
+
+  it('gets no key that was deleted while it paused', async () => {
+    const { log, map } = await opened(3);
+    const keys = map.keys();
+    keys.next();
+    log.apply({ delete: 1 });
+    expect([...keys]).toEqual([2]);
+  });
+
+  it('sees the old or the new state during a swap', async () => {
+    const [{ log, map, directory }, other] = [await opened(200), await opened(100)];
+    await other.fill('b');
+    const paused = map.values();
+    paused.next();
+    const seen = new Set<string>();
+    const restoring = log.restore(other.log);
+    for (let isDone = false; !isDone; ) {
+      isDone = (await Promise.race([restoring, nextTurn()])) === log;
+      seen.add(`${map.size} ${String(map.get(0))[0]} ${map.has(150)}`);
+    }
+    expect([...seen]).toEqual(['200 a true', '100 b false']);
+    expect([...paused]).toEqual(Array(99).fill('b'.repeat(1000)));
+    expect(await readdir(directory)).toEqual(FILES);
+  });
+
+  it('gets one error while the map is not open', async () => {
+    const { machine, map } = await opened(200);
+    const paused = map.keys();
+    paused.next();
+    await machine.close();
+    for (const one of [map, durableMap('never-made')]) {
+      for (const read of [() => one.size, () => one.get('a'), () => one.list(), () => [...one]]) {
+        expect(read).toThrow(withCode('ERR_STORE_CLOSED'));
+      }
+      expect(inspect(one)).toMatch(/not open$/);
+    }
+    expect(() => [...paused]).toThrow(withCode('ERR_STORE_CLOSED'));
+  });
+});
+
+describe('the directory of a map', () => {
+  it.each([[undefined], [''], [1], ['a\0']])('is not %j', (given) => {
+    expect(() => Reflect.apply(durableMap, null, [given])).toThrow(
+      withCode('ERR_INVALID_ARGUMENT'),
+    );
+  });
+
+  it('keeps nothing of a stage that failed or was interrupted', async () => {
+    const { log, machine, map, directory } = await opened(200);
+    async function* failing() {
+      yield* log.items();
+      throw new Error('the connection broke');
+    }
+    await expect(machine.stage(failing())).rejects.toThrow('the connection broke');
+    await expect(machine.swap('1')).rejects.toThrow('expected stage()');
+    expect(await readdir(directory)).toEqual(FILES);
+    const staging = expect(machine.stage(log.items())).rejects.toEqual(
+      withCode('ERR_STORE_CLOSED'),
+    );
+    await machine.close();
+    await staging;
+    expect(await readdir(directory)).toEqual(FILES);
+    await writeFile(join(directory, 'staged.mdb'), 'left by a crash');
+    await machine.open();
+    expect([map.size, await readdir(directory)]).toEqual([200, FILES]);
+  });
+
+  it('is refused if it is in use, is a file, or has another database', async () => {
+    const { machine, directory, file } = await opened();
+    const open = (path: string) => new DurableMapMachine(path).open();
+    await expect(open(directory)).rejects.toEqual(withCode('ERR_STORE_LOCKED'));
+    await machine.close();
+    await expect(open(file)).rejects.toEqual(withCode('ERR_STORE_OPEN'));
+    for (const content of ['', 'text'.repeat(5000)]) {
+      await writeFile(file, content);
+      await expect(open(directory)).rejects.toEqual(withCode('ERR_STORE_FORMAT'));
+    }
+    await writeFile(file, '');
+    await (await openLMDBFile(file)).close();
+    await expect(open(directory)).rejects.toThrow(/database of another program/);
+  });
+
+  it('gives no damaged record to a reader or a snapshot', async () => {
+    const { log, machine, map, file } = await opened();
+    log.apply({ set: ['a', 'the value'] });
+    await machine.close();
+    await writeFile(file, (await readFile(file, 'latin1')).replace('value', 'valve'), 'latin1');
+    await machine.open();
+    machine.onFailure = vi.fn();
+    expect(() => map.get('a')).toThrow(withCode('ERR_STORE_CORRUPT'));
+    await expect(new MapOnLog().restore(log)).rejects.toEqual(withCode('ERR_STORE_CORRUPT'));
+    expect(machine.onFailure).toHaveBeenCalledTimes(2);
+  });
+
+  it('gives no snapshot that lacks a record', async () => {
+    const { log, machine, file } = await opened();
+    log.set('a', 'b');
+    await machine.close();
+    const raw = await openLMDBFile(file);
+    await raw.batch(() => raw.remove(Buffer.from('sa')));
+    await raw.close();
+    await machine.open();
+    await expect(new MapOnLog().restore(log)).rejects.toThrow(/expected 2 entries, found 1/);
+  });
+});

@@ -1,0 +1,72 @@
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { GENEROUS_MS, temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
+import { freeAddress } from '../../../dev/processes/cluster/ports.ts';
+import { flipBit, recordsOf } from '../../../dev/processes/torture/damage.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { durableMap, replicatedMap, startReplica } from '../../index.ts';
+
+async function cluster(...ids: string[]) {
+  const directory = await temporaryDirectory(onTestFinished);
+  const peers: Record<string, string> = {};
+  for (const id of ids) peers[id] = await freeAddress();
+  const dataOf = (id: string) => join(directory, id);
+  const start = async (id: string, map = durableMap<string, string>(join(dataOf(id), 'map'))) => {
+    const options = { id, peers, logger: silentLogger, config: { trailingLogs: 0 } };
+    const replica = await startReplica({ ...options, data: dataOf(id), machine: map });
+    onTestFinished(() => replica.close());
+    return { replica, map };
+  };
+  return { start, dataOf };
+}
+
+describe('a replica with a durableMap', () => {
+  it('has its entries at a start, and ends them on time', async () => {
+    const { start } = await cluster('a');
+    const { replica, map } = await start('a');
+    await replica.apply({ set: ['stays', 'x'] }, GENEROUS_MS);
+    await replica.raft?.snapshot();
+    await replica.apply({ set: ['ends', 'x'], ttl: 300 }, GENEROUS_MS);
+    const revision = map.revision('stays');
+    await replica.close();
+    expect(() => map.size).toThrow(/is not open/);
+    await start('a', map);
+    expect(map.revision('stays')).toBe(revision);
+    await until(() => map.size === 1);
+    expect([...map.keys()]).toEqual(['stays']);
+  });
+
+  it('is refused while another has the directory, and stops at a damaged entry', async () => {
+    const [{ start, dataOf }, other] = [await cluster('a'), await cluster('b')];
+    const first = await start('a');
+    const second = other.start('b', durableMap(join(dataOf('a'), 'map')));
+    await expect(second).rejects.toMatchObject({ code: 'ERR_STORE_LOCKED' });
+    await first.replica.apply({ set: ['key', 'the value'] }, GENEROUS_MS);
+    await first.replica.close();
+    const file = join(dataOf('a'), 'map', 'map.mdb');
+    await writeFile(file, (await readFile(file, 'latin1')).replace('value', 'valve'), 'latin1');
+    const { replica, map } = await start('a');
+    expect(() => map.get('key')).toThrow(/is damaged on disk/);
+    expect(await replica.stopped).toMatchObject({ code: 'ERR_STORE_CORRUPT' });
+  });
+
+  it('repairs its damaged log from replicas with either map', async () => {
+    const { start, dataOf } = await cluster('a', 'b', 'c');
+    const [a, b, c] = await Promise.all([start('a'), start('b', replicatedMap()), start('c')]);
+    await until(() => [a, b, c].every(({ replica }) => replica.ready));
+    for (const key of ['first', 'second']) await c.replica.apply({ set: [key, 'x'] }, GENEROUS_MS);
+    await c.replica.close();
+    const [target] = await recordsOf(dataOf('c'));
+    if (target === undefined) throw new Error('expected a record');
+    await flipBit(target, seededRandom(1));
+    await a.replica.apply({ delete: 'first' }, GENEROUS_MS);
+    await b.replica.sync(GENEROUS_MS);
+    for (const { replica } of [a, b]) await replica.raft?.snapshot();
+    const { replica, map } = await start('c');
+    await until(() => replica.ready || !replica.live);
+    expect(map.list()).toEqual(b.map.list());
+    expect(map.size).toBe(1);
+  });
+});

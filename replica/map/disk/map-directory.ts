@@ -1,0 +1,112 @@
+import { mkdir, open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { checkFile, checkRoom, nullIfMissing, syncDirectory } from '../../../store/data-files.ts';
+import { DirectoryLock } from '../../../store/directory-lock.ts';
+import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
+import { DiskStore } from './disk-store.ts';
+import { Records } from './records.ts';
+
+const IN_USE = 'map.mdb';
+const STAGED = 'staged.mdb';
+/** LMDB keeps a second file beside each, whose name has this ending. */
+const LOCK = '-lock';
+
+/** The locked directory of a `durableMap`: the file in use, and at times a staged one. */
+export class MapDirectory {
+  readonly #lock: DirectoryLock;
+  readonly #inUse: string;
+  readonly #stagedPath: string;
+  #staged: DiskStore | null = null;
+
+  private constructor(lock: DirectoryLock) {
+    this.#lock = lock;
+    this.#inUse = join(lock.path, IN_USE);
+    this.#stagedPath = join(lock.path, STAGED);
+  }
+
+  /** Makes the directory if necessary. Throws `ERR_STORE_LOCKED` if it is in use. */
+  static async lock(path: string): Promise<MapDirectory> {
+    await mkdir(path, { recursive: true });
+    return new MapDirectory(await DirectoryLock.take(await realpath(path)));
+  }
+
+  /** Opens the file in use. A new one is staged first, so that no crash leaves half of it. */
+  async open(failed: (error: Error) => void): Promise<DiskStore> {
+    await this.#lock.claim();
+    await this.unstage();
+    if ((await stat(this.#inUse).catch(nullIfMissing)) === null) {
+      const empty = await this.stage();
+      empty.transact(() => {});
+      await empty.records.sync();
+      await this.#rename();
+      await this.unstage();
+      await syncDirectory(dirname(this.#lock.path));
+    }
+    await checkFile(this.#inUse, this.#inUse + LOCK);
+    const store = await this.#openStore(this.#inUse, failed);
+    try {
+      store.load();
+      return store;
+    } catch (error) {
+      await store.records.close();
+      throw error;
+    }
+  }
+
+  /** An empty store beside the one in use, in place of an earlier one. */
+  async stage(): Promise<DiskStore> {
+    await this.unstage();
+    await checkRoom(this.#lock.path);
+    // Its failures only refuse a snapshot.
+    this.#staged = await this.#openStore(this.#stagedPath, () => {});
+    return this.#staged;
+  }
+
+  /** Deletes the staged file, if there is one; nothing if a later one has replaced `staged`. */
+  async unstage(staged = this.#staged): Promise<void> {
+    if (staged !== this.#staged) return;
+    this.#staged = null;
+    await staged?.records.close();
+    if (!this.#lock.isOurs()) return;
+    for (const ending of ['', LOCK]) await rm(this.#stagedPath + ending, { force: true });
+  }
+
+  /**
+   * Puts the staged file in place of that of `store`. Both must be synced.
+   *
+   * @param swapped is called in the turn in which reads begin to see the new file
+   */
+  async swap(store: DiskStore, staged: DiskStore, swapped: () => void): Promise<void> {
+    // The last to close a deleted file waits until its space is free; LMDB closes on this thread.
+    const old = await open(this.#inUse, 'r');
+    try {
+      await this.#rename();
+      const closing = store.records.takeFileOf(staged.records);
+      store.header = staged.header;
+      this.#staged = null;
+      swapped();
+      await closing;
+    } finally {
+      await old.close();
+    }
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.unstage();
+    } finally {
+      await this.#lock.release();
+    }
+  }
+
+  async #rename(): Promise<void> {
+    this.#lock.check();
+    for (const ending of ['', LOCK]) await rename(this.#stagedPath + ending, this.#inUse + ending);
+    await syncDirectory(this.#lock.path);
+  }
+
+  async #openStore(file: string, failed: (error: Error) => void): Promise<DiskStore> {
+    const options = { path: this.#lock.path, checkOwner: () => this.#lock.check(), failed };
+    return new DiskStore(new Records(await openLMDBFile(file), options));
+  }
+}
