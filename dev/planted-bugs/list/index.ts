@@ -8,6 +8,7 @@ import { replicaLockBugs } from './replica-locks.ts';
 import { replicaMachineBugs } from './replica-machines.ts';
 import { replicaMembershipBugs } from './replica-membership.ts';
 import { replicationBugs } from './replication.ts';
+import { simulatedDatabaseBugs } from './simulated-databases.ts';
 import { snapshotBugs } from './snapshots.ts';
 import { storeBugs } from './store.ts';
 import { transportBugs } from './transport.ts';
@@ -20,6 +21,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...snapshotBugs,
   ...clientBugs,
   ...storeBugs,
+  ...simulatedDatabaseBugs,
   ...transportBugs,
   ...replicaCommandBugs,
   ...replicaLockBugs,

@@ -23,6 +23,8 @@ export interface SimulationOptions {
   readonly steps?: number;
   /** Fixes how nodes are built and tuned. */
   readonly profile?: Partial<Profile>;
+  /** Share of the servers with a durable state machine. Default: drawn if nothing is fixed, or 0. */
+  readonly durableShare?: number;
   /** Changes the run from outside, after it is set up and before it begins. */
   readonly script?: (cluster: SupervisedCluster, random: Random) => void;
   /** How many last lines of the trace are kept; 0 writes none, and is faster. Default 200. */

@@ -17,12 +17,14 @@ import { drawTransportBytes } from '../../../testing/sim/world/small-limits.ts';
 import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import type { Trace } from '../../../testing/sim/world/trace.ts';
 import { newWorld, randomsOf } from '../../../testing/sim/world/world.ts';
+import { drawDurableShare } from '../durable/databases.ts';
+import { DurableNodes } from '../durable/durable-nodes.ts';
 import { cannotRestoreAgain, restoreAgain } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
 import { NeedlessWorkCounter } from './needless-work.ts';
 import { Neighbours } from './neighbours.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
-import { narrowed } from './scripts/narrow-runs.ts';
+import { isOpen, narrowed } from './scripts/narrow-runs.ts';
 import { safetyRules, timingRules } from './timing-rules.ts';
 
 const DEFAULT_DURATION_MS = 2_000;
@@ -53,6 +55,7 @@ class Simulation {
   readonly #checker: InvariantChecker;
   readonly #cluster: SupervisedCluster;
   readonly #neighbours: Neighbours | null;
+  readonly #durable: DurableNodes;
   readonly #workload: Workload;
   readonly #injector: FaultInjector;
   readonly #needless: NeedlessWorkCounter;
@@ -92,23 +95,25 @@ class Simulation {
     this.#needless = new NeedlessWorkCounter(this.#checker.facts);
     this.#checker.watch(this.#needless.watcher);
     this.#neighbours = profile.neighbours > 0 ? new Neighbours(world) : null;
-    this.#cluster = plainCluster(world);
+    this.#durable = new DurableNodes(world, options.durableShare ?? 0);
+    this.#cluster = plainCluster(world, undefined, this.#durable.prepare);
     this.#cluster.neighbours = this.#neighbours?.cluster.nodes ?? [];
     if (profile.sharedName) network.shareName(this.#cluster.nodes.map(({ address }) => address));
     this.#workload = new Workload(this.#cluster, randomFor('workload'));
     const swarm = drawSwarm<FaultKind>(random, swarmFaults);
-    const kinds = options.faults ?? [
+    const drawn = options.faults ?? [
       ...swarm.kinds,
       ...rareFaults.filter(() => random.next() < RARE_SHARE),
       ...waitingFaults.filter(() => random.next() < profile.aimedFaults),
       // Few runs allow damage, so it comes often in these.
       ...(profile.memberChanges || profile.userRestores ? [] : damageFaults),
     ];
+    const kinds = this.#durable.databases.withFaults(drawn);
     const everyMs = options.faultEveryMs ?? swarm.everyMs;
     const wanted = options.strikes ?? null;
     this.#injector = new FaultInjector(this.#cluster, randomFor('nemesis'), kinds, everyMs, wanted);
     write?.('--', `seed ${options.seed} ${JSON.stringify(profile)}`);
-    write?.('--', `at most every ${everyMs} ms: ${kinds.join(', ')}`);
+    write?.('--', `at most every ${everyMs} ms: ${drawn.join(', ')}`);
     options.script?.(this.#cluster, randomFor('script'));
   }
 
@@ -121,7 +126,9 @@ class Simulation {
     if (steps === undefined) await this.#until(() => false, durationMs);
     else await this.#until(() => this.#scheduler.eventsRun >= steps, steps);
     const loadedMs = this.#scheduler.nowMs;
-    for (const act of [this.#calm, this.#recover, this.#rest, this.#close, this.#judge]) {
+    const usual = [this.#calm, this.#recover, this.#rest, this.#close, this.#judge];
+    const isDisaster = this.#options.script === undefined && this.#durable.endsInRecovery;
+    for (const act of isDisaster ? [this.#recoverOne] : usual) {
       if (this.#checker.violation === null) await act.call(this);
     }
     return {
@@ -158,6 +165,7 @@ class Simulation {
   async #calm(): Promise<void> {
     this.#workload.stop();
     this.#injector.stop();
+    this.#durable.databases.calm();
     this.#neighbours?.stop();
     this.#cluster.world.network.shareName([]);
     const disks = this.#cluster.nodes.flatMap((node) => node.disks);
@@ -179,6 +187,14 @@ class Simulation {
     this.#workload.askAgain();
     this.#isDecided = this.#workload.judgeHistory();
     this.#checker.ended();
+  }
+
+  /** All machines are lost but one, of which an operator makes a new cluster. */
+  async #recoverOne(): Promise<void> {
+    this.#workload.stop();
+    this.#injector.stop();
+    this.#neighbours?.stop();
+    await this.#durable.recoverOne(this.#cluster);
   }
 
   /** If the outcome of a restore is unknown, an operator restores again, as the docs say. */
@@ -219,6 +235,8 @@ class Simulation {
       this.#checker.ended();
     } else if (!(await this.#inTime(() => this.#allAreUp(), limitMs))) {
       this.#checker.violated('liveness', `a node does not come up in ${limitMs} ms`);
+    } else if (!(await this.#inTime(() => this.#durable.databases.areReleased, limitMs))) {
+      this.#checker.violated('snapshots-are-released', `one stays open for ${limitMs} ms`);
     }
     this.#lookForClusterID();
     const givenUp = this.#needless.givenUp - this.#givenUp;
@@ -343,7 +361,8 @@ class Simulation {
 
 /** Runs one simulation. What a node does wrong is in the result, and is not thrown. */
 export async function runSimulation(options: SimulationOptions): Promise<SimulationResult> {
-  return new Simulation(narrowed(options)).run();
+  const durableShare = isOpen(options) ? drawDurableShare(options.seed) : 0;
+  return new Simulation({ durableShare, ...narrowed(options) }).run();
 }
 
 /** A failed run for people: what broke, and what happened before. */

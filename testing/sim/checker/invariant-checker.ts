@@ -110,7 +110,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   /** What is known of the run so far. */
   readonly facts: Facts;
   /** What is called for each kind of event: to look that up in every watcher takes too long. */
-  readonly #handlers: { [K in keyof Watcher]?: NonNullable<Watcher[K]>[] } = {};
+  #handlers: { [K in keyof Watcher]?: NonNullable<Watcher[K]>[] } = {};
   readonly #byName = new Map<string, NodeView>();
   #violation: Violation | null = null;
   /** What each node's FSM has last restored. */
@@ -131,6 +131,11 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
   watch(watcher: Watcher): void {
     const isKind = (key: string): key is keyof Watcher => key in watcher;
     for (const kind of Object.keys(watcher).filter(isKind)) this.#add(kind, watcher[kind]);
+  }
+
+  /** Tells no watcher of anything more, as after a recovery: the rules of Raft end there. */
+  stopWatching(): void {
+    this.#handlers = {};
   }
 
   /** The first violation, `null` while there is none. */

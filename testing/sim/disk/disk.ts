@@ -72,6 +72,8 @@ export class SimDisk {
   files = new FileTree();
   /** What a store keeps in files of its own. */
   readonly log: LogInFiles;
+  /** The database of a durable state machine, which is told of each crash. */
+  database: { crash(hasLostPower: boolean): void } | null = null;
   /** The last entry that such a store has acknowledged. */
   watermark: SegmentEnd = { segment: '', last: 0 };
   /** Snapshots that were renamed into place and whose name is not durable yet, by name. */
@@ -256,10 +258,10 @@ export class SimDisk {
 
   /**
    * Puts an older state of log and keys in place of the present one, while nothing runs on it. The
-   * files go with it when it had no snapshot.
+   * files and the database go with it when it had no snapshot.
    */
   putBack(image: DiskImage): void {
-    if (image.snapshotIndex === 0) this.files = new FileTree();
+    if (image.snapshotIndex === 0) [this.files, this.database] = [new FileTree(), null];
     this.#fresh.clear();
     this.#unsynced = [];
     this.#durable = image.clone();
@@ -273,7 +275,9 @@ export class SimDisk {
     this.#epoch += 1;
     // After a failed sync the kernel shows what it will never write: only a reboot shows what is on
     // disk.
-    if (kind === 'power-loss' || this.#poisoned) this.#losePower();
+    const hasLostPower = kind === 'power-loss' || this.#poisoned;
+    if (hasLostPower) this.#losePower();
+    this.database?.crash(hasLostPower);
     this.log.crash();
     this.#issued = this.#visible.clone();
     this.#queue = [];

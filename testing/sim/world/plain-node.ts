@@ -18,14 +18,21 @@ import type { World } from './world.ts';
 /** Makes the state machine of a process, in place of the one that the simulator brings. */
 export type NewFSM = (id: ServerID, process: SimProcess) => FSM;
 
+/** The config, the state machine, the stores and the transport of a process. */
+export type NodeParts = Parameters<typeof Raft.start>[0];
+
+/** Gives the parts from which a process starts its node, in place of those that it has opened. */
+export type Prepare = (node: SimNode, process: SimProcess, parts: NodeParts) => Promise<NodeParts>;
+
 /** The servers `n1`, `n2` and so on of the profile, each a plain node of Raft; not started yet. */
-export function plainCluster(world: World, newFSM?: NewFSM): SupervisedCluster {
+export function plainCluster(world: World, newFSM?: NewFSM, prepare?: Prepare): SupervisedCluster {
   const { profile, site = 'sim' } = world;
   const ids = Array.from({ length: profile.nodes + profile.spares }, (_, i) => `n${i + 1}`);
   const servers = ids
     .slice(0, profile.nodes)
     .map((id) => ({ suffrage: ServerSuffrage.Voter, id, address: `${site}:${id}` }));
-  const cluster = new SupervisedCluster(world, plainNode(new Configuration(servers), newFSM));
+  const program = plainNode(new Configuration(servers), newFSM, prepare);
+  const cluster = new SupervisedCluster(world, program);
   for (const id of ids) cluster.add(id);
   return cluster;
 }
@@ -35,7 +42,11 @@ export function plainCluster(world: World, newFSM?: NewFSM): SupervisedCluster {
  *
  * @param first its members write it down while they have no data. Default: nobody does
  */
-export function plainNode(first = new Configuration(), newFSM?: NewFSM): Program {
+export function plainNode(
+  first = new Configuration(),
+  newFSM?: NewFSM,
+  prepare?: Prepare,
+): Program {
   return async (node, process) => {
     const { id, profile } = node;
     const founds = first.servers.some((server) => server.id === id) && isEmpty(node);
@@ -58,8 +69,8 @@ export function plainNode(first = new Configuration(), newFSM?: NewFSM): Program
     }
     node.fsm = newSimFSM(node, process);
     const fsm = newFSM?.(id, process) ?? node.fsm;
-    const { limits } = profile;
-    return new RunningNode(await Raft.start({ config, fsm, logs, stable, snaps, trans, limits }));
+    const parts = { config, fsm, logs, stable, snaps, trans, limits: profile.limits };
+    return new RunningNode(await Raft.start(prepare ? await prepare(node, process, parts) : parts));
   };
 }
 

@@ -224,7 +224,13 @@ const narrowRuns = weightedRuns.flatMap(([weight, run]) => new Array<NarrowRun>(
 const NARROW_SHARE = 0.6;
 
 /** True when a run has nothing fixed but its seed and the faults that are left out. */
-function isOpen({ seed, strikes, traceLines, profile = {}, ...fixed }: SimulationOptions): boolean {
+export function isOpen({
+  seed,
+  strikes,
+  traceLines,
+  profile = {},
+  ...fixed
+}: SimulationOptions): boolean {
   const values = [...Object.values(profile), ...Object.values(fixed)];
   return values.every((value) => value === undefined);
 }

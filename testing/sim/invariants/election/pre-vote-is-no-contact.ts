@@ -19,6 +19,8 @@ export const preVoteIsNoContact: Invariant = {
         heardAtMs.delete(id);
         leading.delete(id);
       },
+      // The requests that have waited for a write are answered in one event, a stranger's too.
+      writeSynced: ({ id }) => void heardAtMs.delete(id),
       stepped(node) {
         const { id, raft } = node;
         if (raft?.state() === RaftState.Leader) leading.add(id);

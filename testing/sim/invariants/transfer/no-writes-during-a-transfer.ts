@@ -1,3 +1,4 @@
+import { type Log, LogType } from '../../../../raft/ports/log.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
 
@@ -17,11 +18,14 @@ export const noWritesDuringATransfer: Invariant = {
   source: "Ongaro's thesis, §3.10 (the prior leader stops accepting new client requests)",
   watch(facts, violated) {
     const open = new Map<NodeView, number>();
+    /** Leaders that pick another server if one refuses. No rule sees that refusal. */
+    const picking = new Set<NodeView>();
     const told = new Map<NodeView, Told>();
     /** An entry that is too late, unless the end of the transfer is told in the same step. */
     const late = new Map<NodeView, number>();
     const end = (node: NodeView): void => {
       open.delete(node);
+      picking.delete(node);
       told.delete(node);
       late.delete(node);
     };
@@ -29,7 +33,9 @@ export const noWritesDuringATransfer: Invariant = {
       started: end,
       asked({ kind, number, node }) {
         // A second transfer is refused while there is one.
-        if (kind.startsWith('transfer') && !open.has(node)) open.set(node, number);
+        if (!kind.startsWith('transfer') || open.has(node)) return;
+        open.set(node, number);
+        if (kind === 'transfer') picking.add(node);
       },
       answered({ number, node }) {
         if (open.get(node) === number) end(node);
@@ -42,7 +48,11 @@ export const noWritesDuringATransfer: Invariant = {
       writeIssued(node, write) {
         const { term, upTo } = told.get(node) ?? { term: 0, upTo: 0 };
         if (term === 0 || (write.kind !== 'store' && write.kind !== 'replace')) return;
-        const entry = write.logs.find((log) => log.term === term && log.index > upTo);
+        // While the next server catches up, the leader may announce former members in a no-op.
+        const counts = ({ type }: Log): boolean => type !== LogType.LogNoop || !picking.has(node);
+        const entry = write.logs.find(
+          (log) => log.term === term && log.index > upTo && counts(log),
+        );
         if (entry !== undefined) late.set(node, entry.index);
       },
       stepped(node) {

@@ -1,0 +1,62 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+const test = 'dev/sim/durable/durable-nodes.slow.test.ts';
+
+/** Bugs around durable state machines that only a crash at the right step shows. */
+export const simulatedDatabaseBugs: readonly PlantedBug[] = [
+  {
+    name: 'checkpoint-without-sync',
+    title: 'the log is compacted behind transactions that a power cut can take',
+    file: 'raft/runtime/durable/durable-state.ts',
+    find: 'database.sync()',
+    replace: 'Promise.resolve()',
+    search: 'raft',
+    test,
+  },
+  {
+    name: 'start-repeats-commands',
+    title: 'a start gives a database the commands that it has',
+    file: 'raft/durable/database-fsm.ts',
+    find: ' && log.index > database.index',
+    replace: '',
+    search: 'raft',
+    test,
+  },
+  {
+    name: 'database-before-own-log',
+    title: "a leader's database gets a command before the leader's log has it",
+    file: 'raft/runtime/fsm/fsm-loop.ts',
+    find: 'if (writing) return writing;',
+    replace: '',
+    search: 'raft',
+    test,
+  },
+  {
+    name: 'swap-before-snapshot-is-kept',
+    title: 'a database is replaced before its snapshot is in the store',
+    file: 'raft/runtime/fsm/replace-state.ts',
+    find: 'if (isReadableSnapshotSink(sink)) await close();',
+    replace:
+      'if (durable) return durable.swap({ id: sink.id(), index, term }).then(close); await close();',
+    search: 'raft',
+    test,
+  },
+  {
+    name: 'leader-sends-its-checkpoint',
+    title: 'a follower gets the stored checkpoint in place of a full snapshot',
+    file: 'raft/runtime/replication/snapshot-sender.ts',
+    find: 'this.#full = full;',
+    replace: 'this.#full = null;',
+    search: 'raft',
+    test,
+  },
+  {
+    name: 'counted-snapshot-stays-open',
+    title: 'the snapshot by which a leader counts the size is not released',
+    file: 'raft/runtime/durable/full-snapshots.ts',
+    find: 'await snapshot.counted.end();',
+    replace: '',
+    search: 'raft',
+    test,
+  },
+];

@@ -1,0 +1,197 @@
+import { randomInteger } from '../../../internal/random.ts';
+import { isCheckpoint } from '../../../raft/durable/checkpoint-format.ts';
+import { indexOf } from '../../../raft/durable/position.ts';
+import type { Transport } from '../../../raft/ports/transport.ts';
+import type { FaultKind } from '../../../testing/sim/faults/fault-kinds.ts';
+import { type ProgramFault, type Strike, strike } from '../../../testing/sim/faults/strike.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import { randomsOf, type World } from '../../../testing/sim/world/world.ts';
+import { SimulatedDatabase, type Step, type StepHook } from './simulated-database.ts';
+
+type Moment = Parameters<StepHook>[1];
+
+/** Transactions, syncs, stages and swaps are listed twice: they change the disk. */
+const STEPS = [
+  ...(['applyBatch', 'sync', 'stage', 'swap'] as const).flatMap((step) => [step, step]),
+  ...(['position', 'snapshot', 'read'] as const),
+];
+const CRASHES = ['kill', 'power-loss', 'power-loss', 'kill-then-power-loss', 'blackout'] as const;
+/** A checkpoint is stored, and the log compacted, within so many syncs after a step. */
+const MAX_SYNCS = 8;
+/** Share of the starts at which a server changes from a machine in memory to a durable one. */
+const CHANGE_SHARE = 0.15;
+/** Share of the items of a snapshot that take time. */
+const SLOW_READ_SHARE = 0.03;
+
+/** A fault that waits for a step of any database. */
+interface Trap {
+  readonly step: Step;
+  readonly moment: Moment;
+  readonly kind: (typeof CRASHES)[number] | 'slow' | 'failure';
+  readonly how: Strike;
+}
+
+/** The share of the servers of a run that have a durable state machine: in most runs none. */
+export function drawDurableShare(seed: number): number {
+  return oneOf(randomsOf(seed)('durable share'), [0, 0, 0, 0, 0.5, 1]);
+}
+
+/** The databases on the disks of a run: how long their steps take, their faults and their rules. */
+export class Databases<Item> {
+  readonly #world: World;
+  readonly #share: number;
+  readonly #isDurable = new Map<SimNode, boolean>();
+  /** The database that each node has opened last, and what stands for it on the disk. */
+  readonly #opened = new Map<SimNode, { database: SimulatedDatabase<Item>; onDisk: object }>();
+  #traps: Trap[] = [];
+
+  /** @param share of the servers that have one at first, from 0 to 1 */
+  constructor(world: World, share: number) {
+    this.#world = world;
+    this.#share = share;
+    if (share === 0) return;
+    world.checker.watch({
+      stepped: ({ id }) => {
+        for (const [node, { database }] of this.#opened) {
+          const [misuse] = node.id === id ? database.misuses : [];
+          if (misuse !== undefined) world.checker.violated('database-contract', `${id}: ${misuse}`);
+        }
+      },
+      ended: () => this.expectReleased(),
+    });
+  }
+
+  /** True while no database has an open snapshot. */
+  get areReleased(): boolean {
+    return [...this.#opened.values()].every(({ database }) => database.openSnapshots === 0);
+  }
+
+  /** Called when all nodes have shut down. */
+  expectReleased(): void {
+    if (this.areReleased) return;
+    this.#world.checker.violated('snapshots-are-released', 'one is open after the shutdown');
+  }
+
+  /** The database on the disk of a node; `null` if it has none. */
+  of(node: SimNode): SimulatedDatabase<Item> | null {
+    const opened = this.#opened.get(node);
+    return opened?.onDisk === node.disk.database ? opened.database : null;
+  }
+
+  /** Opens the database of a new process; `null` if its state machine is in memory. */
+  open(node: SimNode, process: SimProcess): SimulatedDatabase<Item> | null {
+    if (this.#share === 0) return null;
+    const before = this.#isDurable.get(node);
+    const share = before === undefined ? this.#share : CHANGE_SHARE;
+    const isDurable = before === true || node.random.next() < share;
+    this.#isDurable.set(node, isDurable);
+    if (!isDurable) return null;
+    const database = this.of(node) ?? this.#create(node);
+    database.hook = async (step, moment) => {
+      if (step !== 'read') this.#world.write?.(node.id, `database: ${moment} ${step}`);
+      if (moment === 'after') this.#compareWithLog(node, database, step);
+      const delayMs = this.#spring(node, step, moment) ?? drawDelayMs(node, step, moment);
+      if (delayMs !== null) await process.sleep(delayMs);
+    };
+    return database;
+  }
+
+  /** Lets a transport report a checkpoint that it is to send. */
+  watch({ id }: SimNode, trans: Transport): void {
+    const { checker } = this.#world;
+    const send = trans.installSnapshot.bind(trans);
+    async function* watched(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+      for await (const chunk of chunks) {
+        if (isCheckpoint(chunk)) checker.violated('no-checkpoint-is-sent', `${id} sends one`);
+        yield chunk;
+      }
+    }
+    trans.installSnapshot = (peer, to, request, data) => send(peer, to, request, watched(data));
+  }
+
+  /** Adds faults that wait for a step of a database, if processes may crash in this run. */
+  withFaults(kinds: readonly (FaultKind | ProgramFault)[]): (FaultKind | ProgramFault)[] {
+    const mayCrash = CRASHES.some((crash) => kinds.includes(crash));
+    const count = this.#share > 0 && mayCrash ? Math.ceil(kinds.length / 2) : 0;
+    const fault = { name: 'database-step', strike: (how: Strike) => this.setTrap(how) };
+    return [...kinds, ...Array.from({ length: count }, () => fault)];
+  }
+
+  /** Draws a step, and what happens to the server whose database comes to it next. */
+  setTrap(how: Strike): void {
+    const { random } = how;
+    const step = oneOf(random, STEPS) ?? 'sync';
+    const kind = oneOf<Trap['kind']>(random, [...CRASHES, 'slow', 'slow', 'failure', 'failure']);
+    // A transaction that fails must change nothing, and a snapshot that fails must not stay open.
+    const isAtomic = kind === 'failure' && (step === 'applyBatch' || step === 'snapshot');
+    const moment = isAtomic || random.next() < 0.5 ? 'before' : 'after';
+    this.#traps.push({ step, moment, kind, how });
+  }
+
+  /** Removes the faults that still wait. */
+  calm(): void {
+    this.#traps = [];
+  }
+
+  #create(node: SimNode): SimulatedDatabase<Item> {
+    const { disk, random } = node;
+    const database = new SimulatedDatabase<Item>();
+    disk.database = {
+      crash(hasLostPower) {
+        const kept = random.next() < 0.5 ? 0 : randomInteger(random, 0, database.unsyncedCount);
+        if (hasLostPower) database.powerCut(kept);
+        else database.crash();
+      },
+    };
+    this.#opened.set(node, { database, onDisk: disk.database });
+    return database;
+  }
+
+  /** Any change may survive a power cut, so its entry or its snapshot must be durable before. */
+  #compareWithLog({ id, disk }: SimNode, database: SimulatedDatabase<Item>, step: Step): void {
+    if (disk.isDamaged || (step !== 'applyBatch' && step !== 'swap')) return;
+    const { durable, issued } = disk;
+    const index = indexOf(database.position);
+    const isInLog = durable.entry(index) && durable.termAt(index) === issued.termAt(index);
+    // A leader's snapshot may have replaced the log while a transaction ran.
+    const isInSnapshot = durable.snapshots.some(({ meta }) =>
+      step === 'swap' ? meta.index === index : meta.index >= index,
+    );
+    if (isInSnapshot || (isInLog && step === 'applyBatch')) return;
+    const text = `the database of ${id} is at ${index} after ${step}(), which is not durable`;
+    this.#world.checker.violated('database-behind-its-log', text);
+  }
+
+  /** Lets the fault strike that waits for this step. Gives how long the step waits, or throws. */
+  #spring(node: SimNode, step: Step, moment: Moment): number | null {
+    const trap = this.#traps.find((one) => one.step === step && one.moment === moment);
+    if (trap === undefined) return null;
+    this.#traps = this.#traps.filter((one) => one !== trap);
+    const { kind, how } = trap;
+    this.#world.write?.('--', `${kind} strikes ${node.id} ${moment} ${step}`);
+    if (kind === 'slow') return how.whileMs;
+    if (kind === 'failure') fail(node, step);
+    const isAtOnce = how.random.next() < 0.5;
+    const delayMs = isAtOnce ? 0 : how.random.next() * MAX_SYNCS * node.disk.nextSyncMs();
+    how.later(delayMs, () => strike(kind, { ...how, node }));
+    return 0;
+  }
+}
+
+/** How long a step waits before or after its effect; `null` for not at all. */
+function drawDelayMs({ disk, random }: SimNode, step: Step, moment: Moment): number | null {
+  const isSynced = step === 'sync' || step === 'stage' || step === 'swap';
+  if (isSynced && moment === 'before') return disk.nextSyncMs();
+  return random.next() < (step === 'read' ? SLOW_READ_SHARE : 0.3) ? disk.nextChangeMs() : null;
+}
+
+/** Fails a step. Only where the contract lets the node stop does its disk count as failed. */
+function fail({ disk, raft }: SimNode, step: Step): never {
+  if (raft === null || (step !== 'stage' && step !== 'snapshot' && step !== 'read')) {
+    disk.nextFault = step === 'sync' ? 'sync-fails' : 'refuse';
+    disk.takeFault();
+  }
+  throw new Error(`EIO: i/o error, ${step}`);
+}

@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import { runSimulation } from '../raft/simulator.ts';
+
+const SEEDS = Array.from({ length: 12 }, (_, at) => at + 1);
+
+it.each([0.5, 1])('nodes keep every rule if a share of %d has a database', async (durableShare) => {
+  for (const seed of SEEDS) {
+    const { violation } = await runSimulation({ seed, durableShare, traceLines: 0 });
+    expect(violation, `seed ${seed}`).toBeNull();
+  }
+});
+
+it('the same seed gives the same run with databases', async () => {
+  const run = () => runSimulation({ seed: 1, durableShare: 1, traceLines: 100_000 });
+  const [first, second] = [await run(), await run()];
+  expect(first.trace.join()).toContain('database: after sync');
+  expect(second.traceHash).toBe(first.traceHash);
+});

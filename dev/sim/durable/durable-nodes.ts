@@ -1,0 +1,113 @@
+import { type Random, randomInteger } from '../../../internal/random.ts';
+import { Configuration } from '../../../raft/configuration.ts';
+import { isCheckpoint } from '../../../raft/durable/checkpoint-format.ts';
+import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
+import { indexOf } from '../../../raft/durable/position.ts';
+import { LogType } from '../../../raft/ports/log.ts';
+import { recoverCluster } from '../../../raft/recover-cluster.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
+import type { Prepare } from '../../../testing/sim/world/plain-node.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+import type { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
+import type { World } from '../../../testing/sim/world/world.ts';
+import { Databases } from './databases.ts';
+import { fsmOf, openDurableFSM, type Row } from './durable-sim-fsm.ts';
+import type { SimulatedDatabase } from './simulated-database.ts';
+
+/** Share of the runs with databases that end in a recovery. */
+const RECOVERY_SHARE = 0.15;
+/** A recovery is interrupted so often, at most. */
+const MAX_CRASHES = 4;
+/** A recovery and an election take less, if nothing interrupts them. */
+const RECOVERY_LIMIT_MS = 30_000;
+
+/** Gives some plain nodes a durable state machine. */
+export class DurableNodes {
+  readonly databases: Databases<Row>;
+  /** True if the run is to end with {@link DurableNodes.recoverOne}. */
+  readonly endsInRecovery: boolean;
+  readonly #world: World;
+  readonly #random: Random;
+  /** The node that calls `recoverCluster` at each start, until that has resolved. */
+  #recovering: SimNode | null = null;
+
+  /** @param share of the servers that have one at first, from 0 to 1 */
+  constructor(world: World, share: number) {
+    this.#world = world;
+    this.#random = world.randomFor('recovery');
+    this.databases = new Databases(world, share);
+    this.endsInRecovery = share > 0 && this.#random.next() < RECOVERY_SHARE;
+  }
+
+  readonly prepare: Prepare = async (node, process, parts) => {
+    const database = this.databases.open(node, process);
+    const view = node.fsm;
+    if (database === null || view === null) return parts;
+    const open = () => openDurableFSM(database, view, () => this.#world.checker.captured(node));
+    const { config, logs, stable, snaps, trans } = parts;
+    if (node === this.#recovering) {
+      const alone = new Configuration([{ id: node.id, address: node.address }]);
+      await recoverCluster(config, await open(), logs, stable, snaps, trans, alone);
+      this.#recovering = null;
+    }
+    this.databases.watch(node, trans);
+    return { ...parts, fsm: runnableFSM(await open()) };
+  };
+
+  /**
+   * Cuts the power of all servers, and recovers one with a database, while crashes interrupt that.
+   * It must then lead, and have each command of its log once.
+   */
+  async recoverOne(cluster: SupervisedCluster): Promise<void> {
+    const { checker } = this.#world;
+    const random = this.#random;
+    this.databases.calm();
+    cluster.close();
+    const sound = cluster.nodes.filter((node) => !node.isDamaged && this.databases.of(node));
+    const node = oneOf(random, sound);
+    for (const other of cluster.nodes) cluster.lose(other);
+    const database = node && this.databases.of(node);
+    if (!node || !database) return;
+    const { lastIndex, snapshotIndex } = node.disk.visible;
+    if (lastIndex === 0 && snapshotIndex === 0) return;
+    checker.stopWatching();
+    const expected = JSON.stringify((await fsmOf(rowsOn(node, database))).state);
+    this.#recovering = node;
+    const hasEnded = (): boolean => node.isLeader || node.hasStopped;
+    for (let left = randomInteger(random, 0, MAX_CRASHES); left > 0; left -= 1) {
+      node.start();
+      let steps = randomInteger(random, 1, oneOf(random, [30, 100, 300]));
+      await cluster.until(
+        () => steps <= 0 || hasEnded(),
+        RECOVERY_LIMIT_MS,
+        () => {
+          steps -= 1;
+        },
+      );
+      node.crash(oneOf(random, ['kill', 'power-loss']));
+    }
+    node.start();
+    await cluster.until(hasEnded, RECOVERY_LIMIT_MS);
+    const state = JSON.stringify((await fsmOf(database.items)).state);
+    if (!node.isLeader) {
+      checker.violated('recovery', `${node.id} does not lead: ${node.stopCause?.message}`);
+    } else if (state !== expected) {
+      checker.violated('recovery', `${node.id} has the state ${state}, its data gave ${expected}`);
+    }
+  }
+}
+
+/** All that a server has: its database or a newer full snapshot, and the commands after that. */
+function rowsOn({ disk: { visible } }: SimNode, database: SimulatedDatabase<Row>): Row[] {
+  const [newest] = visible.snapshots;
+  const isFull = newest !== undefined && !isCheckpoint(newest.bytes);
+  const rows = isFull ? [newest.bytes] : [...database.items];
+  const last = newest && visible.entry(newest.meta.index);
+  // The snapshot was about to replace a log that contradicts it.
+  if (last !== undefined && last.term !== newest?.meta.term) return rows;
+  const from = Math.max(visible.snapshotIndex, isFull ? 0 : indexOf(database.position));
+  for (let log = visible.entry(from + 1); log !== undefined; log = visible.entry(log.index + 1)) {
+    if (log.type === LogType.LogCommand) rows.push(log);
+  }
+  return rows;
+}

@@ -1,0 +1,82 @@
+import { concatBytes } from '../../../internal/bytes.ts';
+import type { DurableFSM } from '../../../raft/ports/durable-fsm.ts';
+import type { Log } from '../../../raft/ports/log.ts';
+import { SimFSM } from '../../../testing/sim/world/sim-fsm.ts';
+import type { SimulatedDatabase } from './simulated-database.ts';
+
+/** A database has the bytes of the last snapshot that replaced it, and the commands after that. */
+export type Row = Uint8Array | Log;
+
+async function* streamOf(bytes: Uint8Array): AsyncGenerator<Uint8Array, void> {
+  yield bytes;
+}
+
+/** The state machine that these rows make. No rule sees it. */
+export async function fsmOf(rows: AsyncIterable<Row> | Iterable<Row>): Promise<SimFSM> {
+  const fsm = new SimFSM({ applied() {}, restored() {} }, null);
+  for await (const row of rows) {
+    if (row instanceof Uint8Array) await fsm.restore(streamOf(row));
+    else void fsm.apply(row);
+  }
+  return fsm;
+}
+
+async function bytesOf(fsm: SimFSM): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = [];
+  await fsm.snapshot().persist({
+    id: () => 'memory',
+    async write(bytes) {
+      chunks.push(bytes);
+      return bytes.length;
+    },
+    close: async () => {},
+    cancel: async () => {},
+  });
+  return concatBytes(chunks);
+}
+
+/**
+ * `SimFSM` as a durable state machine, with the same commands and snapshots.
+ *
+ * @param view is kept in the state of the database; rules and clients read it
+ * @param askedPosition called when the node asks for the position, as it does for a checkpoint
+ */
+export async function openDurableFSM(
+  database: SimulatedDatabase<Row>,
+  view: SimFSM,
+  askedPosition: () => void,
+): Promise<DurableFSM> {
+  const connection = database.connect();
+  const load = async () => view.restore(streamOf(await bytesOf(await fsmOf(database.items))));
+  if (database.position !== null) await load();
+  return {
+    checkCommand: (data) => view.checkCommand(data),
+    sync: connection.sync,
+    position() {
+      askedPosition();
+      return connection.position();
+    },
+    async applyBatch(logs, position) {
+      const responses = await view.applyEach(logs);
+      await connection.append(logs, position);
+      return responses;
+    },
+    async snapshot() {
+      const rows = await connection.snapshot();
+      return {
+        persist: async (sink) => (await fsmOf(rows)).snapshot().persist(sink),
+        release: rows.release,
+      };
+    },
+    async stage(reader) {
+      view.checkRestore();
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of reader) chunks.push(chunk);
+      await connection.stage([concatBytes(chunks)]);
+    },
+    async swap(position) {
+      await connection.swap(position);
+      await load();
+    },
+  };
+}
