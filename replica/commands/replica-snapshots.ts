@@ -1,8 +1,8 @@
 import { RaftError } from '../../internal/raft-error.ts';
+import type { ServerID } from '../../raft/configuration.ts';
 import type { Databases } from '../../raft/durable/database.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { ClusterClock } from '../time/cluster-clock.ts';
-import type { ReplicatedFSMOptions } from './fsm-options.ts';
 import type { MachineSet } from './machine-set.ts';
 import type { SessionTable } from './session-table.ts';
 import {
@@ -19,13 +19,16 @@ import { nameOfMachine, type VersionTable, validateCode } from './version-table.
 type Chunks = AsyncIterable<Uint8Array>;
 
 /** The replicated state of a replica. */
-export interface ReplicatedState extends Pick<ReplicatedFSMOptions, 'server' | 'outdated'> {
+export interface ReplicatedState {
+  readonly server: ServerID;
   readonly machines: MachineSet;
   readonly sessions: SessionTable;
   readonly versions: VersionTable;
   readonly time: ClusterClock;
   /** Gets the versions of a snapshot before anything changes. Throws if the code is too old. */
   readonly follow: (inForce: VersionList) => void;
+  /** Stops the replica, and throws. */
+  readonly refuse: (error: RaftError) => never;
   /** All of the state is that of the snapshot, also the databases. */
   readonly replaced: () => void;
 }
@@ -155,8 +158,7 @@ export class ReplicaSnapshots {
           'to change it, delete the data directory and all databases of this replica, which ' +
           'then gets everything from the others',
       );
-      this.#state.outdated(error);
-      throw error;
+      this.#state.refuse(error);
     }
   }
 }

@@ -50,6 +50,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   readonly #sessions = new SessionTable();
   readonly #versions = new VersionTable(this.#sessions);
   readonly #snapshots: ReplicaSnapshots;
+  /** Why this code does not fit the state. */
+  #refusal: RaftError | null = null;
 
   constructor(options: ReplicatedFSMOptions) {
     this.#options = options;
@@ -59,12 +61,12 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     for (const machine of this.#timed) machine.useTime(this.time);
     this.#snapshots = new ReplicaSnapshots({
       server: options.server,
-      outdated: options.outdated,
       machines: this.#machines,
       sessions: this.#sessions,
       versions: this.#versions,
       time: this.time,
       follow: (inForce) => this.#follow(inForce),
+      refuse: (error) => this.#refuse(error),
       replaced: () => this.#replaced(),
     });
     this[DATABASES] = this.#snapshots.databases;
@@ -261,9 +263,15 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   /** Reports new versions in force. Throws if this code is too old to apply anything under them. */
   #follow(inForce: VersionList): void {
+    // A start tries older snapshots, and a full one among them would set the databases back.
+    if (this.#refusal !== null) throw this.#refusal;
     this.#options.versionsChanged(inForce);
     const error = validateCode(this.#options.server, this.code, inForce);
-    if (error === null) return;
+    if (error !== null) this.#refuse(error);
+  }
+
+  #refuse(error: RaftError): never {
+    this.#refusal = error;
     this.#options.outdated(error);
     throw error;
   }

@@ -4,6 +4,7 @@ import { electionBugs } from './elections.ts';
 import { gossipBugs } from './gossip.ts';
 import { membershipBugs } from './membership.ts';
 import { replicaCommandBugs } from './replica-commands.ts';
+import { replicaDatabaseBugs } from './replica-databases.ts';
 import { replicaLockBugs } from './replica-locks.ts';
 import { replicaMachineBugs } from './replica-machines.ts';
 import { replicaMembershipBugs } from './replica-membership.ts';
@@ -24,6 +25,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...simulatedDatabaseBugs,
   ...transportBugs,
   ...replicaCommandBugs,
+  ...replicaDatabaseBugs,
   ...replicaLockBugs,
   ...replicaMachineBugs,
   ...replicaMembershipBugs,

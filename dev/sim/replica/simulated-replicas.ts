@@ -2,7 +2,7 @@ import { silentLogger } from '../../../internal/log/logger.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
-import type { StateMachine } from '../../../replica/commands/state-machine.ts';
+import type { AnyMachine } from '../../../replica/commands/state-machine.ts';
 import type { ReplicaListeners } from '../../../replica/events/listeners.ts';
 import type { RemovalPolicy } from '../../../replica/membership/dead-replicas.ts';
 import type { RequestKind } from '../../../replica/peers/replica-protocol.ts';
@@ -27,13 +27,13 @@ import { describeReplica } from './run-result.ts';
 import { type OpenDiscovery, RunningReplica } from './running-replica.ts';
 
 /** How {@link SimulatedReplicas} are made. */
-export interface SimulatedReplicasOptions<M extends StateMachine> {
+export interface SimulatedReplicasOptions<M extends AnyMachine> {
   readonly seed: number;
   readonly ids: readonly ServerID[];
-  /** Makes an empty state machine; called at every start of a replica. */
-  readonly machine: () => M;
+  /** Makes a state machine, empty unless it is durable; called at every start of a replica. */
+  readonly machine: (id: ServerID) => M;
   /** More state machines; called at every start of a replica, too. Default: none. */
-  readonly machines?: () => Record<string, StateMachine>;
+  readonly machines?: (id: ServerID) => Record<string, AnyMachine>;
   readonly config?: Partial<Config>;
   /** Default: those of every replica. */
   readonly limits?: ReplicaLimits;
@@ -50,7 +50,7 @@ export interface SimulatedReplicasOptions<M extends StateMachine> {
 export type Ask = (to: ServerID, kind: RequestKind, body: unknown) => Promise<unknown>;
 
 /** One replica: what it is started with, and what runs now. */
-export class SimulatedReplica<M extends StateMachine> {
+export class SimulatedReplica<M extends AnyMachine> {
   readonly id: ServerID;
   /** Its machine. */
   readonly host: SimNode<RunningReplica>;
@@ -119,7 +119,7 @@ export class SimulatedReplica<M extends StateMachine> {
 }
 
 /** Replicas in the world of the simulator, for tests that say themselves what happens when. */
-export class SimulatedReplicas<M extends StateMachine> {
+export class SimulatedReplicas<M extends AnyMachine> {
   readonly cluster: SupervisedCluster<RunningReplica>;
   readonly scheduler: Scheduler;
   readonly network: SimNetwork;
@@ -265,7 +265,7 @@ export class SimulatedReplicas<M extends StateMachine> {
     if (replica === undefined) throw new Error(`expected a replica ${node.id}`);
     const { machine, machines, config = {}, limits = REPLICA_LIMITS, opened } = this.#options;
     const { address, peers, join } = replica;
-    replica.newestMachine = machine();
+    replica.newestMachine = machine(node.id);
     const options = {
       ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
       ...(join !== null && { join }),
@@ -274,7 +274,7 @@ export class SimulatedReplicas<M extends StateMachine> {
       priority: replica.priority,
       removal: replica.removal,
       machine: replica.newestMachine,
-      machines: machines?.() ?? {},
+      machines: machines?.(node.id) ?? {},
       on: replica.listeners,
       config,
     };

@@ -1,0 +1,103 @@
+import { readdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { beforeEach, expect, expectTypeOf, it, onTestFinished } from 'vitest';
+import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
+import { flipBit, recordsOf } from '../../dev/processes/torture/damage.ts';
+import { SimulatedDatabase } from '../../dev/sim/durable/simulated-database.ts';
+import { silentLogger as logger } from '../../internal/log/logger.ts';
+import { seededRandom } from '../../internal/random.ts';
+import { writeRecoveryRequest } from '../../raft/ports/stable.ts';
+import { newWALStore } from '../../store/wal/index.ts';
+import { type Machine, startReplica } from '../index.ts';
+
+const config = { heartbeatTimeout: 100, electionTimeout: 100, leaderLeaseTimeout: 100 };
+let directory = '';
+beforeEach(async () => {
+  directory = await temporaryDirectory(onTestFinished);
+});
+
+/** Starts the only replica of a cluster, on the directory of this name. */
+async function start<M extends Machine>(name: string, machine: M, more: object = {}) {
+  const [peers, data] = [{ a: await freeAddress() }, join(directory, name)];
+  const replica = await startReplica({ id: 'a', peers, data, machine, logger, config, ...more });
+  onTestFinished(() => replica.close(1));
+  return replica;
+}
+
+/** The database of a replica that has applied these commands, and is closed. */
+async function filled(name: string, commands: readonly string[]) {
+  const database = new SimulatedDatabase();
+  const replica = await start(name, database.machine());
+  for (const command of commands) await replica.apply(command, GENEROUS_MS);
+  await replica.close();
+  return database;
+}
+
+/** A backup of a machine in memory. */
+async function backupOf(commands: readonly string[]): Promise<string> {
+  const items: string[] = [];
+  const machine = {
+    apply: (item: string) => items.push(item),
+    snapshot: () => items,
+    restore() {},
+  };
+  const replica = await start('saved', machine);
+  for (const command of commands) await replica.apply(command, GENEROUS_MS);
+  const path = join(directory, 'backup.tar.gz');
+  await writeFile(path, await replica.backup(GENEROUS_MS));
+  await replica.close();
+  return path;
+}
+
+it.each([
+  ['higher', [...'abcdef'], ['x']],
+  ['lower', ['a'], [...'uvwxyz']],
+])('a backup with a %s index replaces a database', async (_, saved, old) => {
+  const [restore, database] = await Promise.all([backupOf(saved), filled('old', old)]);
+  const machine = database.machine();
+  const replica = await start('new', machine, { restore });
+  expectTypeOf(await replica.apply('next', GENEROUS_MS)).toEqualTypeOf<number>();
+  await replica.close();
+  expect(await (await start('new', machine, { restore })).apply('last', GENEROUS_MS)).toBe(
+    saved.length + 2,
+  );
+  expect([database.items, database.misuses]).toEqual([[...saved, 'next', 'last'], []]);
+});
+
+it('a start stages a backup again after a failure', async () => {
+  const [restore, database] = [await backupOf(['a']), new SimulatedDatabase()];
+  const stage = () => Promise.reject(new Error('the disk is full'));
+  const failing = await start('new', { ...database.machine(), stage }, { restore });
+  expect(await failing.stopped).toMatchObject({ code: 'ERR_STARTUP' });
+  await (await start('new', database.machine(), { restore })).apply('next', GENEROUS_MS);
+  expect(database.items).toEqual(['a', 'next']);
+});
+
+it('a request for a recovery goes on from the position', async () => {
+  const database = await filled('a', ['kept', 'cut']);
+  database.powerCut(1);
+  const store = await newWALStore({ path: join(directory, 'a', 'raft') });
+  await writeRecoveryRequest(store, { clusterID: '0123456789abcdef', hasBegun: false });
+  await store.close();
+  const replica = await start('a', database.machine());
+  await replica.apply('next', GENEROUS_MS);
+  expect(replica.raft?.clusterID()).toBe('0123456789abcdef');
+  expect(database.items).toEqual(['kept', 'cut', 'next']);
+});
+
+it('damaged data is not repaired while a database has commands', async () => {
+  const database = await filled('a', ['x']);
+  const data = join(directory, 'a');
+  const terms = (await recordsOf(data)).filter(({ name }) => name.includes('CurrentTerm'));
+  for (const term of terms) await flipBit(term, seededRandom(1));
+  const starting = start('a', database.machine(), { join: [await freeAddress()] });
+  await expect(starting).rejects.toThrow(/the log of this replica is damaged/);
+  expect(await readdir(data)).not.toContain('damaged');
+});
+
+it('a durable machine that lacks a method is refused by its name', async () => {
+  const machine = new SimulatedDatabase().machine();
+  Reflect.deleteProperty(machine, 'sync');
+  await expect(start('a', machine)).rejects.toThrow('machine must be an object with sync()');
+});
