@@ -221,7 +221,8 @@ export type { TypedLog } from './raft/typed/typed-values.ts';
  * @param conf see {@link defaultConfig}; checked and copied. Without a `logger` the node writes
  *   hclog's lines to `logOutput`, from `logLevel` on. Transport and snapshot store log there too,
  *   unless they were made with a logger. Without a `meter` it measures through OpenTelemetry
- * @param fsm the state machine; its newest snapshot is given to it before anything else
+ * @param fsm the state machine; its newest snapshot is given to it before anything else. A
+ *   {@link DurableFSM} keeps its state on disk, and gets only the commands that it lacks
  * @param logs where the log lives
  * @param stable where term and vote live; may be the same object as `logs`
  * @param snaps where snapshots live
@@ -229,7 +230,8 @@ export type { TypedLog } from './raft/typed/typed-values.ts';
  * @returns the node; rejects with a `RaftError` that says what is wrong: `ERR_INVALID_CONFIG`;
  *   `ERR_STARTUP`, `ERR_STORE_READ` or what the store threw for one that cannot be read;
  *   `ERR_STORE_ANSWER` for one that answers nonsense; `ERR_STORE_TIMEOUT` for one that does not
- *   answer within `diskTimeout`; `ERR_STATE_DAMAGED` for state that contradicts itself
+ *   answer within `diskTimeout`; `ERR_STATE_DAMAGED` for state that contradicts itself, or a
+ *   database that does not fit the stores
  */
 export async function newRaft(
   conf: Config,
@@ -259,7 +261,7 @@ export async function newRaft(
 /**
  * Makes an `FSM` of a state machine that knows commands and state as values: they travel as
  * msgpack, and the user never touches bytes. Give it to {@link newRaft}; propose with
- * {@link typed}. Beyond Go.
+ * {@link typed}. Of a {@link DurableMachine} it makes a {@link TypedDurableFSM}. Beyond Go.
  *
  * A committed entry that cannot be decoded stops the node with `ERR_MALFORMED_COMMAND`, whose text
  * has its index and its first bytes; a snapshot that cannot be, `ERR_MALFORMED_SNAPSHOT`.

@@ -267,6 +267,7 @@ export interface RaftNode {
 
   /**
    * Takes a snapshot now, on any node (§7). Go: `Raft.Snapshot`.
+   * With a `DurableFSM` it stores a checkpoint, and `open()` makes a new, full snapshot.
    *
    * @returns resolves when the snapshot is durable; `open()` opens it once. Errors:
    * - {@link ErrNothingNewToSnapshot}: this process has not applied a command yet

@@ -47,7 +47,7 @@ export function allSources(): Source[] {
 
 /** True for a file that only the test runner starts. */
 export function isTest(path: string): boolean {
-  return path.endsWith('.test.ts');
+  return /\.test\.(ts|mjs)$/.test(path);
 }
 
 /** `path:line: text`, which an editor can jump to. */

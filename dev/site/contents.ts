@@ -9,7 +9,7 @@ export const GUIDES: Groups = {
   'Coming from Go': 'porting-from-go mixed-clusters differences-from-go api-parity',
   'Build on Raft': `your-own-transport-or-store stream-layers snapshots-in-workers autopilot
     discovery testing`,
-  'Build on replicas': 'replicas map locks changing-code browser',
+  'Build on replicas': 'replicas map state-on-disk locks changing-code browser',
   'Run a cluster': `deploy operating ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
   'Look up': 'guarantees limits formats performance ../CHANGELOG',
@@ -39,7 +39,8 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Errors: 'RaftError RaftErrorCode Err* *Error',
     'What you implement': `FSM FSMSnapshot *FSM LogStore StableStore SnapshotStore Transport *Store
       *Sink StableWrite *Transport WithClose WithDisconnectHandler WithPeers WithPreVote
-      AppendPipeline AppendFuture ServerAddressProvider PeerName SendChannel MaybePromise`,
+      AppendPipeline AppendFuture ServerAddressProvider PeerName SendChannel MaybePromise Durable*
+      Position`,
     Wire: `RPC* *Request *Response WithRPCHeader MessageFields ProtocolVersion* encodeConfiguration
       decodeConfiguration`,
     'Time and random numbers': '*Clock Timestamp TimerHandle *Random',
@@ -82,7 +83,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
   'quorate/testing': {
     Clusters: 'makeCluster* Cluster MakeCluster* inmemConfig *VirtualClock',
     'Fakes and mocks': 'Fake* *Mock* WrappingFSM',
-    'Check your store or transport': `*Conformance Conformance* *Factory TransportPair *Traits
+    'Check what you implement': `*Conformance Conformance* *Factory TransportPair *Traits
       fileSnapTest FileSnapTestOptions`,
     Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation CommandOf',
     Linearizability: `checkLinearizable CheckOptions Linearizability* SequentialModel Operation Step
