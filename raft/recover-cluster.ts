@@ -150,11 +150,11 @@ export async function recoverCluster(
   const log = loggerOf(conf);
   const runnable = runnableFSM(fsm);
   const durable = DurableState.of(runnable);
-  await step('failed to read the stable store', () => checkDatabaseMark(stable, durable, true));
+  await step('failed to check the state machine', () => checkDatabaseMark(stable, durable, true));
   const databases = durable && new DatabaseStart(durable);
   const mark = async (value: number): Promise<void> => {
-    if (durable)
-      await step('failed to mark the recovery', () => stable.setUint64(KEY_DATABASES, value));
+    if (durable === null) return;
+    await step('failed to mark the recovery', () => stable.setUint64(KEY_DATABASES, value));
   };
   const snapshots = await step('failed to list snapshots', () =>
     restoreNewestSnapshot({ fsm: databases ?? runnable, snaps, log, clock: clockOf(conf) }),

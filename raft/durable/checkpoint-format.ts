@@ -47,6 +47,16 @@ export async function readCheckpoint(
   return { positions: decodePositions(line), rest: from(endOfLine() + 1) };
 }
 
+/** Passes on the bytes of a full snapshot. Throws `ERR_MALFORMED_SNAPSHOT` for a checkpoint. */
+export async function* onlyFullSnapshot(
+  reader: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
+  const { positions, rest } = await readCheckpoint(reader);
+  if (positions === null) return yield* rest;
+  const text = 'expected a full snapshot, got a checkpoint, which has none of the data';
+  throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
+}
+
 function decodePositions(line: string): Positions {
   try {
     return new Map(JSON.parse(line));

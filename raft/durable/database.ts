@@ -87,7 +87,9 @@ export class Database {
   }
 
   async #stored(): Promise<Position | null> {
-    const stored: unknown = (await this.#storage.position()) ?? null;
+    const failure = `failed to read the position of ${this}`;
+    const stored: unknown =
+      (await performStep('ERR_STORE_FAILED', failure, () => this.#storage.position())) ?? null;
     if (stored === null || (typeof stored === 'string' && indexOf(stored) > 0)) return stored;
     const text = 'expected position() to give the string that applyBatch() got last, or null';
     throw new RaftError('ERR_FSM_ANSWER', `${text}, got ${describe(stored)}`);

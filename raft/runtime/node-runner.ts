@@ -349,7 +349,7 @@ export class NodeRunner implements NodeContext {
 
   async #stopFSM(reason: Error): Promise<void> {
     await this.fsm.stop(reason);
-    await this.durable?.endSnapshots(reason);
+    await this.durable?.release(reason);
   }
 
   #stepShutdown(): void {

@@ -1,6 +1,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
   encodeCheckpoint,
+  onlyFullSnapshot,
   type Positions,
   readCheckpoint,
 } from '../../durable/checkpoint-format.ts';
@@ -31,6 +32,8 @@ export class DurableState {
   readonly #streams = new Set<SnapshotStream>();
   /** The part in memory of the snapshot that is staged. */
   #staged: readonly Uint8Array[] = [];
+  /** The last call of `stage`. */
+  #staging: Promise<unknown> = Promise.resolve();
   /** Syncs and swaps run one after the other: a swap closes the files that a sync uses. */
   #tail: Promise<unknown> = Promise.resolve();
   /** The snapshot of the last swap, until a checkpoint follows it. */
@@ -66,23 +69,24 @@ export class DurableState {
    * Takes a checkpoint between two batches. Its `persist` first syncs the databases, because the
    * log is compacted behind it.
    *
-   * @param fail stops the node: a failed sync may lose data, even if the next one succeeds
+   * @param fail stops the node: a failed sync may lose data, even if the next one succeeds, and
+   *   after a lost position the next start would apply commands again
    */
   async checkpoint(fail: (error: Error) => void = () => {}): Promise<FSMSnapshot> {
+    const stopNode = (thrown: unknown): never => {
+      fail(asError(thrown));
+      throw thrown;
+    };
     const positions = new Map<string, string>();
     for (const database of this.databases) {
-      await database.expectPosition();
+      await database.expectPosition().catch(stopNode);
       if (database.position !== null) positions.set(database.name, database.position);
     }
     const inMemory = checkSnapshot(await this.#fsm.snapshot());
     return {
       persist: async (sink) => {
-        try {
-          await this.#inTurn((database) => database.sync());
-        } catch (thrown) {
-          fail(asError(thrown));
-          throw thrown;
-        }
+        if (this.#isStopped) throw ErrRaftShutdown;
+        await this.#inTurn((database) => database.sync()).catch(stopNode);
         await sink.write(encodeCheckpoint(positions));
         return inMemory.persist(sink);
       },
@@ -107,17 +111,20 @@ export class DurableState {
 
   /** Builds new databases from a full snapshot. The state in use does not change. */
   async stage(reader: AsyncIterable<Uint8Array>): Promise<void> {
-    const { positions, rest } = await readCheckpoint(reader);
-    if (positions !== null) {
-      const text = 'expected a full snapshot, got a checkpoint, which has none of the data';
-      throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
-    }
-    this.#staged = await this.#databases.stage(this.#untilStopped(rest));
+    if (this.#isStopped) throw ErrRaftShutdown;
+    const staging = this.#databases.stage(this.#untilStopped(onlyFullSnapshot(reader)));
+    this.#staging = staging;
+    this.#staged = await staging;
   }
 
   /** The part in memory of the staged snapshot, for `FSM.restore`. */
   async *staged(): AsyncGenerator<Uint8Array, void> {
     yield* this.#staged;
+  }
+
+  /** The length of {@link staged}. */
+  get stagedBytes(): number {
+    return this.#staged.reduce((sum, { length }) => sum + length, 0);
   }
 
   /**
@@ -134,20 +141,25 @@ export class DurableState {
   /** Puts the staged databases in place. Their snapshot must be the newest in the store. */
   async swap(snapshot: SnapshotIdentity): Promise<void> {
     this.#staged = [];
-    await this.endSnapshots(new RaftError('ERR_SNAPSHOT', 'a newer snapshot replaced the state'));
+    this.#staging = Promise.resolve();
+    await this.#endSnapshots(new RaftError('ERR_SNAPSHOT', 'a newer snapshot replaced the state'));
     await this.#inTurn((database) => database.swap(positionOfSnapshot(snapshot)));
     this.#swapped = snapshot;
     this.#databases.swapped();
     this.onSwapped();
   }
 
-  /** Fails a `stage` that is under way. */
+  /** Fails a `stage` that is under way, and begins no other and no sync. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Resolves when all full snapshots are released. */
-  async endSnapshots(reason: Error): Promise<void> {
+  /** After {@link stop}: ends all full snapshots, and resolves when no database is in use. */
+  async release(reason: Error): Promise<void> {
+    await Promise.allSettled([this.#endSnapshots(reason), this.#staging, this.#tail]);
+  }
+
+  async #endSnapshots(reason: Error): Promise<void> {
     await Promise.allSettled([...this.#streams].map((stream) => stream.end(reason)));
   }
 

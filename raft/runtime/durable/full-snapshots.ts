@@ -1,7 +1,7 @@
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import type { Clock } from '../../../internal/time/clock.ts';
 import { encodePeers } from '../../configuration-codec.ts';
+import { asError } from '../../errors.ts';
 import { type OpenSnapshot, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
@@ -69,12 +69,13 @@ export class FullSnapshots {
         read: await take(),
       }));
       const { clusterID, ...members } = await configurationAt(this.#context, index);
+      node.log.info({ index }, 'counting the bytes of a full snapshot');
       const tally = new Tally();
       for await (const chunk of chunksOf(snapshot.counted)) {
         expectWanted();
         tally.add(chunk);
       }
-      await snapshot.counted.end();
+      await release(snapshot.counted, this.#context);
       const meta = {
         ...{ version: SnapshotVersionMax, id: `${term}-${index}-${clock.wallTime().getTime()}` },
         ...{ index, term, size: tally.size, ...(clusterID !== '' && { clusterID }) },
@@ -83,9 +84,9 @@ export class FullSnapshots {
         peers: encodePeers(members.configuration, node.self),
       };
       const chunks = verified(chunksOf(snapshot.read), tally);
-      return { meta, reader: readerOf(chunks, snapshot.read, clock) };
+      return { meta, reader: readerOf(chunks, snapshot.read, this.#context) };
     } catch (error) {
-      await Promise.allSettled(streams.map((stream) => stream.end()));
+      await Promise.all(streams.map((stream) => release(stream, this.#context)));
       throw error;
     }
   }
@@ -110,11 +111,31 @@ async function* verified(chunks: Chunks, counted: Tally): AsyncGenerator<Uint8Ar
   if (last !== null) yield last;
 }
 
+/** Ends `stream`. A failure is logged: the database may reuse no space from then on. */
+async function release(
+  stream: SnapshotStream,
+  { node }: NodeContext,
+  reason?: Error,
+): Promise<void> {
+  if (stream.hasEnded) return stream.end().catch(() => {}); // the first caller gets the failure
+  try {
+    await stream.end(reason);
+  } catch (thrown) {
+    node.log.error({ error: asError(thrown) }, 'failed to release a full snapshot');
+  }
+}
+
 /** Ends `stream` when its reader ends, fails, leaves or is silent. */
-function readerOf(chunks: AsyncIterator<Uint8Array>, stream: SnapshotStream, clock: Clock): Chunks {
-  const end = (reason?: Error): Promise<void> => stream.end(reason).catch(() => {});
+function readerOf(
+  chunks: AsyncIterator<Uint8Array>,
+  stream: SnapshotStream,
+  context: NodeContext,
+): Chunks {
+  const { clock, node } = context;
+  const end = (reason?: Error): Promise<void> => release(stream, context, reason);
   const expire = (): void => {
     const text = `the snapshot was released, as nobody has read it for ${IDLE_LIMIT_MS} ms`;
+    node.log.warn({ ms: IDLE_LIMIT_MS }, 'releasing a full snapshot that nobody reads');
     void end(new RaftError('ERR_SNAPSHOT', text));
   };
   const startTimer = () => (stream.hasEnded ? null : clock.setTimer(IDLE_LIMIT_MS, expire));

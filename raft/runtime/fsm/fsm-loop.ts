@@ -252,12 +252,14 @@ export class FsmLoop {
   }
 
   /** Applies the next batch; a promise when the store or the FSM needs time. */
-  #applyBatch(): Promise<void> | undefined {
+  #applyBatch(upTo = this.#enqueued): Promise<void> | undefined {
+    if (this.#stopped !== null) return undefined;
     const first = this.#finished + 1;
-    const last = Math.min(this.#enqueued, this.#finished + this.#maxBatch);
+    const last = Math.min(upTo, this.#finished + this.#maxBatch);
     // A majority may have an entry before this node's disk has it; a database must not.
     const writing = this.#context.durable && this.#context.untilDurable(last);
-    if (writing) return writing;
+    // The batch does not grow meanwhile: each new entry would make it wait again.
+    if (writing) return writing.then(() => this.#applyBatch(last));
     const { fsmBatchBytes } = this.#context.parts.limits;
     const logs = this.#ahead.read(first, last, this.#enqueued, fsmBatchBytes);
     if (!isPromiseLike(logs)) return this.#apply(logs);

@@ -9,7 +9,7 @@ import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { FsmLoop } from './fsm-loop.ts';
-import { checkRestore, type Opened } from './restore-fsm.ts';
+import { checkRestore, type Opened, restoreFsm } from './restore-fsm.ts';
 
 /** The components that replace the state of an FSM. */
 export interface Replacers {
@@ -64,7 +64,8 @@ export function replaceState(
       return isReadableSnapshotSink(sink) ? step(failure, () => read(context, sink)) : openClosed();
     }
     if (!isReadableSnapshotSink(sink)) await check(context, await openClosed());
-    return { meta: { id: sink.id(), index, term, size: 0 }, reader: durable.staged() };
+    const meta = { id: sink.id(), index, term, size: durable.stagedBytes };
+    return { meta, reader: durable.staged() };
   };
   const keep = async (): Promise<void> => {
     if (isReadableSnapshotSink(sink)) await close();
@@ -74,10 +75,11 @@ export function replaceState(
   return fsm.restore({ index, term, open, keep });
 }
 
-/** An FSM with databases checks a snapshot by staging it. */
-function check({ durable, parts, clock }: NodeContext, opened: Opened): Promise<void> {
-  const checker = durable && { checkRestore: durable.stage.bind(durable) };
-  return checkRestore(checker ?? parts.fsm, opened, clock);
+/** An FSM with databases checks a snapshot by staging it. That takes long, so it is logged. */
+function check({ durable, parts, clock, node }: NodeContext, opened: Opened): Promise<void> {
+  if (durable === null) return checkRestore(parts.fsm, opened, clock);
+  const fsm = { restore: durable.stage.bind(durable) };
+  return restoreFsm({ fsm, log: node.log, clock }, opened);
 }
 
 function read({ watchdog }: NodeContext, sink: ReadableSnapshotSink): Promise<OpenSnapshot> {

@@ -69,7 +69,8 @@ export class SnapshotReceiver {
       return asError(error);
     }
     const error = await this.restore(sink, effect);
-    if (error === null) return null;
+    // A shutdown ends the staging of a database, which says nothing about the snapshot.
+    if (error === null || this.#context.isStopped) return error;
     const { log, self, leaderID, leaderAddress } = this.#context.node;
     if (!hasCode(error, 'ERR_FSM_RESTORE')) {
       log.error({ error }, 'failed to finalize snapshot');

@@ -2,6 +2,7 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
+import { onlyFullSnapshot } from '../../durable/checkpoint-format.ts';
 import {
   asError,
   ErrEnqueueTimeout,
@@ -11,7 +12,7 @@ import {
   wrapError,
 } from '../../errors.ts';
 import type { EntryFuture } from '../../future.ts';
-import type { SnapshotSink } from '../../ports/snapshot.ts';
+import { isReadableSnapshotSink, type SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { EntryWaiter } from '../main-lane/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
@@ -117,8 +118,11 @@ export class UserRestores {
     requested.reader = reader;
     const sink = await this.#create(effect, requested.pump);
     requested.sink = sink;
+    // Such a sink is closed before it is staged, and the next start would take the checkpoint.
+    const isUnchecked = this.#context.durable !== null && !isReadableSnapshotSink(sink);
+    const chunks = isUnchecked ? new HeldReader(onlyFullSnapshot(reader)) : reader;
     try {
-      await requested.pump.copy(reader, sink, effect.size);
+      await requested.pump.copy(chunks, sink, effect.size);
       this.#context.node.log.info({ bytes: effect.size }, 'copied to local snapshot');
     } catch (error) {
       this.#discard(requested);
