@@ -1,6 +1,7 @@
 import { checkParts } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
 import type { Configuration } from './configuration.ts';
+import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import type { LogStore } from './ports/log.ts';
 import type { SnapshotStore } from './ports/snapshot.ts';
@@ -27,7 +28,7 @@ import { logAfter, readConfigurations } from './runtime/startup.ts';
  */
 export async function getConfiguration(
   conf: Config,
-  _fsm: FSM,
+  _fsm: FSM | DurableFSM,
   logs: LogStore,
   _stable: StableStore,
   snaps: SnapshotStore,

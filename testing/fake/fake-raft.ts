@@ -4,7 +4,6 @@ import { newDeferred } from '../../internal/deferred.ts';
 import {
   checkChange,
   checkedMeta,
-  checkParts,
   copyConfiguration,
   isUnchecked,
   readLogInput,
@@ -58,7 +57,7 @@ import { RaftState, raftStateToString } from '../../raft/state.ts';
 import type { NodeStatus } from '../../raft/status/node-status.ts';
 import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
-import { afterwards, applyEntry } from './fake-calls.ts';
+import { afterwards, applyEntry, checkFSM } from './fake-calls.ts';
 import { FakeLog, type NewEntry } from './fake-log.ts';
 import { FakeRole, NOBODY } from './fake-role.ts';
 import { FakeSnapshot, persisted, restoreChecked } from './fake-snapshot.ts';
@@ -102,7 +101,7 @@ export class FakeRaft implements RaftNode {
   /** @param fsm gets every command in order, one at a time */
   constructor(fsm: FSM, options: FakeRaftOptions = {}) {
     const { self = { id: 'fake', address: 'fake' }, leads = true } = options;
-    checkParts({ fsm });
+    checkFSM(fsm);
     this.#fsm = fsm;
     this.#self = self;
     this.#configuration = new Configuration([{ ...self, suffrage: ServerSuffrage.Voter }]);

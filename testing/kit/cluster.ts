@@ -6,6 +6,7 @@ import { newMeterSink } from '../../observer/meter-sink.ts';
 import { type Config, clockOf } from '../../raft/config.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { FilterFn, ObservationSink } from '../../raft/observation.ts';
+import type { DurableFSM } from '../../raft/ports/durable-fsm.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import { newRaft, type Raft } from '../../raft/raft.ts';
@@ -27,7 +28,7 @@ export interface ClusterParts {
   readonly snap: FileSnapshotStore;
   /** Directories that are removed with the cluster. */
   readonly dirs: readonly string[];
-  readonly fsm: FSM;
+  readonly fsm: FSM | DurableFSM;
   readonly trans: InmemTransport;
 }
 
@@ -82,7 +83,7 @@ export class Cluster {
   }
 
   /** Their state machines, in the same order. */
-  get fsms(): readonly FSM[] {
+  get fsms(): readonly (FSM | DurableFSM)[] {
     return this.#nodes.map(({ fsm }) => fsm);
   }
 
@@ -136,7 +137,7 @@ export class Cluster {
 
   /**
    * Restarts a node on its stores, with a new state machine and a new transport with the same
-   * address, connected to all others. Beyond Go.
+   * address, connected to all others. A `DurableFSM` is used again. Beyond Go.
    *
    * @returns the new node; rejects like `newRaft`
    */

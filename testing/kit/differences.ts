@@ -1,12 +1,13 @@
 import { bytesEqual } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import type { DurableFSM } from '../../raft/ports/durable-fsm.ts';
 import { checkSnapshot, type FSM } from '../../raft/ports/fsm.ts';
 import { persisted } from '../fake/fake-snapshot.ts';
 import { firstDifference } from '../sim/user-fsm/first-difference.ts';
 import { getMockFSM, type MockFSM } from './mock-fsm.ts';
 
 /** The {@link MockFSM} of a node; throws when it has none, since nothing can be compared then. */
-export function mockFSMOf(fsm: FSM): MockFSM {
+export function mockFSMOf(fsm: FSM | DurableFSM): MockFSM {
   const mock = getMockFSM(fsm);
   if (mock !== null) return mock;
   const text = `expected a MockFSM, or one inside a WrappingFSM, got a ${fsm.constructor.name}`;
@@ -28,7 +29,7 @@ export function difference(first: MockFSM, other: MockFSM): string | null {
 
 /** The first difference between the snapshots of these servers; `null` if they are equal. */
 export async function snapshotDifference(
-  servers: readonly { readonly id: string; readonly fsm: FSM }[],
+  servers: readonly { readonly id: string; readonly fsm: FSM | DurableFSM }[],
 ): Promise<string | null> {
   let first: { id: string; bytes: Uint8Array } | undefined;
   for (const { id, fsm } of servers) {

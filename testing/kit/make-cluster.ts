@@ -5,6 +5,7 @@ import { newLogger } from '../../observer/logger.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';
 import { type Config, clockOf, defaultConfig, randomOf } from '../../raft/config.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
+import { type DurableFSM, isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
@@ -40,7 +41,7 @@ export interface MakeClusterOpts {
   /** True to use {@link MockFSMConfigStore} instead of `makeFSMFunc`. Default false. */
   readonly configStoreFSM?: boolean;
   /** Makes the state machine of each node. Default: a {@link MockFSM}. */
-  readonly makeFSMFunc?: () => FSM;
+  readonly makeFSMFunc?: () => FSM | DurableFSM;
   /** Time limit of the cluster's methods, in milliseconds above 0. Default 30,000. */
   readonly longstopTimeout?: number;
   /** True for log stores that do not allow gaps: {@link MockMonotonicLogStore}. Default false. */
@@ -119,7 +120,7 @@ async function newNode(conf: Config, opts: MakeClusterOpts): Promise<ClusterPart
 function renewed(parts: ClusterParts, opts: MakeClusterOpts): ClusterParts {
   const clock = clockOf(parts.conf);
   const [, trans] = newInmemTransport(parts.trans.localAddr(), { clock });
-  return { ...parts, fsm: newFSM(opts), trans };
+  return { ...parts, fsm: isDurable(parts.fsm) ? parts.fsm : newFSM(opts), trans };
 }
 
 /**

@@ -2,6 +2,7 @@ import { hasMethod } from '../../internal/has-method.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
 import type { Configuration } from '../../raft/configuration.ts';
+import type { DurableFSM } from '../../raft/ports/durable-fsm.ts';
 import type { ConfigurationStore, FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotSink } from '../../raft/ports/snapshot.ts';
@@ -129,12 +130,12 @@ export interface WrappingFSM extends FSM {
   underlying(): FSM;
 }
 
-function isWrapping(fsm: FSM): fsm is WrappingFSM {
+function isWrapping(fsm: object): fsm is WrappingFSM {
   return hasMethod(fsm, 'underlying');
 }
 
 /** The innermost {@link MockFSM} of `fsm`; `null` if there is none. */
-export function getMockFSM(fsm: FSM): MockFSM | null {
+export function getMockFSM(fsm: FSM | DurableFSM): MockFSM | null {
   if (fsm instanceof MockFSM) return fsm;
   if (fsm instanceof MockFSMConfigStore) return fsm.fsm;
   return isWrapping(fsm) ? getMockFSM(fsm.underlying()) : null;

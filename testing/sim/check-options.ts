@@ -1,6 +1,7 @@
 import { describe } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { faultKinds } from './faults/fault-kinds.ts';
 
@@ -100,6 +101,10 @@ function check(
 
 /** Throws unless the `fsm` option has made a state machine. */
 export function checkStateMachine(made: unknown): void {
+  if (isDurable(made)) {
+    const text = 'fsm must return a state machine in memory, got a durable one';
+    throw new RaftError('ERR_INVALID_ARGUMENT', `${text}: test it with durableMachineConformance`);
+  }
   const { apply, snapshot, restore }: Partial<FSM> = Object(made);
   if ([apply, snapshot, restore].every((method) => typeof method === 'function')) return;
   const expected = 'an object with apply(), snapshot() and restore()';

@@ -1,0 +1,39 @@
+import { expect, it } from 'vitest';
+import { SimulatedDatabase } from '../../dev/sim/durable/simulated-database.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { seededRandom } from '../../internal/random.ts';
+import { FakeRaft } from '../fake/fake-raft.ts';
+import { checkStateMachine } from '../sim/check-options.ts';
+import { inmemConfig, makeClusterCustom } from './make-cluster.ts';
+import { newVirtualClock } from './virtual-clock.ts';
+
+it('a cluster takes durable state machines, and restarts a node with the same', async () => {
+  const databases: SimulatedDatabase[] = [];
+  const cluster = await makeClusterCustom({
+    peers: 2,
+    bootstrap: true,
+    conf: { ...inmemConfig(), clock: newVirtualClock(), random: seededRandom(1) },
+    makeFSMFunc() {
+      const database = new SimulatedDatabase();
+      databases.push(database);
+      return database.fsm();
+    },
+  });
+  try {
+    const leader = await cluster.leader();
+    await leader.apply(utf8('a'));
+    await leader.snapshot();
+    await cluster.restart(leader);
+    await (await cluster.leader()).apply(utf8('b'));
+    await cluster.ensureSame();
+    expect(databases.map(({ items }) => items.join())).toEqual(['a,b', 'a,b']);
+  } finally {
+    await cluster.close();
+  }
+});
+
+it('the fake node and the simulated cluster refuse a durable state machine', () => {
+  const fsm = new SimulatedDatabase().fsm();
+  expect(() => Reflect.construct(FakeRaft, [fsm])).toThrow('got a durable one: use makeCluster');
+  expect(() => checkStateMachine(fsm)).toThrow('got a durable one');
+});
