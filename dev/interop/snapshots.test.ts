@@ -199,6 +199,33 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
   });
 });
 
+it('a durable state machine gets a snapshot from Go, and sends one to Go', async () => {
+  const made = await startCluster([
+    { id: 'n1', kind: 'go', config: SMALL_TRAIL },
+    { id: 'n2', kind: 'go', config: SMALL_TRAIL },
+    { id: 'x', kind: 'ts', config: SMALL_TRAIL, args: ['--fsm', 'durable'] },
+  ]);
+  const sendSnapshot = async (from: string, to: string, keys: number): Promise<void> => {
+    await made.makeLead(from);
+    await made.agreement();
+    await made.stop(to);
+    await sleep(STEADY.electionTimeout + 500);
+    await fill(made, from, keys);
+    await made.ask(from, 'apply', { cmd: { op: 'bulk', bytes: MIB + keys } });
+    await made.ask(from, 'snapshot');
+    await made.start(to);
+    expect(await made.agreement()).toMatchObject({ size: keys });
+    const { lastSnapshotIndex } = await made.ask(to, 'state');
+    expect(Number(lastSnapshotIndex)).toBeGreaterThan(keys);
+  };
+  await sendSnapshot('n1', 'x', 100);
+  await sendSnapshot('x', 'n2', 200);
+  const sizeOf = async (id: string): Promise<number> =>
+    (await readFile(path.join(await newestSnapshot(made, id), 'state.bin'))).length;
+  expect(await sizeOf('x')).toBeLessThan(200);
+  expect(await sizeOf('n2')).toBeGreaterThan(MIB);
+});
+
 describe('meta.json', () => {
   it('is the same, byte for byte, for the same state', async () => {
     const made = await startCluster([

@@ -1,5 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 import { clientBugs } from './clients.ts';
+import { durableBugs } from './durable.ts';
 import { electionBugs } from './elections.ts';
 import { gossipBugs } from './gossip.ts';
 import { membershipBugs } from './membership.ts';
@@ -20,6 +21,7 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...replicationBugs,
   ...membershipBugs,
   ...snapshotBugs,
+  ...durableBugs,
   ...clientBugs,
   ...storeBugs,
   ...simulatedDatabaseBugs,

@@ -22,7 +22,7 @@ import { newTLSStreamLayer } from '../../../transport/stream/tls-stream-layer.ts
 import { CompressingTransport } from './compressing-transport.ts';
 import { FaultyDisk } from './faulty-disk.ts';
 import { configOf, type PeerOptions } from './options.ts';
-import { newState, type State } from './state.ts';
+import { asDurable, newState, type State } from './state.ts';
 
 const SNAPSHOTS_RETAINED = 2;
 const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF'] as const;
@@ -113,7 +113,8 @@ export async function startNode(options: PeerOptions): Promise<PeerNode> {
   const parts = { config, store, snapshots, transport };
   if (options.peersJson !== null) await recover(options, parts, options.peersJson);
   const state = newState(options.fsm);
-  const raft = await newRaft(config, state, store, store, snapshots, transport);
+  const fsm = options.fsm === 'durable' ? asDurable(state) : state;
+  const raft = await newRaft(config, fsm, store, store, snapshots, transport);
   return {
     options,
     raft,

@@ -1,5 +1,8 @@
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
 import type { Configuration } from '../../../raft/configuration.ts';
+import type { DurableFSM, Position } from '../../../raft/ports/durable-fsm.ts';
 import type { BatchingFSM, ConfigurationStore, FSM, FSMSnapshot } from '../../../raft/ports/fsm.ts';
 import { type Log, LogType } from '../../../raft/ports/log.ts';
 import { type CowMap, newCowMap } from '../../../snapshot/cow-map.ts';
@@ -147,10 +150,32 @@ class ConfigState extends State implements ConfigurationStore {
   }
 }
 
+/** Lets a node use `state` as a database. It ends with the process: no start may need it. */
+export function asDurable(state: State): DurableFSM {
+  let stored: Position | null = null;
+  let staged: Uint8Array = NO_BYTES;
+  return {
+    position: () => stored,
+    applyBatch(logs, position) {
+      stored = position;
+      return logs.map((log) => state.apply(log));
+    },
+    sync() {},
+    snapshot: () => state.snapshot(),
+    async stage(reader) {
+      staged = await buffer(Readable.from(reader));
+    },
+    async swap(position) {
+      await state.restore(Readable.from([staged]));
+      stored = position;
+    },
+  };
+}
+
 /** The state machine that `--fsm` names. */
 export function newState(kind: string): State {
-  if (kind === 'plain') return new State();
+  if (kind === 'plain' || kind === 'durable') return new State();
   if (kind === 'batching') return new BatchingState();
   if (kind === 'configstore') return new ConfigState();
-  throw new Error(`--fsm must be plain, batching or configstore, got "${kind}"`);
+  throw new Error(`--fsm must be plain, durable, batching or configstore, got "${kind}"`);
 }

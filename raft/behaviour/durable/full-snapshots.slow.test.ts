@@ -1,0 +1,199 @@
+import { describe, expect, it } from 'vitest';
+import { delay, type Server, startServers } from '../../../dev/fixtures/durable/servers.ts';
+import { Gate } from '../../../dev/fixtures/runtime.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import { ErrRaftShutdown } from '../../errors.ts';
+import { IDLE_LIMIT_MS } from '../../runtime/durable/full-snapshots.ts';
+
+const errorsOf = ({ node }: Server) => node.lines.filter((line) => line.startsWith('error'));
+
+describe('a full snapshot has one index', () => {
+  it('a follower asks while its leader still replays what the database has', async () => {
+    const { servers, leader } = await startServers(1, { config: { maxAppendEntries: 2 } });
+    const follower = await servers.add();
+    await servers.time.result(leader.raft.addNonvoter(follower.node.id, follower.node.address));
+    await servers.leaveBehind(leader, follower);
+    await servers.write(leader, 20);
+    leader.store.onRead = () => delay(servers, 40);
+    await leader.restart();
+    const early = await servers.time.result(leader.raft.fullSnapshots?.open() ?? Promise.reject());
+    await servers.bytesOf(early);
+    expect(early.meta.index).toBeGreaterThanOrEqual(
+      Number.parseInt(`${leader.database.position}`, 10),
+    );
+    await servers.expectEachOnce();
+    expect(follower.count('swap')).toBe(1);
+  });
+
+  it('commands that come after it are not in it', async () => {
+    const { servers, leader } = await startServers(1);
+    const backup = await servers.backup(leader);
+    expect(backup.meta.index).toBe(leader.raft.lastIndex());
+    await servers.write(leader);
+    expect(utf8ToString(await servers.bytesOf(backup))).toBe('"c1"\n"c2"\n');
+  });
+});
+
+describe('the size is sent first', () => {
+  it('a slow follower needs one snapshot under constant writes and checkpoints', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    await servers.leaveBehind(leader, follower, 8);
+    leader.at('before read', () => delay(servers, 20));
+    follower.at('chunk', () => delay(servers, 30));
+    servers.cluster.connect();
+    await servers.time.until(() => leader.database.openSnapshots > 0);
+    const before = servers.acknowledged.length;
+    while (follower.count('swap') === 0 && servers.acknowledged.length < 100) {
+      await servers.write(leader);
+      await servers.checkpoint(leader);
+      await servers.time.pass(40);
+    }
+    expect(servers.acknowledged.length).toBeGreaterThan(before + 8);
+    await servers.expectEachOnce();
+    expect([leader.count('snapshot'), follower.count('stage')]).toEqual([2, 1]);
+    expect(leader.database.openSnapshots).toBe(0);
+  });
+
+  it('a new voter waits for a count that takes many election timeouts', async () => {
+    const { servers, leader } = await startServers(1);
+    await servers.checkpoint(leader);
+    leader.at('before read', () =>
+      leader.database.openSnapshots > 1 ? delay(servers, 500) : undefined,
+    );
+    const { node } = await servers.add();
+    await servers.time.result(leader.raft.addVoter(node.id, node.address));
+    await servers.expectEachOnce();
+    expect(leader.count('snapshot')).toBe(2);
+  });
+
+  it.each([
+    ['a byte changes', '"b"\n'],
+    ['bytes are added', '"a"\n"b"\n'],
+    ['bytes are missing', ''],
+  ])('the follower keeps its state if %s between the passes', async (_, second) => {
+    let passes = 0;
+    const { servers, leader, follower } = await startServers(3, {
+      fsm: (database) => ({
+        ...database.fsm(),
+        snapshot() {
+          passes += 1;
+          const bytes = utf8(passes % 2 === 1 ? '"a"\n' : second);
+          return { persist: async (sink) => void (await sink.write(bytes)), release() {} };
+        },
+      }),
+    });
+    await servers.leaveBehind(leader, follower);
+    servers.cluster.connect();
+    await servers.time.until(() => passes >= 2);
+    await servers.time.pass(5);
+    expect(follower.items).toEqual(['c1', 'c2']);
+    expect(errorsOf(leader)).toContain('error: failed to install snapshot');
+    await expect(servers.bytesOf(await servers.backup(leader))).rejects.toThrow('the same bytes');
+  });
+
+  it('a dead follower causes no counting', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    await servers.leaveBehind(leader, follower);
+    await servers.time.pass(1500);
+    expect(errorsOf(leader)).toContain('error: failed to send snapshot to');
+    expect(leader.count('snapshot')).toBe(0);
+    servers.cluster.connect();
+    await servers.expectEachOnce();
+  });
+
+  it.each(['before snapshot', 'before read'])('a failure %s is logged', async (step) => {
+    const { servers, leader, follower } = await startServers(3);
+    await servers.leaveBehind(leader, follower);
+    leader.at(step, () => {
+      leader.node.lines.length = 0;
+      leader.onStep = () => {};
+      throw new Error('EIO');
+    });
+    servers.cluster.connect();
+    await servers.expectEachOnce();
+    expect(errorsOf(leader)).toEqual(['error: failed to send snapshot to']);
+    expect(leader.database.openSnapshots).toBe(0);
+  });
+});
+
+describe('a read transaction ends', () => {
+  it('when nobody reads it', async () => {
+    const slow = { heartbeatTimeout: 5000, electionTimeout: 5000, leaderLeaseTimeout: 5000 };
+    const { servers, leader } = await startServers(1, { config: slow });
+    const backup = await servers.backup(leader);
+    await servers.time.pass(IDLE_LIMIT_MS - 1);
+    expect(leader.database.openSnapshots).toBe(1);
+    await servers.time.pass(2);
+    expect(leader.database.openSnapshots).toBe(0);
+    expect(leader.node.lines).toContain('warn: releasing a full snapshot that nobody reads');
+    await expect(servers.bytesOf(backup)).rejects.toThrow('nobody has read it');
+  });
+
+  it('when the follower stops reading', async () => {
+    const config = { heartbeatTimeout: 1000, electionTimeout: 1000, commitTimeout: 1000 };
+    const { servers, leader, follower } = await startServers(3, {
+      config: { ...config, leaderLeaseTimeout: 1000 },
+    });
+    servers.cluster.isolate(follower.node);
+    await servers.time.pass(2000);
+    await servers.leaveBehind(leader, follower);
+    const gate = new Gate();
+    follower.at('chunk', gate.pass);
+    servers.cluster.connect();
+    await servers.time.until(() => gate.waiting > 0);
+    expect(leader.database.openSnapshots).toBe(1);
+    await servers.time.until(() => leader.database.openSnapshots === 0, 'it ends', IDLE_LIMIT_MS);
+    gate.open();
+    await servers.expectEachOnce();
+  });
+
+  it('when the follower dies while it is counted', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    await servers.leaveBehind(leader, follower, 8);
+    let reads = 0;
+    leader.at('before read', () => {
+      reads += 1;
+      servers.cluster.isolate(follower.node);
+      return delay(servers, 100);
+    });
+    servers.cluster.connect();
+    await servers.time.until(() => reads > 0);
+    await servers.time.until(() => leader.database.openSnapshots === 0);
+    expect(reads).toBeLessThan(5);
+  });
+
+  it('before a swap', async () => {
+    const { servers, leader } = await startServers(1);
+    const backup = await servers.backup(leader);
+    await servers.restore(leader, ['x']);
+    await expect(servers.bytesOf(backup)).rejects.toThrow('a newer snapshot replaced the state');
+    expect(await servers.settle()).toEqual(['x', 'c3']);
+  });
+
+  it('at a shutdown, while one is read and one is counted, and no timer stays', async () => {
+    const { servers, leader } = await startServers(1);
+    const unread = await servers.backup(leader);
+    leader.at('before read', () => delay(servers, 100));
+    const counted = leader.raft.fullSnapshots?.open().catch((error: unknown) => error);
+    await servers.time.pass(50);
+    expect(leader.database.openSnapshots).toBe(3);
+    await leader.stop();
+    expect(leader.database.openSnapshots).toBe(0);
+    expect(await counted).toBe(ErrRaftShutdown);
+    await expect(servers.bytesOf(unread)).rejects.toBe(ErrRaftShutdown);
+    leader.node.lines.length = 0;
+    await servers.time.pass(2 * IDLE_LIMIT_MS);
+    expect([...leader.node.lines, ...leader.database.misuses]).toEqual([]);
+  });
+
+  it('or the log says that it could not be released', async () => {
+    const release = (): void => {
+      throw new Error('EIO');
+    };
+    const { servers, leader } = await startServers(1, {
+      fsm: (database) => ({ ...database.fsm(), snapshot: () => ({ persist() {}, release }) }),
+    });
+    await servers.bytesOf(await servers.backup(leader));
+    expect(errorsOf(leader)).toEqual(Array(2).fill('error: failed to release a full snapshot'));
+  });
+});
