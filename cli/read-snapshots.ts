@@ -1,8 +1,9 @@
-import { readdir } from 'node:fs/promises';
+import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { bytesEqual, utf8ToString } from '../internal/bytes.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { CHECKPOINT_MARK, isCheckpoint } from '../raft/durable/checkpoint-format.ts';
 import { asError } from '../raft/errors.ts';
 import { type SnapshotMeta, SnapshotVersionMax } from '../raft/ports/snapshot.ts';
 import { checksumOf, readSmallFile } from '../snapshot/file/file-snapshot-reader.ts';
@@ -12,6 +13,9 @@ import { throwUnlessDamage } from './findings.ts';
 import { LOST_AND_FOUND } from './places.ts';
 
 const META_LIMIT_BYTES = 16 * 1024 * 1024;
+
+/** What a checkpoint is, for an operator who takes it for a backup. */
+export const ONLY_A_CHECKPOINT = 'a checkpoint, which lacks the data of the state machine on disk';
 
 /** A snapshot that cannot be used. */
 export interface BadSnapshot {
@@ -24,6 +28,8 @@ export interface BadSnapshot {
 export interface StoredSnapshots {
   /** Valid snapshots, newest first. */
   readonly good: readonly SnapshotMeta[];
+  /** True if the newest valid one is a checkpoint. */
+  readonly hasCheckpoint: boolean;
   readonly bad: readonly BadSnapshot[];
   /**
    * Snapshots that a crash left incomplete; the node deletes them before it writes the next one.
@@ -67,6 +73,17 @@ export async function checkState(path: string, { meta, crc }: StoredSnapshotMeta
   }
 }
 
+/** True if the directory of one snapshot has a checkpoint: the data are in a database then. */
+export async function isStoredCheckpoint(directory: string): Promise<boolean> {
+  const file = await open(join(directory, 'state.bin'));
+  try {
+    const { buffer, bytesRead } = await file.read(new Uint8Array(CHECKPOINT_MARK.length));
+    return isCheckpoint(buffer.subarray(0, bytesRead));
+  } finally {
+    await file.close();
+  }
+}
+
 /** Reads and checks every snapshot of a directory; changes nothing. */
 export async function readSnapshots(directory: string): Promise<StoredSnapshots> {
   const good: SnapshotMeta[] = [];
@@ -89,5 +106,8 @@ export async function readSnapshots(directory: string): Promise<StoredSnapshots>
       bad.push({ path, error: asError(error) });
     }
   }
-  return { good: good.sort(newestFirst), bad, unfinished };
+  const [newest] = good.sort(newestFirst);
+  const hasCheckpoint =
+    newest !== undefined && (await isStoredCheckpoint(join(directory, newest.id)));
+  return { good, hasCheckpoint, bad, unfinished };
 }

@@ -2,7 +2,9 @@ import { randomBytes } from 'node:crypto';
 import { printable } from '../internal/log/printable.ts';
 import {
   CLUSTER_ID_LENGTH,
+  KEY_DATABASES,
   readRecoveryRequest,
+  readUint64,
   type StableStore,
   writeRecoveryRequest,
 } from '../raft/ports/stable.ts';
@@ -21,6 +23,9 @@ export interface RecoverFlags extends ConnectionFlags {
   readonly yes?: boolean;
   readonly cancel?: boolean;
 }
+
+const EMPTY_DATABASES =
+  'do: keep the database of this server, and delete those of the others with their directories';
 
 const NEXT_STEPS = [
   'ok: at its next start, this server becomes the only member of a new cluster',
@@ -79,6 +84,7 @@ async function request(
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   await writeRecoveryRequest(stores.stable, { clusterID, hasBegun: false });
   for (const line of NEXT_STEPS) terminal.print(line);
+  if ((await readUint64(stores.stable, KEY_DATABASES)) > 0) terminal.print(EMPTY_DATABASES);
 }
 
 /**

@@ -6,10 +6,13 @@ import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
 import { readFailure } from './read-failure.ts';
 import { readLog, type StoredLog } from './read-log.ts';
-import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
+import { ONLY_A_CHECKPOINT, readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
 const NO_STORE =
   'log: none, as in a backup; a server does not start without its log, term and vote';
+const IN_A_DATABASE =
+  'state: in a database, which only a start checks; the snapshots are checkpoints without its ' +
+  'data. Keep, move or delete the database together with the log';
 
 /** The result for a data directory. */
 export interface Verdict {
@@ -115,7 +118,8 @@ function linesOf(findings: readonly Finding[]): string[] {
   ];
 }
 
-function describe(log: StoredLog | null, { good, bad, unfinished }: StoredSnapshots): string[] {
+function describe(log: StoredLog | null, snapshots: StoredSnapshots): string[] {
+  const { good, hasCheckpoint, bad, unfinished } = snapshots;
   const first = log?.runs[0]?.first ?? 0;
   const last = log?.runs.at(-1)?.last ?? 0;
   const term = log?.currentTerm ?? 'unknown';
@@ -124,6 +128,7 @@ function describe(log: StoredLog | null, { good, bad, unfinished }: StoredSnapsh
       ? []
       : [`log: ${log.entries} entries, ${first} to ${last}; current term ${term}`]),
     `snapshots: ${good.length} whole, ${bad.length} damaged, ${unfinished.length} unfinished`,
+    ...(hasCheckpoint && log !== null ? [IN_A_DATABASE] : []),
   ];
 }
 
@@ -180,7 +185,7 @@ export async function verify(directory: string): Promise<Verdict> {
   const { path, log } = await readStores(directory, places, findings);
   const snapshots: StoredSnapshots =
     places.snapshots === null
-      ? { good: [], bad: [], unfinished: [] }
+      ? { good: [], hasCheckpoint: false, bad: [], unfinished: [] }
       : await readSnapshots(places.snapshots);
   if (log?.isInUse === true || (await lastWrites(places)) !== before) {
     throw new NotADataDirectory(`a node writes to ${directory}: stop it first`);
@@ -197,6 +202,10 @@ export async function verify(directory: string): Promise<Verdict> {
     const isBackup = store === null && remedyFor(error) !== 'newer-release';
     const remedy = isBackup ? 'other-backup' : remedyOfSnapshot(error, log, snapshots);
     findings.push({ where, what: error.message, remedy });
+  }
+  if (store === null && snapshots.hasCheckpoint) {
+    const what = `expected a snapshot, got ${ONLY_A_CHECKPOINT}`;
+    findings.push({ where: directory, what, remedy: 'other-backup' });
   }
   const covered = snapshots.good[0]?.index ?? 0;
   if (path !== null && log !== null) {

@@ -265,7 +265,7 @@ export class Replica<
    * returns the same bytes, and so need not get them from the leader.
    *
    * @param index up to which entry of the log it must reach at least. Default: the newest snapshot
-   *   that there is
+   *   that there is; with a durable machine, always the present state
    * @returns rejects as `raft.snapshot()` does if there is none yet and none can be taken
    */
   async snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {

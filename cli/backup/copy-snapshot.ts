@@ -6,7 +6,7 @@ import { ageOf, newestFirst } from '../../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../../store/data-files.ts';
 import { throwUnlessDamage } from '../findings.ts';
 import { findPlaces, findStores, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
-import { checkState, readMeta } from '../read-snapshots.ts';
+import { checkState, isStoredCheckpoint, ONLY_A_CHECKPOINT, readMeta } from '../read-snapshots.ts';
 import { shownAge } from './inspect.ts';
 
 /** A running node may delete a snapshot during the copy; then there is a newer one. */
@@ -50,13 +50,22 @@ export async function copySnapshot(from: string, to: string, id: string): Promis
   }
 }
 
+async function refuseCheckpoint(directory: string, snapshot: string): Promise<void> {
+  // The copy reports a file that is missing or damaged.
+  if (!(await isStoredCheckpoint(snapshot).catch(throwUnlessDamage))) return;
+  throw new NotADataDirectory(
+    `expected a snapshot in ${directory}, got ${ONLY_A_CHECKPOINT}\n` +
+      'do: start the server, and run: npx quorate backup ADDRESS FILE (without a leader, add --stale)',
+  );
+}
+
 /**
  * Copies the newest whole snapshot of a node into `target`/snapshots. The node may run: the files
  * of its store are not touched.
  *
  * @returns what was copied, and how old it is
- * @throws NotADataDirectory when there is no snapshot, or `target` has the store of a node; the
- *   error of the system if a file may not be read or written
+ * @throws NotADataDirectory when there is no snapshot but a checkpoint or nothing, or `target` has
+ *   the store of a node; the error of the system if a file may not be read or written
  */
 export async function backUp(directory: string, target: string): Promise<string> {
   const { snapshots, unreadable } = await findPlaces(directory);
@@ -70,6 +79,7 @@ export async function backUp(directory: string, target: string): Promise<string>
   let failure = 'there is none yet';
   for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
     for (const { id, index, size } of await list(snapshots)) {
+      await refuseCheckpoint(directory, join(snapshots, id));
       await mkdir(to, { recursive: true });
       try {
         await copySnapshot(snapshots, to, id);

@@ -2,9 +2,10 @@ import { createReadStream } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { printable } from '../../internal/log/printable.ts';
+import { openState } from '../../raft/runtime/durable/open-state.ts';
 import { backupState } from '../../replica/backup/backup-state.ts';
 import { REQUEST_FILE } from '../../replica/backup/restore-request.ts';
-import { archiveOfNewest } from '../../replica/backup/take-backup.ts';
+import { archiveOf } from '../../replica/backup/take-backup.ts';
 import { stateIn, writeArchive } from '../../snapshot/archive/archive.ts';
 import {
   checkBackup,
@@ -16,7 +17,7 @@ import { badArchive } from '../../snapshot/archive/tar.ts';
 import { ageOf } from '../../snapshot/snapshot-name.ts';
 import { nullIfMissing, syncDirectory } from '../../store/data-files.ts';
 import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
-import { readSnapshots } from '../read-snapshots.ts';
+import { isStoredCheckpoint, ONLY_A_CHECKPOINT, readSnapshots } from '../read-snapshots.ts';
 
 /** A backup that was checked, and how to get its archive. */
 interface Source {
@@ -47,12 +48,16 @@ async function checkDirectory(path: string): Promise<Source> {
   const [[meta], [damaged]] = [good, bad];
   if (damaged !== undefined) throw badArchive(`${damaged.path}: ${damaged.error.message}`);
   if (meta === undefined) throw badArchive(`no snapshot in ${snapshots}`);
+  if (await isStoredCheckpoint(join(snapshots, meta.id))) {
+    throw new NotADataDirectory(`expected a backup in ${path}, got ${ONLY_A_CHECKPOINT}`);
+  }
   const read = (): AsyncIterable<Uint8Array> =>
     createReadStream(join(snapshots, meta.id, 'state.bin'));
   await checkBackup({ state: backupState(read()) });
   const info = { meta, cluster: '', time: new Date(ageOf(meta.id)?.wallMs ?? 0) };
   const only = { list: () => [meta], open: () => ({ meta, reader: read() }) };
-  return { info, archive: () => archiveOfNewest(only, (one) => writeArchive({ ...info, ...one })) };
+  const open = () => openState(null, only, { convert: backupState });
+  return { info, archive: () => archiveOf(open, (one) => writeArchive({ ...info, ...one })) };
 }
 
 /** The same backup, whose locks go on above a token. The size of its state may change. */

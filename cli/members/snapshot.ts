@@ -26,5 +26,7 @@ export async function snapshot(session: Session, dialogue: Dialogue, id?: string
   const taken = await session.send(to, TAKE_SNAPSHOT, status.clusterID);
   if (taken instanceof Error) throw session.unknown(`${status.id} may still write it`, taken);
   const size = `${shownBytes(taken.size)}, up to entry ${shownCount(taken.index)}`;
-  dialogue.print(`done: ${status.id} has a snapshot of ${size}`);
+  if (!taken.isCheckpoint) return dialogue.print(`done: ${status.id} has a snapshot of ${size}`);
+  dialogue.print(`done: ${status.id} has synced its database, and has a checkpoint of ${size}`);
+  dialogue.print(`A checkpoint is no backup. For one: npx quorate backup ${to.address} FILE`);
 }

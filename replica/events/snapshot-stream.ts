@@ -8,6 +8,7 @@ import {
   SnapshotVersionMax,
 } from '../../raft/ports/snapshot.ts';
 import type { Raft } from '../../raft/raft.ts';
+import { openState } from '../../raft/runtime/durable/open-state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
@@ -51,13 +52,11 @@ export async function snapshotUpTo(
 ): Promise<AsyncIterable<Uint8Array>> {
   if (raft === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
   const [newest] = await store.list();
-  if (newest !== undefined && newest.index >= index) {
-    return encodeSnapshot(await store.open(newest.id));
+  if (newest === undefined || newest.index < index) {
+    await raft.untilApplied(index, APPLY_TIMEOUT_MS);
+    await raft.snapshot();
   }
-  await raft.untilApplied(index, APPLY_TIMEOUT_MS);
-  const taken = raft.snapshot();
-  await taken;
-  return encodeSnapshot(await taken.open());
+  return encodeSnapshot(await openState(raft, store));
 }
 
 /** A snapshot with its metadata, as one stream. */
@@ -72,8 +71,13 @@ export async function* encodeSnapshot({
   const bytes = new Uint8Array(LENGTH_BYTES + head.length);
   new DataView(bytes.buffer).setUint32(0, head.length);
   bytes.set(head, LENGTH_BYTES);
-  yield bytes;
-  yield* reader;
+  const state = new HeldReader(reader);
+  try {
+    yield bytes;
+    yield* state;
+  } finally {
+    await state.release();
+  }
 }
 
 /** Reads what {@link encodeSnapshot} has written; rejects with `ERR_MALFORMED_SNAPSHOT`. */

@@ -2,7 +2,8 @@ import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { readNumber, readText } from '../../internal/readers.ts';
 import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
-import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { openState } from '../../raft/runtime/durable/open-state.ts';
 import { objectOf, orNull, readBytes, readNothing, readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';
@@ -61,10 +62,10 @@ class Download implements Stream {
   readonly #chunks: AsyncIterator<Uint8Array, void>;
   #offset = 0;
 
-  constructor(meta: OpenedBackup, snapshot: HeldReader, state: AsyncIterable<Uint8Array>) {
-    this.meta = meta;
-    this.#snapshot = snapshot;
-    this.#chunks = inChunks(state);
+  constructor({ meta: { version, id, index, term, size }, reader }: OpenSnapshot) {
+    this.meta = { version, id, index, term, size };
+    this.#snapshot = new HeldReader(reader);
+    this.#chunks = inChunks(this.#snapshot);
   }
 
   async read(offset: number): Promise<Uint8Array> {
@@ -100,25 +101,6 @@ async function takeSnapshot(target: AdminTarget, index: number | null): Promise<
   if (error !== null) throw error;
 }
 
-async function openNewest({ snapshots, backupState }: AdminTarget): Promise<Download> {
-  const [newest] = await snapshots.list();
-  if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
-  const open = async () => new HeldReader((await snapshots.open(newest.id)).reader);
-  const { version, id, index, term, size } = newest;
-  const meta = { version, id, index, term, size };
-  const snapshot = await open();
-  if (backupState === undefined) return new Download(meta, snapshot, snapshot);
-  try {
-    // An archive says the size of the state first.
-    meta.size = 0;
-    for await (const chunk of backupState(await open())) meta.size += chunk.length;
-    return new Download(meta, snapshot, backupState(snapshot));
-  } catch (error) {
-    await snapshot.release();
-    throw error;
-  }
-}
-
 /** Answers the requests of `quorate backup`. */
 export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[] {
   return [
@@ -128,9 +110,10 @@ export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[]
       return target.status().finishedIndex;
     }),
     handlerOf(OPEN_BACKUP, async ({ stream, index }, caller) => {
-      const { meta } = await slot.open(stream, caller.name, async () => {
+      const { meta } = await slot.open(stream, caller.name, async (isWanted) => {
         await takeSnapshot(target, index);
-        return await openNewest(target);
+        const options = { convert: target.backupState, isWanted };
+        return new Download(await openState(target.raft(), target.snapshots, options));
       });
       const fields = { caller: caller.name, index: meta.index, bytes: meta.size };
       target.logger.info(fields, 'sending a backup');

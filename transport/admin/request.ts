@@ -7,6 +7,7 @@ import type { RaftNode } from '../../raft/node.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
+import type { StateSource } from '../../raft/runtime/durable/open-state.ts';
 import type { NodeStatus } from '../../raft/status/node-status.ts';
 import type { Dialler } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
@@ -33,7 +34,7 @@ export interface AdminRequest<Question, Answer> {
 export interface AdminTarget {
   status(): NodeStatus;
   /** `null` while the node of a replica has not started. */
-  raft(): RaftNode | null;
+  raft(): (RaftNode & StateSource) | null;
   /** Servers that a replica knows before it has a configuration: addresses by id. */
   readonly peers?: ReadonlyMap<string, string>;
   /** Refuses all requests. */
@@ -79,7 +80,7 @@ export function handlerOf<Question, Answer>(
 }
 
 /** The node of a target. Throws `ERR_NOT_STARTED` if there is none yet. */
-export function nodeOf(target: AdminTarget): RaftNode {
+export function nodeOf(target: AdminTarget): RaftNode & StateSource {
   const raft = target.raft();
   if (raft === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
   return raft;

@@ -57,8 +57,16 @@ export class StreamSlot {
     this.#clock = clock;
   }
 
-  /** Takes the slot, and then makes the stream. Rejects with `ERR_BACKUP_STREAM` if it is taken. */
-  async open<T extends Stream>(name: string, owner: string, make: () => Promise<T>): Promise<T> {
+  /**
+   * Takes the slot, and then makes the stream. Rejects with `ERR_BACKUP_STREAM` if it is taken.
+   *
+   * @param make may give up once `isWanted` is false: the stream was ended meanwhile
+   */
+  async open<T extends Stream>(
+    name: string,
+    owner: string,
+    make: (isWanted: () => boolean) => Promise<T>,
+  ): Promise<T> {
     if (this.#isClosed) throw ErrRaftShutdown;
     if (this.#held !== null) {
       throw streamError(
@@ -69,7 +77,7 @@ export class StreamSlot {
     const held: Held = { name, owner, stream: null, expiry: null };
     this.#held = held;
     return await this.#work(held, async () => {
-      const stream = await make();
+      const stream = await make(() => this.#held === held);
       held.stream = stream;
       return stream;
     });

@@ -1,12 +1,12 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { readNumber, readString } from '../../internal/readers.ts';
+import { readFlag, readNumber, readString } from '../../internal/readers.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState } from '../../raft/state.ts';
 import { objectOf } from './bodies.ts';
 import { BEGIN_TIMEOUT_MS, expectCluster } from './members.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 
-type Taken = Pick<SnapshotMeta, 'index' | 'size'>;
+type Taken = Pick<SnapshotMeta, 'index' | 'size'> & { readonly isCheckpoint: boolean };
 
 /** Asks a server of the cluster with this ID to take a snapshot. It needs no leader. */
 export const TAKE_SNAPSHOT: AdminRequest<string, Taken> = {
@@ -14,7 +14,7 @@ export const TAKE_SNAPSHOT: AdminRequest<string, Taken> = {
   name: 'snapshot',
   right: 'admin',
   question: readString,
-  answer: objectOf<Taken>({ index: readNumber, size: readNumber }),
+  answer: objectOf<Taken>({ index: readNumber, size: readNumber, isCheckpoint: readFlag }),
 };
 
 /** Answers {@link TAKE_SNAPSHOT}. */
@@ -28,6 +28,6 @@ export function takeSnapshotHandler(target: AdminTarget): Handler {
     await raft.snapshot();
     const [newest] = await target.snapshots.list();
     if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
-    return { index: newest.index, size: newest.size };
+    return { index: newest.index, size: newest.size, isCheckpoint: Boolean(raft.fullSnapshots) };
   });
 }

@@ -17,7 +17,7 @@ type Chunks = AsyncIterable<Uint8Array>;
 /** How to make a full snapshot. */
 export interface FullSnapshotOptions {
   /** Changes the bytes before they are counted and read. */
-  readonly convert?: (chunks: Chunks) => Chunks;
+  readonly convert?: ((chunks: Chunks) => Chunks) | undefined;
   /** Counting fails once this is false. */
   readonly isWanted?: () => boolean;
 }
