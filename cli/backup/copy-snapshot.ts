@@ -55,7 +55,7 @@ async function refuseCheckpoint(directory: string, snapshot: string): Promise<vo
   if (!(await isStoredCheckpoint(snapshot).catch(throwUnlessDamage))) return;
   throw new NotADataDirectory(
     `expected a snapshot in ${directory}, got ${ONLY_A_CHECKPOINT}\n` +
-      'do: start the server, and run: npx quorate backup ADDRESS FILE (without a leader, add --stale)',
+      'do: start the server, and run: npx quorate backup ADDRESS FILE (--stale without a leader)',
   );
 }
 

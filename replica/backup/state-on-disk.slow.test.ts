@@ -10,7 +10,7 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { readArchiveFile } from '../../snapshot/archive/archive-file.ts';
 import { SnapshotReader } from '../commands/snapshot-format.ts';
 import { decodeSnapshot } from '../events/snapshot-stream.ts';
-import { type StateMachine, startReplica } from '../index.ts';
+import { startReplica } from '../index.ts';
 
 const config = { heartbeatTimeout: 20, electionTimeout: 20, leaderLeaseTimeout: 20 };
 
@@ -22,10 +22,10 @@ beforeEach(async () => {
 /** One replica that keeps a list, in a database or in memory. */
 async function start(name: string, database: SimulatedDatabase | null, restore?: string) {
   let list: string[] = [];
-  const inMemory: StateMachine<string, number, string> = {
-    apply: (command) => list.push(command),
+  const inMemory = {
+    apply: (command: string) => list.push(command),
     snapshot: () => [...list],
-    async restore(items) {
+    async restore(items: AsyncIterable<string>) {
       list = [];
       for await (const item of items) list.push(item);
     },

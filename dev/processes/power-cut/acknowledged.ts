@@ -12,7 +12,9 @@ export type Acknowledgement =
   /** A vote, and the term it was given in. */
   | { readonly kind: 'vote'; readonly term: number; readonly candidate: string }
   /** A snapshot up to `index`. */
-  | { readonly kind: 'snapshot'; readonly index: number };
+  | { readonly kind: 'snapshot'; readonly index: number }
+  /** The writes 1 to `count` of a map. */
+  | { readonly kind: 'writes'; readonly count: number };
 
 /** What a node has acknowledged, and the one thing that it was asked and has not answered. */
 export class Acknowledged {
@@ -22,6 +24,7 @@ export class Acknowledged {
   /** The last vote, `null` before the first. */
   vote: { readonly term: number; readonly candidate: string } | null = null;
   snapshotIndex = 0;
+  writes = 0;
   /** How many acknowledgements there were. */
   count = 0;
   #open: Acknowledgement | null = null;
@@ -36,6 +39,8 @@ export class Acknowledged {
     if (ack.kind === 'vote') {
       this.vote = ack;
       this.term = Math.max(this.term, ack.term);
+    } else if (ack.kind === 'writes') {
+      this.writes = ack.count;
     } else if (ack.kind === 'snapshot') {
       this.snapshotIndex = ack.index;
       this.entries.clear();

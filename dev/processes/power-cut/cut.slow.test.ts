@@ -5,8 +5,8 @@ import { buildFirst } from '../cluster/program.ts';
 import { cut } from './cut.ts';
 import { hasStrace, makeScratch, record } from './record.ts';
 
-const PROGRAM = 'dist/dev/processes/power-cut/recorded-node.js';
 const POINTS = 50;
+const MAP_POINTS = 5;
 let scratch = '';
 
 beforeAll(buildFirst);
@@ -23,12 +23,31 @@ afterEach(async () => {
 describe.for(['leader', 'follower'] as const)('a %s whose power is cut', (role) => {
   it('keeps what it has acknowledged; a disk that lies is found out', async ({ skip }) => {
     skip(!hasStrace(), 'needs strace');
-    const recording = await record(role, PROGRAM, scratch);
+    const recording = await record(role, scratch);
     const result = await cut(recording, scratch, { points: POINTS, seed: SEED });
     expect(result.failures).toEqual([]);
     expect(result.points).toBeGreaterThanOrEqual(POINTS);
     expect(result.acknowledgements).toBeGreaterThan(20);
     const lied = await cut(recording, scratch, { points: 3, seed: SEED, ignoresSyncs: true });
     expect(lied.failures.length).toBeGreaterThanOrEqual(3);
+  });
+});
+
+describe('a replica with a durableMap whose power is cut', () => {
+  const options = { points: MAP_POINTS, seed: SEED };
+
+  it('has each write once, with checkpoints and installs', async ({ skip }) => {
+    skip(!hasStrace(), 'needs strace');
+    const result = await cut(await record('following-map', scratch), scratch, options);
+    expect(result.failures).toEqual([]);
+    expect(result.points).toBeGreaterThanOrEqual(MAP_POINTS);
+    expect(result.acknowledgements).toBeGreaterThan(10);
+  });
+
+  it('a map whose sync() does nothing is found out', async ({ skip }) => {
+    skip(!hasStrace(), 'needs strace');
+    const recording = await record('unsynced-map', scratch);
+    const { failures } = await cut(recording, scratch, { ...options, points: 1 });
+    expect(failures.join()).toMatch('expected the database of the state machine at entry');
   });
 });

@@ -4,6 +4,7 @@ import { seededRandom } from '../../../internal/random.ts';
 import { asError } from '../../../raft/errors.ts';
 import { Acknowledged, type Acknowledgement } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
+import { checkMap } from './check-map.ts';
 import { type Loss, RecordedDisk } from './disk.ts';
 import type { SystemCallTrace } from './record.ts';
 import { callsOf, type SystemCall, stringsOf } from './system-calls.ts';
@@ -76,6 +77,7 @@ export async function cut(
   scratch: string,
   { points, seed, ignoresSyncs = false }: CutOptions,
 ): Promise<CutResult> {
+  const { role } = recording;
   const count = [...cutPointsOf(recording, ignoresSyncs)].length;
   const every = Math.max(1, count / points);
   const random = seededRandom(seed);
@@ -92,9 +94,10 @@ export async function cut(
       disks += 1;
       try {
         await disk.leave(target, loss, random);
-        await checkDisk(target, acknowledged);
+        if (!role.endsWith('-map')) await checkDisk(target, acknowledged);
+        else await checkMap(target, acknowledged.writes, role === 'following-map');
       } catch (error) {
-        const where = `${recording.role}, moment ${at} of ${count}, ${loss}`;
+        const where = `${role}, moment ${at} of ${count}, ${loss}`;
         failures.push(`${where}: ${asError(error).message.replaceAll('\n', ' ')}`);
       }
       await rm(target, { recursive: true, force: true });

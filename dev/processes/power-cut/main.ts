@@ -1,10 +1,10 @@
 /**
  * Cuts the power of a real node: `npm run power-cut -- [--points 600] [--seed N]`. Records every
  * write, sync and acknowledgement of a leader and of a follower under strace, rebuilds their disks
- * as a power cut at each point could leave them, and opens each.
+ * as a power cut at each point could leave them, and opens each. Then does the same, at as many
+ * points, with two replicas that have a `durableMap`.
  */
 import { rm } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
 import { check, numbersOf, runCheck } from '../command-line.ts';
 import { cut } from './cut.ts';
 import { hasStrace, makeScratch, record } from './record.ts';
@@ -14,15 +14,14 @@ const MAX_FAILURES_SHOWN = 20;
 await runCheck('power cuts', async () => {
   const { points, seed } = numbersOf({ points: 600, seed: (Date.now() % 1_000_000) + 1 });
   check(hasStrace(), 'needs strace (Debian: apt-get install strace)');
-  const program = fileURLToPath(new URL('./recorded-node.js', import.meta.url));
   const scratch = await makeScratch();
   let [cuts, failed] = [0, 0];
   console.log(`seed ${seed}`);
   try {
-    for (const role of ['leader', 'follower'] as const) {
-      const recording = await record(role, program, scratch);
+    for (const role of ['leader', 'follower', 'leading-map', 'following-map'] as const) {
+      const recording = await record(role, scratch);
       // The recording of the leader has fewer moments, so the follower gets the remaining points.
-      const share = role === 'leader' ? Math.ceil(points / 2) : points - cuts;
+      const share = role === 'follower' ? points - cuts : Math.ceil(points / 2);
       const result = await cut(recording, scratch, { points: share, seed });
       const { disks, acknowledgements, failures } = result;
       cuts += result.points;

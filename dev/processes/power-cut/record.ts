@@ -3,10 +3,17 @@ import { once } from 'node:events';
 import { access, constants, mkdir, mkdtemp, readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ROOT } from '../../root.ts';
 import { TRACED } from './system-calls.ts';
 
 /** What the recorded node plays. */
-export type RecordedRole = 'leader' | 'follower';
+export type RecordedRole = 'leader' | 'follower' | `${'leading' | 'following' | 'unsynced'}-map`;
+
+/** The built file that plays a role. */
+function programOf(role: RecordedRole): string {
+  const name = role.endsWith('-map') ? 'recorded-map' : 'recorded-node';
+  return join(ROOT, `dist/dev/processes/power-cut/${name}.js`);
+}
 
 /** The system calls of a node. */
 export interface SystemCallTrace {
@@ -24,21 +31,16 @@ export function hasStrace(): boolean {
 /**
  * Runs the recorded node under strace.
  *
- * @param program the built file of recorded-node.ts
  * @param scratch where its data and the trace may be written
  */
-export async function record(
-  role: RecordedRole,
-  program: string,
-  scratch: string,
-): Promise<SystemCallTrace> {
+export async function record(role: RecordedRole, scratch: string): Promise<SystemCallTrace> {
   const directory = join(scratch, role);
   await mkdir(directory);
   const output = join(scratch, `${role}.trace`);
   const strace = ['-f', '-y', '-xx', '-s', '1048576', '-e', TRACED, '-o', output];
   // What goes to the disk through io_uring is no system call that strace could see.
   const env = { ...process.env, UV_USE_IO_URING: '0' };
-  const child = spawn('strace', [...strace, process.execPath, program, role, directory], {
+  const child = spawn('strace', [...strace, process.execPath, programOf(role), role, directory], {
     env,
     stdio: ['ignore', 'ignore', 'inherit'],
   });

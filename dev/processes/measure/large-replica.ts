@@ -1,0 +1,120 @@
+/** The replica of large-state.ts, in a process of its own. It answers the calls of its parent. */
+import { createHash, randomInt } from 'node:crypto';
+import { join } from 'node:path';
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
+import { type Logger, silentLogger } from '../../../index.ts';
+import { durableMap, startReplica } from '../../../replica/index.ts';
+import { check } from '../command-line.ts';
+import { type LargeCalls, type LargeMessage, VALUE_BYTES } from './large-calls.ts';
+
+const CHANGES_AT_ONCE = 500;
+const TRANSACTIONS_AT_ONCE = 4;
+/** While it is filled, the log is compacted after so many keys. It would hold all of them. */
+const KEYS_PER_CHECKPOINT = 250_000;
+const WRITE_BYTES = 256;
+const NO_LIMIT_MS = 3_600_000;
+
+const [id = '', address = '', data = '', member] = process.argv.slice(2);
+const send = (message: LargeMessage): void => void process.send?.(message);
+const keyOf = (number: number): string => `key/${String(number).padStart(10, '0')}`;
+
+let installed = 0;
+const logger: Logger = {
+  ...silentLogger,
+  error: (...parts: unknown[]) => console.error(`${id}:`, ...parts),
+  info(...parts: unknown[]) {
+    if (parts.includes('Installed remote snapshot')) installed += 1;
+  },
+};
+
+const beginMs = performance.now();
+const map = durableMap<string, string>(join(data, 'map'));
+const place = member === undefined ? { peers: { [id]: address } } : { address, join: [member] };
+const replica = await startReplica({ id, data, machine: map, logger, ...place });
+const startMs = performance.now() - beginMs;
+
+/** Every value begins with a stamp. Those of writes rise, also from one process to the next. */
+let stamp = Date.now() * 1000;
+let isWriting = false;
+let writers: Promise<number[]> = Promise.resolve([]);
+
+async function checkpoint(): Promise<number> {
+  check(replica.raft !== null, 'the replica has not started');
+  const fromMs = performance.now();
+  await replica.raft.snapshot();
+  return performance.now() - fromMs;
+}
+
+async function fill(from: number, to: number): Promise<void> {
+  let next = from;
+  const filler = async (): Promise<void> => {
+    while (next < to) {
+      const changes = Array.from({ length: Math.min(CHANGES_AT_ONCE, to - next) }, (_, at) => {
+        const key = keyOf(next + at);
+        return { set: [key, `0 ${key}`.padEnd(VALUE_BYTES, '.')] as const };
+      });
+      next += changes.length;
+      await replica.apply({ changes }, NO_LIMIT_MS);
+    }
+  };
+  await Promise.all(Array.from({ length: TRANSACTIONS_AT_ONCE }, filler));
+}
+
+const calls: LargeCalls = {
+  checkpoint,
+  async ready() {
+    await replica.sync(NO_LIMIT_MS);
+    return { startMs, keys: map.size, installed };
+  },
+  async fill(keys) {
+    replica.raft?.reloadConfig({ ...replica.raft.reloadableConfig(), trailingLogs: 16 });
+    for (let from = map.size; from < keys; from = map.size) {
+      await fill(from, Math.min(keys, from + KEYS_PER_CHECKPOINT));
+      await checkpoint();
+      send({ filled: map.size });
+    }
+  },
+  async beginWrites({ count, pauseMs, reports }) {
+    const keys = map.size;
+    const writer = async (): Promise<number> => {
+      let writes = 0;
+      for (; isWriting; writes += 1) {
+        stamp += 1;
+        const [key, own] = [keyOf(randomInt(keys)), stamp];
+        await replica.apply({ set: [key, `${own} `.padEnd(WRITE_BYTES, '.')] }, NO_LIMIT_MS);
+        if (reports) send({ acknowledged: [key, own] });
+        if (pauseMs > 0) await sleep(pauseMs);
+      }
+      return writes;
+    };
+    isWriting = true;
+    writers = Promise.all(Array.from({ length: count }, writer));
+  },
+  async endWrites() {
+    isWriting = false;
+    return (await writers).reduce((sum, writes) => sum + writes, 0);
+  },
+  async heap() {
+    globalThis.gc?.();
+    return process.memoryUsage().heapUsed;
+  },
+  stampsOf: async (keys) => keys.map((key) => Number.parseInt(map.get(key) ?? '0', 10)),
+  async digest() {
+    const hash = createHash('sha1');
+    let count = 0;
+    for (const [key, value] of map) {
+      hash.update(`${key} ${map.revision(key)} ${value}\n`);
+      count += 1;
+      if (count % 2000 === 0) await turn();
+    }
+    return `${count} keys, ${hash.digest('hex')}`;
+  },
+  close: () => replica.close(),
+};
+
+// A call that fails ends this process, and the parent reports that.
+process.on('message', async ([name, argument]: [keyof LargeCalls, never]) => {
+  send({ result: (await calls[name](argument)) ?? null });
+});
+process.on('disconnect', () => process.exit());
+send({ result: null });

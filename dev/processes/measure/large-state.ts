@@ -1,0 +1,179 @@
+/**
+ * A `durableMap` that is far larger than the heap. After `npm run build`:
+ * `node dist/dev/processes/measure/large-state.js [--gb 10] [--dir DIRECTORY]`. Measures one
+ * replica at 1 GB and at the given size, kills it under writes, and lets it fill a new replica.
+ */
+import { rmSync } from 'node:fs';
+import { mkdtemp, rm, statfs } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { freeAddress } from '../cluster/ports.ts';
+import { check, runCheck, UsageError } from '../command-line.ts';
+import { HEAP_LIMIT_MB, LargeReplica, VALUE_BYTES } from './large-calls.ts';
+
+const GB = 1e9;
+/** Two databases, and the snapshot that the new replica stores. */
+const DISK_PER_GB = 4.2;
+const DISK_FOR_LOGS_GB = 1;
+const STARTS = 3;
+const WRITE_MS = 5000;
+const PROGRESS_MS = 15_000;
+const BUSY = { count: 64, pauseMs: 0, reports: false };
+/** Leaves processor time for the transfer, and lets the new replica catch up. */
+const STEADY = { count: 8, pauseMs: 10, reports: false };
+
+interface Figures {
+  readonly startMs: number;
+  readonly checkpointMs: number;
+  readonly heapMB: number;
+  readonly writesPerSecond: number;
+}
+
+const children: LargeReplica[] = [];
+const keysIn = (gb: number): number => Math.round((gb * GB) / VALUE_BYTES);
+const secondsSince = (fromMs: number): number => (performance.now() - fromMs) / 1000;
+
+function say(text: string): void {
+  console.log(`${secondsSince(0).toFixed(0).padStart(4)} s  ${text}`);
+}
+
+function start(args: readonly string[]): LargeReplica {
+  const child = new LargeReplica(args);
+  children.push(child);
+  return child;
+}
+
+async function stop(replica: LargeReplica): Promise<void> {
+  await replica.call('close', null);
+  await replica.kill();
+}
+
+async function fill(args: readonly string[], gb: number): Promise<void> {
+  const replica = start(args);
+  await replica.call('ready', null);
+  replica.onFilled = (keys) => say(`filled to ${((keys * VALUE_BYTES) / GB).toFixed(2)} GB`);
+  await replica.call('fill', keysIn(gb));
+  await stop(replica);
+}
+
+/** The checkpoint follows the writes, so its sync has their pages to write. */
+async function measure(args: readonly string[], gb: number): Promise<Figures> {
+  const replica = start(args);
+  await replica.call('ready', null);
+  const fromMs = performance.now();
+  await replica.call('beginWrites', BUSY);
+  await sleep(WRITE_MS);
+  const writesPerSecond = (await replica.call('endWrites', null)) / secondsSince(fromMs);
+  const checkpointMs = await replica.call('checkpoint', null);
+  const heapMB = (await replica.call('heap', null)) / 1e6;
+  await stop(replica);
+  const starts: number[] = [];
+  while (starts.length < STARTS) {
+    const again = start(args);
+    const { startMs, keys } = await again.call('ready', null);
+    check(keys === keysIn(gb), `expected ${keysIn(gb)} keys after a start, got ${keys}`);
+    starts.push(startMs);
+    await stop(again);
+  }
+  const startMs = starts.sort((a, b) => a - b)[Math.floor(STARTS / 2)] ?? 0;
+  say(
+    `${gb} GB: start ${startMs.toFixed(0)} ms, checkpoint ${checkpointMs.toFixed(0)} ms, ` +
+      `heap ${heapMB.toFixed(1)} MB, ${writesPerSecond.toFixed(0)} writes a second`,
+  );
+  return { startMs, checkpointMs, heapMB, writesPerSecond };
+}
+
+function ratiosOf(large: Figures, small: Figures): string {
+  const shown = (name: string, key: keyof Figures, aim: number): string => {
+    const ratio = large[key] / small[key];
+    const [bound, isMet] = aim > 1 ? ['most', ratio <= aim] : ['least', ratio >= aim];
+    return `${name} ${ratio.toFixed(2)} (aim: at ${bound} ${aim}${isMet ? '' : ', MISSED'})`;
+  };
+  const [first, second] = [shown('start', 'startMs', 1.2), shown('writes', 'writesPerSecond', 0.7)];
+  return `${first}; ${second}; ${shown('heap', 'heapMB', 1.2)}`;
+}
+
+/** Returns the replica that runs afterwards. */
+async function killUnderWrites(args: readonly string[]): Promise<LargeReplica> {
+  const killed = start(args);
+  await killed.call('ready', null);
+  await killed.call('beginWrites', { ...BUSY, reports: true });
+  await sleep(WRITE_MS / 2);
+  await killed.kill();
+  const writes = [...killed.acknowledged];
+  check(writes.length > 0, 'no write was acknowledged before the kill');
+  const replica = start(args);
+  const { startMs } = await replica.call('ready', null);
+  const stamps = await replica.call(
+    'stampsOf',
+    writes.map(([key]) => key),
+  );
+  const lost = writes.filter(([, stamp], at) => (stamps[at] ?? 0) < stamp);
+  check(lost.length === 0, `${lost.length} acknowledged writes are lost, such as ${lost[0]}`);
+  say(`after kill -9: start ${startMs.toFixed(0)} ms, all ${writes.length} written keys are there`);
+  return replica;
+}
+
+async function withProgress<T>(what: string, work: Promise<T>): Promise<T> {
+  say(what);
+  const timer = setInterval(() => say(`still: ${what}`), PROGRESS_MS);
+  return work.finally(() => clearInterval(timer));
+}
+
+async function fillNew(old: LargeReplica, args: readonly string[]): Promise<void> {
+  const fromMs = performance.now();
+  await old.call('beginWrites', STEADY);
+  const added = start(args);
+  const joining = Promise.race([added.call('ready', null), old.failure]);
+  await withProgress('a new replica joins under writes', joining);
+  const writes = await old.call('endWrites', null);
+  const { installed } = await added.call('ready', null);
+  say(`it was filled in ${secondsSince(fromMs).toFixed(0)} s, during ${writes} writes`);
+  check(installed === 1, `expected one snapshot for the new replica, got ${installed}`);
+  const digests = Promise.all([old.call('digest', null), added.call('digest', null)]);
+  const [first, second] = await withProgress('both are compared', digests);
+  check(first === second, `the replicas differ: ${first}, and ${second}`);
+  say(`both have ${first}`);
+}
+
+async function readOptions(): Promise<{ gb: number; dir: string }> {
+  const options = { gb: { type: 'string' }, dir: { type: 'string' } } as const;
+  const { gb: given = '10', dir = tmpdir() } = parseArgs({ options }).values;
+  const gb = Number(given);
+  if (!(gb >= 0.01)) throw new UsageError(`--gb: expected 0.01 or more, got "${given}"`);
+  const { bavail, bsize } = await statfs(dir);
+  const [free, needed] = [(bavail * bsize) / GB, gb * DISK_PER_GB + DISK_FOR_LOGS_GB];
+  if (free >= needed) return { gb, dir };
+  const fits = Math.max(0, (free - DISK_FOR_LOGS_GB) / DISK_PER_GB - 0.05).toFixed(1);
+  const text = `expected ${needed.toFixed(1)} GB free in ${dir}, got ${free.toFixed(1)}`;
+  throw new UsageError(`${text}: give another --dir, or --gb ${fits}`);
+}
+
+await runCheck('large state', async () => {
+  const { gb, dir } = await readOptions();
+  const smallGB = gb > 1 ? 1 : Number((gb / 10).toPrecision(3));
+  const root = await mkdtemp(join(dir, 'quorate-large-'));
+  for (const signal of ['SIGINT', 'SIGTERM']) {
+    process.once(signal, () => {
+      for (const child of children) void child.kill();
+      rmSync(root, { recursive: true, force: true, maxRetries: 5 });
+      process.exit(1);
+    });
+  }
+  const address = await freeAddress();
+  const args = ['a', address, join(root, 'a')];
+  try {
+    await fill(args, smallGB);
+    const small = await measure(args, smallGB);
+    await fill(args, gb);
+    say(`${gb} GB against ${smallGB} GB: ${ratiosOf(await measure(args, gb), small)}`);
+    const replica = await killUnderWrites(args);
+    await fillNew(replica, ['b', await freeAddress(), join(root, 'b'), address]);
+    return `${gb} GB with a heap limit of ${HEAP_LIMIT_MB} MB, on Node ${process.version}`;
+  } finally {
+    await Promise.all(children.map((child) => child.kill()));
+    await rm(root, { recursive: true, force: true });
+  }
+});

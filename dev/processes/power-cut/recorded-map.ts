@@ -1,0 +1,67 @@
+/**
+ * A replica with a `durableMap`, to be run under strace. It says "ACK ..." when it has applied a
+ * write. Roles: `leading-map` is the only replica; `following-map` follows one that lives in the
+ * memory of this process, and is stopped now and then until it needs a snapshot;
+ * `unsynced-map` leads with a map whose `sync()` does nothing, which must be noticed.
+ */
+import { writeSync } from 'node:fs';
+import { silentLogger } from '../../../index.ts';
+import { replicatedMap, startReplica } from '../../../replica/index.ts';
+import { DurableMapMachine } from '../../../replica/map/disk/durable-map-machine.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
+import { newInmemStore } from '../../../store/index.ts';
+import { freeAddress } from '../cluster/ports.ts';
+import type { Acknowledgement } from './acknowledged.ts';
+import { CONFIG, NO_LIMIT_MS, startMap } from './check-map.ts';
+import { commandsOf } from './map-writes.ts';
+
+const [role = '', directory = ''] = process.argv.slice(2);
+const STARTS = 3;
+const ROUNDS = 6;
+
+type Writer = Pick<Awaited<ReturnType<typeof startMap>>['replica'], 'apply'>;
+let count = 0;
+
+async function write(replica: Writer, writes: number): Promise<void> {
+  const commands = Array.from({ length: writes }, (_, at) => commandsOf(count + 1 + at)).flat();
+  count += writes;
+  await Promise.all(commands.map((command) => replica.apply(command, NO_LIMIT_MS)));
+}
+
+function acknowledge(): void {
+  const ack: Acknowledgement = { kind: 'writes', count };
+  writeSync(1, `ACK ${JSON.stringify(ack)}\n`);
+}
+
+async function startLeader() {
+  const store = Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
+  const peers = { peer: await freeAddress() };
+  const machine = replicatedMap<string, string>();
+  const options = { id: 'peer', peers, store, machine, logger: silentLogger, config: CONFIG };
+  return { replica: await startReplica(options), address: peers.peer };
+}
+
+if (role === 'unsynced-map') DurableMapMachine.prototype.sync = async () => {};
+const leader = role === 'following-map' ? await startLeader() : null;
+const address = await freeAddress();
+for (let start = 1; start <= STARTS; start += 1) {
+  if (leader !== null) {
+    await write(leader.replica, 8);
+    await leader.replica.raft?.snapshot();
+  }
+  const { replica, said } = await startMap(directory, address, leader?.address);
+  await replica.sync(NO_LIMIT_MS);
+  if (leader !== null && !said.includes('Installed remote snapshot')) {
+    throw new Error(`expected a snapshot after start ${start}, got none`);
+  }
+  let checkpoint: PromiseLike<void> | undefined;
+  for (let round = 1; round <= ROUNDS; round += 1) {
+    await write(replica, 1 + (round % 3));
+    acknowledge();
+    await checkpoint;
+    // The next writes are applied while this one syncs.
+    if (round % 3 === 1) checkpoint = replica.raft?.snapshot();
+  }
+  await replica.close();
+}
+await leader?.replica.close();
