@@ -1,8 +1,9 @@
 // A replica with the default options, and its clients. It answers its start and each order.
+import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { replicatedMap, startReplica } from '../../../replica/index.ts';
+import { durableMap, replicatedMap, startReplica } from '../../../replica/index.ts';
 import { measureLoad } from '../../processes/peer/bench.ts';
 import type { ReplicaContender } from '../plan/contenders.ts';
 import type { Clients } from '../plan/rows.ts';
@@ -48,8 +49,10 @@ async function start({ machine, keys, ...given }: ProcessOptions) {
     const write = (_key: string, value: Uint8Array) => replica.apply(value);
     return { replica, write, get: (_key: string) => undefined };
   }
-  if (machine === 'durableMap') throw new Error('this build has no durableMap');
-  const map = replicatedMap<string, Uint8Array>();
+  const map =
+    machine === 'durableMap'
+      ? durableMap<string, Uint8Array>(join(given.data, 'map'))
+      : replicatedMap<string, Uint8Array>();
   const replica = await startReplica({ ...options, machine: map });
   while (map.size < keys) await sleep(1);
   const write = (key: string, value: Uint8Array) => replica.apply({ set: [key, value] });
@@ -98,6 +101,9 @@ async function follow(order: Order): Promise<object> {
       return { snapshotMs: performance.now() - beganMs };
     }
     case 'heap': {
+      // V8 frees buffers in the background, after the collection that found them unused.
+      globalThis.gc?.();
+      await sleep(100);
       globalThis.gc?.();
       const { heapUsed, arrayBuffers } = process.memoryUsage();
       return { heapBytes: heapUsed + arrayBuffers };

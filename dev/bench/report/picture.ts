@@ -10,9 +10,9 @@ interface Drawn {
 }
 
 // All lengths are pixels.
-const PANEL_WIDTH = 440;
+const PANEL_WIDTH = 450;
 const LABEL_WIDTH = 165;
-const LONGEST_BAR = 165;
+const LONGEST_BAR = 140;
 const BAR_HEIGHT = 15;
 const ROW_HEIGHT = 44;
 const MARGIN = 20;

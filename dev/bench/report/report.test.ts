@@ -60,7 +60,7 @@ describe('the tables of a run', () => {
 describe('the picture of a run', () => {
   it('has two bars for each load beside etcd or Go, as long as their speeds', () => {
     const widths = [...pictureOf(run).matchAll(/<rect [^>]*width="([\d.]+)"/g)];
-    expect(widths.map(([, width]) => width)).toEqual(Array(11).fill(['165', '82.5']).flat());
+    expect(widths.map(([, width]) => width)).toEqual(Array(11).fill(['140', '70']).flat());
   });
 });
 
