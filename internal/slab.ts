@@ -15,7 +15,7 @@ const BUFFERS_PER_COPY = 4;
 /** A Node `Buffer` has a `slice` of its own, which copies nothing. */
 const copyingSlice = Uint8Array.prototype.slice;
 
-let slab = new Uint8Array(SLAB_BYTES);
+let slab = new ArrayBuffer(SLAB_BYTES);
 let used = 0;
 
 /**
@@ -31,12 +31,18 @@ export function sliceOf(bytes: Uint8Array, start = 0, end = bytes.length): Uint8
     // Unlike `slice`, the constructor does not fill the memory with zeros first.
     return new Uint8Array(source);
   }
+  const copy = allocate(size);
+  copy.set(source);
+  return copy;
+}
+
+/** `size` zeros, for the caller alone. Up to a medium size they are a part of a shared block. */
+export function allocate(size: number): Uint8Array {
+  if (size > LARGEST_SHARED_BYTES) return new Uint8Array(size);
   if (used + size > SLAB_BYTES) {
-    slab = new Uint8Array(SLAB_BYTES);
+    slab = new ArrayBuffer(SLAB_BYTES);
     used = 0;
   }
-  const copy = slab.subarray(used, used + size);
-  copy.set(source);
   used += size;
-  return copy;
+  return new Uint8Array(slab, used - size, size);
 }

@@ -1,7 +1,7 @@
 import { RaftError } from '../internal/raft-error.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from './config.ts';
 import { wrapError } from './errors.ts';
-import { type FSM, isCheckingFSM } from './ports/fsm.ts';
+import { type FSM, isCheckingFSM, SHARES_ENTRIES } from './ports/fsm.ts';
 import { copyCommand, type Log } from './ports/log.ts';
 
 /** Validates the size of a command: an error, or null. */
@@ -29,7 +29,7 @@ export function validateCommand(
   if (tooLarge !== null) return tooLarge;
   if (!isCheckingFSM(fsm)) return null;
   try {
-    fsm.checkCommand(copyCommand(data));
+    fsm.checkCommand(SHARES_ENTRIES in fsm && data !== null ? data : copyCommand(data));
     return null;
   } catch (thrown) {
     return wrapError('ERR_INVALID_COMMAND', 'the state machine refuses the command', thrown);

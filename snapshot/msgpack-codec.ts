@@ -3,7 +3,7 @@ import { readValue } from './value/read-value.ts';
 import type { ValueLimits } from './value/value-format.ts';
 import { writeValue } from './value/write-value.ts';
 
-const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxParts: 1_000_000 };
+export const COMMAND_LIMITS: ValueLimits = { maxDepth: 1000, maxParts: 1_000_000 };
 /** One item may be a whole state, which holds the deepest command some levels down. */
 export const ITEM_LIMITS: ValueLimits = { maxDepth: 1200, maxParts: Number.POSITIVE_INFINITY };
 

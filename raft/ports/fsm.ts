@@ -100,6 +100,12 @@ export function isBatchingFSM(fsm: FSM): fsm is BatchingFSM {
   return hasMethod(fsm, 'applyBatch');
 }
 
+/**
+ * Marks an FSM of this package that changes no entry, depends on nothing that `copyLog` removes, and
+ * copies what it gives to users. The node copies no command and no batch for it.
+ */
+export const SHARES_ENTRIES = Symbol('shares entries');
+
 /** True when `fsm` checks commands before they are proposed. */
 export function isCheckingFSM(fsm: FSM): fsm is CheckingFSM {
   return hasMethod(fsm, 'checkCommand');

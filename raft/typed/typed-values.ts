@@ -18,7 +18,7 @@ export interface TypedLog<Command> {
 }
 
 /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` if it cannot be encoded. */
-export function encodeCommand(codec: Codec, command: unknown): Uint8Array {
+export function encodeCommand(codec: Pick<Codec, 'encode'>, command: unknown): Uint8Array {
   try {
     return codec.encode(command);
   } catch (thrown) {

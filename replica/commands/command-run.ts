@@ -1,9 +1,9 @@
 import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Steps } from '../../internal/steps.ts';
 import { checkResponses } from '../../raft/ports/fsm.ts';
-import type { Log } from '../../raft/ports/log.ts';
+import { copyLog, type Log } from '../../raft/ports/log.ts';
 import { copyValue } from '../../raft/typed/copy-value.ts';
-import type { TypedLog } from '../../raft/typed/typed-values.ts';
+import { type BuiltInLog, isBuiltIn } from './built-in.ts';
 import type { SessionCommand } from './entry.ts';
 import type { ReplicatedFSMOptions } from './fsm-options.ts';
 import type { NamedMachine } from './machine-set.ts';
@@ -30,6 +30,7 @@ export class CommandRun {
   readonly #options: ReplicatedFSMOptions;
   #target: NamedMachine | null = null;
   #version = 0;
+  #isBuiltIn = false;
   #commands: AcceptedCommand[] = [];
   #sliceStartMs: number;
 
@@ -63,11 +64,12 @@ export class CommandRun {
     this.#target = null;
     this.#commands = [];
     const { machine, database } = target;
+    this.#isBuiltIn = isBuiltIn(machine);
     if (database === null && machine.applyBatch === undefined) {
       for (const one of commands) {
         if (this.#isSliceOver()) yield this.#pause();
         this.workOn(one.log);
-        const result = machine.apply(one.command, logForMachine(one), version);
+        const result = machine.apply(one.command, this.#logOf(one), version);
         const reporting = this.#report(one, isPromiseLike(result) ? yield result : result);
         if (reporting !== undefined) yield reporting;
       }
@@ -75,7 +77,7 @@ export class CommandRun {
     }
     if (this.#isSliceOver()) yield this.#pause();
     this.workOn(first.log, last.log);
-    const batch = commands.map(typedLogOf);
+    const batch = commands.map((one) => ({ command: one.command, log: this.#logOf(one) }));
     const result =
       database === null
         ? machine.applyBatch?.(batch, version)
@@ -89,12 +91,20 @@ export class CommandRun {
     }
   }
 
+  /** The entry that the machine gets: its data is the command alone. */
+  #logOf({ entry, log }: AcceptedCommand): BuiltInLog {
+    const { index, term, type, extensions, appendedAt } = log;
+    const isRemote = entry.server !== this.#options.server;
+    const shared = { index, term, type, data: entry.data, extensions, appendedAt, isRemote };
+    return this.#isBuiltIn ? shared : copyLog(shared);
+  }
+
   /** The caller is answered after the listeners, which may store the command elsewhere. */
   #report({ entry, log }: AcceptedCommand, result: unknown): Promise<void> | undefined {
     const { server, applied, tellClient } = this.#options;
     const isOwn = entry.server === server;
-    const response = isOwn ? copyValue(result) : undefined;
-    const stored = applied(entry.machine, { ...log, data: entry.data }, this.#version);
+    const response = isOwn && !this.#isBuiltIn ? copyValue(result) : result;
+    const stored = applied(entry.machine, { index: log.index, data: entry.data }, this.#version);
     if (!isOwn) return stored;
     const input = { kind: 'accepted', entry, outcome: { kind: 'applied', response } } as const;
     if (stored !== undefined) return stored.then(() => tellClient(input));
@@ -111,13 +121,4 @@ export class CommandRun {
     await new Promise<void>((resume) => clock.afterIO(resume));
     this.#sliceStartMs = clock.monotonicMs();
   }
-}
-
-/** The node has copied the entry. Only the bytes of the command are read again afterwards. */
-function logForMachine({ entry, log }: AcceptedCommand): Log {
-  return { ...log, data: new Uint8Array(entry.data) };
-}
-
-function typedLogOf(accepted: AcceptedCommand): TypedLog<unknown> {
-  return { command: accepted.command, log: logForMachine(accepted) };
 }

@@ -1,4 +1,6 @@
+import { bytesEqual, copyBytes } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { allocate } from '../../internal/slab.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import { readValue } from '../../snapshot/value/read-value.ts';
@@ -60,32 +62,96 @@ const MARK = 0xc1;
 /** The format of what follows. */
 const VERSION = 1;
 const HEADER_BYTES = 2;
-/** The largest entry lists the state machines of a replica; a command in an entry is bytes. */
+/** The largest entry lists the state machines of a replica. */
 const ENTRY_LIMITS: ValueLimits = { maxDepth: 4, maxParts: 4096 };
-
-/** The upper half of the first byte of an array of up to 15 elements. */
-const SHORT_ARRAY = 0x9;
 
 const OPEN = 0;
 const COMMAND = 1;
 const NOTHING = 2;
 const TICK = 3;
 
-function fieldsOf(entry: Entry): unknown[] {
+/** Where the fields of a command begin, after its kind. Its data follows the route. */
+const NUMBER_AT = 3;
+const TOKEN_AT = 11;
+const ROUTE_SIZE_AT = 19;
+const ROUTE_AT = 23;
+const NO_TOKEN = 0;
+
+/** Who sends a command to which machine, and the same in msgpack. */
+interface Route extends Pick<SessionCommand, 'server' | 'session' | 'machine' | 'version'> {
+  readonly bytes: Uint8Array;
+}
+
+/** Most commands have the route of the one before, which then needs no encoding and decoding. */
+let lastWritten: Route | null = null;
+let lastRead: Route | null = null;
+
+function writeRoute({ server, session, machine, version }: SessionCommand): Uint8Array {
+  const last = lastWritten;
+  const isSameSender = last?.session === session && last.server === server;
+  if (isSameSender && last.machine === machine && last.version === version) return last.bytes;
+  const bytes = writeValue([server, session, machine, version], ENTRY_LIMITS).slice();
+  lastWritten = { server, session, machine, version, bytes };
+  return bytes;
+}
+
+function readRoute(bytes: Uint8Array): Route | null {
+  if (lastRead !== null && bytesEqual(lastRead.bytes, bytes)) return lastRead;
+  const fields = readValue(bytes, ENTRY_LIMITS);
+  const [server, session, machine, version]: unknown[] = Array.isArray(fields) ? fields : [];
+  if (!isText(server) || !isText(session) || !isText(machine)) return null;
+  if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 0) return null;
+  lastRead = { server, session, machine, version, bytes: copyBytes(bytes) };
+  return lastRead;
+}
+
+function writeCommand(command: SessionCommand): Uint8Array {
+  const route = writeRoute(command);
+  const bytes = newEntry(ROUTE_AT + route.length + command.data.length);
+  const view = new DataView(bytes.buffer, bytes.byteOffset, ROUTE_AT);
+  view.setUint8(HEADER_BYTES, COMMAND);
+  view.setFloat64(NUMBER_AT, command.number);
+  view.setFloat64(TOKEN_AT, command.token ?? NO_TOKEN);
+  view.setUint32(ROUTE_SIZE_AT, route.length);
+  bytes.set(route, ROUTE_AT);
+  bytes.set(command.data, ROUTE_AT + route.length);
+  return bytes;
+}
+
+function readCommand({ buffer, byteOffset, length }: Uint8Array): SessionCommand | null {
+  if (length < ROUTE_AT) return null;
+  const view = new DataView(buffer, byteOffset, ROUTE_AT);
+  const dataAt = ROUTE_AT + view.getUint32(ROUTE_SIZE_AT);
+  if (dataAt > length) return null;
+  const route = readRoute(new Uint8Array(buffer, byteOffset + ROUTE_AT, dataAt - ROUTE_AT));
+  if (route === null) return null;
+  const { server, session, machine, version } = route;
+  const number = view.getFloat64(NUMBER_AT);
+  const written = view.getFloat64(TOKEN_AT);
+  const token = written === NO_TOKEN ? null : written;
+  const data = new Uint8Array(buffer, byteOffset + dataAt, length - dataAt);
+  return { kind: 'command', server, session, number, machine, version, data, token };
+}
+
+function newEntry(sizeBytes: number): Uint8Array {
+  const bytes = allocate(sizeBytes);
+  bytes[0] = MARK;
+  bytes[1] = VERSION;
+  return bytes;
+}
+
+function fieldsOf(entry: Exclude<Entry, SessionCommand>): unknown[] {
   if (entry.kind === 'tick') return [TICK, entry.tick, entry.elapsedMs];
   const { server, session } = entry;
   if (entry.kind === 'open') return [OPEN, server, session, entry.replaces, entry.machines];
-  const { number } = entry;
-  if (entry.kind === 'nothing') return [NOTHING, server, session, number];
-  return [COMMAND, server, session, number, entry.machine, entry.data, entry.token, entry.version];
+  return [NOTHING, server, session, entry.number];
 }
 
 /** The bytes of an entry. */
 export function encodeEntry(entry: Entry): Uint8Array {
+  if (entry.kind === 'command') return writeCommand(entry);
   const fields = writeValue(fieldsOf(entry), ENTRY_LIMITS);
-  const bytes = new Uint8Array(HEADER_BYTES + fields.length);
-  bytes[0] = MARK;
-  bytes[1] = VERSION;
+  const bytes = newEntry(HEADER_BYTES + fields.length);
   bytes.set(fields, HEADER_BYTES);
   return bytes;
 }
@@ -107,36 +173,31 @@ function tickOf([, tick, elapsedMs]: readonly unknown[]): TickEntry | null {
 
 function entryOf(fields: unknown): Entry | null {
   if (!Array.isArray(fields)) return null;
-  const [kind, server, session, third, fourth, data, token, version]: unknown[] = fields;
+  const [kind, server, session, third, fourth]: unknown[] = fields;
   if (kind === TICK) return tickOf(fields);
   if (!isText(server) || !isText(session)) return null;
   if (kind === OPEN) {
     if (!isText(third) || !isVersionList(fourth)) return null;
     return { kind: 'open', server, session, replaces: third, machines: fourth };
   }
-  if (typeof third !== 'number') return null;
-  if (kind === NOTHING) return { kind: 'nothing', server, session, number: third };
-  if (kind !== COMMAND || !isText(fourth) || !(data instanceof Uint8Array)) return null;
-  if (token !== null && typeof token !== 'number') return null;
-  if (typeof version !== 'number' || !Number.isSafeInteger(version) || version < 0) return null;
-  return { kind: 'command', server, session, number: third, machine: fourth, version, data, token };
+  if (kind !== NOTHING || typeof third !== 'number') return null;
+  return { kind: 'nothing', server, session, number: third };
 }
 
 /**
- * The server for which an entry opens a session; `null` for other entries. Commands may be large,
- * so they are not decoded: their kind is the first element of a short array. Throws as
- * {@link decodeEntry} does.
+ * The server for which an entry opens a session; `null` for other entries. Throws as
+ * {@link decodeEntry} does, but does not read commands.
  */
 export function openedFor(data: Uint8Array): ServerID | null {
-  const [, , array = 0, kind] = data;
-  if (!isMarked(data) || (array >> 4 === SHORT_ARRAY && kind === COMMAND)) return null;
+  if (!isMarked(data) || data[HEADER_BYTES] === COMMAND) return null;
   const entry = decodeEntry(data);
   return entry.kind === 'open' ? entry.server : null;
 }
 
 /**
- * Reads an entry. Throws a `RaftError`: `ERR_NEWER_REPLICA` for a version that this release does
- * not know, `ERR_MALFORMED_COMMAND` for anything else that is no entry.
+ * Reads an entry; the data of a command is a part of `data`. Throws a `RaftError`:
+ * `ERR_NEWER_REPLICA` for a version that this release does not know, `ERR_MALFORMED_COMMAND` for
+ * anything else that is no entry.
  */
 export function decodeEntry(data: Uint8Array): Entry {
   const version = data[1];
@@ -146,7 +207,10 @@ export function decodeEntry(data: Uint8Array): Entry {
   }
   let cause: Error | undefined;
   try {
-    const entry = entryOf(readValue(data.subarray(HEADER_BYTES), ENTRY_LIMITS));
+    const entry =
+      data[HEADER_BYTES] === COMMAND
+        ? readCommand(data)
+        : entryOf(readValue(data.subarray(HEADER_BYTES), ENTRY_LIMITS));
     if (entry !== null) return entry;
   } catch (error) {
     cause = asError(error);

@@ -18,7 +18,11 @@ export interface ReplicatedFSMOptions {
   /** True while the lock with this token is held. */
   readonly isHeld: (token: number) => boolean;
   /** A state machine has applied a command. The next one waits for the promise, if there is one. */
-  readonly applied: (machine: string, command: Log, version: number) => Promise<void> | undefined;
+  readonly applied: (
+    machine: string,
+    command: Pick<Log, 'index' | 'data'>,
+    version: number,
+  ) => Promise<void> | undefined;
   /** A tick has removed data that users can read. */
   readonly expired: () => void;
   /** Learns what happens to the session of this server. */

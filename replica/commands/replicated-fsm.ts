@@ -6,10 +6,14 @@ import { type Configuration, votersOf } from '../../raft/configuration.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { DATABASES, type Databases } from '../../raft/durable/database.ts';
 import { wrapError } from '../../raft/errors.ts';
-import type { BatchingFSM, CheckingFSM, FSMSnapshot } from '../../raft/ports/fsm.ts';
+import {
+  type BatchingFSM,
+  type CheckingFSM,
+  type FSMSnapshot,
+  SHARES_ENTRIES,
+} from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-values.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
 import type { CommandOutcome, MachineVersions } from './client-session.ts';
 import { CommandRun } from './command-run.ts';
@@ -25,7 +29,7 @@ import { MachineSet } from './machine-set.ts';
 import { ReplicaSnapshots } from './replica-snapshots.ts';
 import { SessionTable } from './session-table.ts';
 import { stateItemsOfReplica } from './state-items.ts';
-import { commandOf } from './state-machine.ts';
+import { bytesOf, commandOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
 
@@ -43,6 +47,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
   readonly code: VersionList;
+  readonly [SHARES_ENTRIES] = true;
   readonly [DATABASES]: Databases | null;
   readonly #timed: readonly TimedMachine[];
   readonly #options: ReplicatedFSMOptions;
@@ -89,7 +94,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   /** The bytes of a command. Throws `ERR_INVALID_ARGUMENT` for one that its machine cannot take. */
   encode(name: string, command: unknown): Uint8Array {
     const { machine } = this.#machines.get(name);
-    const data = encodeCommand(msgpackCodec, command);
+    const data = encodeCommand({ encode: bytesOf }, command);
     const own = versionIn(this.code, name);
     // The version in force may still rise to that of this code: until then the leader decides.
     if (machine.parseCommand === undefined || (own > 1 && this.versionOf(name) < own)) return data;

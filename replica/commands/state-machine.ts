@@ -1,10 +1,14 @@
+import { allocate } from '../../internal/slab.ts';
 import { isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import { checkParsed } from '../../raft/typed/parsed.ts';
 import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
 import type { TypedLog } from '../../raft/typed/typed-values.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { COMMAND_LIMITS } from '../../snapshot/msgpack-codec.ts';
+import { readValue, viewValue } from '../../snapshot/value/read-value.ts';
+import { writeValue } from '../../snapshot/value/write-value.ts';
+import { isBuiltIn } from './built-in.ts';
 import type { VersionList } from './version-list.ts';
 
 /**
@@ -83,9 +87,17 @@ export function isDurableMachine(machine: AnyMachine): machine is DurableMachine
   return isDurable(machine);
 }
 
+/** Encodes a command as `msgpackCodec` does, but small ones share a block of memory. */
+export function bytesOf(command: unknown): Uint8Array {
+  const written = writeValue(command, COMMAND_LIMITS);
+  const bytes = allocate(written.length);
+  bytes.set(written);
+  return bytes;
+}
+
 /** Decodes and parses a command. Throws if it is none in this version. */
 export function commandOf(machine: AnyMachine, data: Uint8Array, version: number): unknown {
-  const value = msgpackCodec.decode(data);
+  const value = (isBuiltIn(machine) ? viewValue : readValue)(data, COMMAND_LIMITS);
   if (machine.parseCommand === undefined) return value;
   return checkParsed('parseCommand', value, machine.parseCommand(value, version));
 }

@@ -126,7 +126,11 @@ export class NodeEvents {
    * When the replica closes, it stops waiting for a listener that may still be storing a command.
    * Listeners get no later command, or they could store it without the one before.
    */
-  applied(name: string, { index, data }: Log, version: number): Promise<void> | undefined {
+  applied(
+    name: string,
+    { index, data }: Pick<Log, 'index' | 'data'>,
+    version: number,
+  ): Promise<void> | undefined {
     if (name === LOCKS) return undefined;
     this.changed();
     const machine = this.#machines[name];

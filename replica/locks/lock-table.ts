@@ -1,6 +1,7 @@
 import type { ServerID } from '../../raft/configuration.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
+import { BUILT_IN } from '../commands/built-in.ts';
 import { type ClockItem, ClusterClock, TIMED, type TimedMachine } from '../time/cluster-clock.ts';
 import { nextNumber } from '../time/rising-number.ts';
 import { DoneJobs } from './done-jobs.ts';
@@ -54,6 +55,7 @@ export function outlivesCluster(item: unknown): boolean {
  * alive. The entry that frees a lock also grants it to the next request.
  */
 export class LockTable implements TypedStateMachine<LockCommand, boolean, LockItem>, TimedMachine {
+  readonly [BUILT_IN] = true;
   readonly [TIMED] = true;
   readonly immutableItems = true;
   readonly jobs = new DoneJobs();

@@ -2,6 +2,7 @@ import { describe } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Position } from '../../raft/ports/durable-fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
+import { BUILT_IN, type BuiltInLog } from '../commands/built-in.ts';
 import { ClusterClock, TIMED, type TimedMachine } from '../time/cluster-clock.ts';
 import { nextNumber } from '../time/rising-number.ts';
 import { isEqual } from './equal-values.ts';
@@ -18,6 +19,7 @@ import { type Check, type ParsedCommand, parseCommand, type Write } from './pars
  * keeps the entries, in memory or on disk.
  */
 export abstract class MapMachine implements TimedMachine {
+  readonly [BUILT_IN] = true;
   readonly [TIMED] = true;
   readonly history = new MapHistory();
   /** Is told when the entries cannot be read or written: the replica must stop. */
@@ -68,14 +70,14 @@ export abstract class MapMachine implements TimedMachine {
   }
 
   /** Applies a command, and returns its response. */
-  protected execute(command: ParsedCommand, log: Log): unknown {
+  protected execute(command: ParsedCommand, log: BuiltInLog): unknown {
     if (command.kind === 'transaction') return this.#transact(command.checks, command.writes, log);
     const { check, write } = command;
     if (check !== null && !this.#holds(check)) {
       const text = `expected another value of ${describe(check.key)}: read it again`;
       return new RaftError('ERR_OTHER_VALUE', text);
     }
-    const before = this.store.read(write.key);
+    const before = log.isRemote === true ? undefined : this.store.read(write.key);
     this.#commit([write], log);
     return before;
   }

@@ -9,6 +9,7 @@ const SPARSE_INDEX = 2 ** 30;
 const NIL = Uint8Array.of(0xc0);
 
 const asObjects = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: true });
+const asViews = new Unpackr({ useRecords: false, mapsAsObjects: true, copyBuffers: false });
 const asMaps = new Unpackr({ useRecords: false, mapsAsObjects: false, copyBuffers: true });
 
 /**
@@ -45,12 +46,19 @@ function defineOwn(object: object, key: string, value: unknown): void {
  * proportion to the bytes. Throws a `MsgpackError` for what `writeValue` would refuse.
  */
 export function readValue(bytes: Uint8Array, limits: ValueLimits): unknown {
+  return read(asObjects, bytes, limits);
+}
+
+/** As {@link readValue}, but a `Uint8Array` in the value may be a part of `bytes`. */
+export function viewValue(bytes: Uint8Array, limits: ValueLimits): unknown {
+  return read(asViews, bytes, limits);
+}
+
+function read(unpackr: Unpackr, bytes: Uint8Array, limits: ValueLimits): unknown {
   const { hasSpecialKey } = scanValue(bytes, limits);
   // msgpackr adds a property to its input, and gives the parts of a `Buffer` as `Buffer`s.
   const input = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
-  const value: unknown = hasSpecialKey
-    ? withObjects(asMaps.unpack(input))
-    : asObjects.unpack(input);
+  const value: unknown = hasSpecialKey ? withObjects(asMaps.unpack(input)) : unpackr.unpack(input);
   if (input.buffer.byteLength > KEPT_BYTES) asObjects.unpack(NIL);
   if (value === undefined) throw new MsgpackError('expected a value, got undefined');
   return value;

@@ -50,6 +50,7 @@ export class Refusal {
 export function classOf(value: object): 'Object' | 'Array' | 'Date' | 'Uint8Array' {
   const prototype: object | null = Object.getPrototypeOf(value);
   if (prototype === Array.prototype && Array.isArray(value)) return 'Array';
+  if (prototype === Uint8Array.prototype && isBytes(value)) return 'Uint8Array';
   if (prototype === null)
     throw new Refusal('an object without a prototype; copy it with { ...it }');
   const tag = Object.prototype.toString.call(value);
@@ -62,6 +63,11 @@ export function classOf(value: object): 'Object' | 'Array' | 'Date' | 'Uint8Arra
   if (isKnown && tag === `[object ${name}]`) return name;
   if (isKnown || !name) throw new Refusal('an object that is not plain');
   throw new Refusal(`${/^[AEIO]/.test(name) ? 'an' : 'a'} ${name}`);
+}
+
+/** Faster than `Object.prototype.toString`, which builds a string. */
+function isBytes(value: object): boolean {
+  return ArrayBuffer.isView(value) && Reflect.get(value, Symbol.toStringTag) === 'Uint8Array';
 }
 
 /** Refuses an object that has an enumerable property whose key is a symbol. */

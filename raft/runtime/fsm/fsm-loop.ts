@@ -14,6 +14,7 @@ import {
   type FSMSnapshot,
   isBatchingFSM,
   isConfigurationStore,
+  SHARES_ENTRIES,
 } from '../../ports/fsm.ts';
 import { copyLog, isLogType, type Log, LogType } from '../../ports/log.ts';
 import type { Awaited } from '../../timeout.ts';
@@ -297,7 +298,7 @@ export class FsmLoop {
     };
     let results: ReturnType<typeof fsm.applyBatch>;
     try {
-      results = fsm.applyBatch(wanted.map(copyLog));
+      results = fsm.applyBatch(SHARES_ENTRIES in fsm ? wanted : wanted.map(copyLog));
     } catch (thrown) {
       return failed(thrown);
     }
