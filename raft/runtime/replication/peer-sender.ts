@@ -65,6 +65,29 @@ export class PeerSenders {
 
   /** Reads the entries and sends them. */
   append(effect: SendAppend): void {
+    const { first, last, pipelined, peer } = effect;
+    const isEager = this.#context.node.config.eagerCommit && pipelined && peer.joining === null;
+    if (isEager && first > last) this.#sendUnlessEntriesFollow(effect);
+    else this.#read(effect);
+  }
+
+  /**
+   * A request without entries only tells the commit index. The callers of the committed entries are
+   * answered in this turn of the event loop, and their next entries are appended at its end. The
+   * request with those tells the commit index as well, so this one waits for one more turn.
+   */
+  #sendUnlessEntriesFollow(effect: SendAppend): void {
+    const { clock, node } = this.#context;
+    const { peer, epoch, first } = effect;
+    const decide = (): void => {
+      if (!isCurrent(this.#context, effect)) return;
+      if (Math.min(node.terms.lastIndex, peer.lastIndexToSend) < first) this.#read(effect);
+      else this.#context.stepPeer({ kind: 'senderReady', peer, epoch });
+    };
+    clock.afterIO(() => clock.afterIO(decide));
+  }
+
+  #read(effect: SendAppend): void {
     try {
       const { entries, parts, node } = this.#context;
       const { first, last, peer } = effect;
