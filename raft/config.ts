@@ -126,7 +126,7 @@ export interface Config {
   /**
    * Beyond Go: followers learn at once that an entry is committed, instead of with the next entries
    * or after `commitTimeout`. For programs that read on followers; costs one small message for each
-   * write and follower when there are few writes. Default: false.
+   * follower after a write that no other write follows at once. Default: false.
    */
   eagerCommit?: boolean;
   /**

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { decodeEntry, encodeEntry } from './entry.ts';
+import { decodeEntry, encodeEntry, type SessionCommand } from './entry.ts';
 
 it.each([-1e300, Number.NaN])(
   'a tick of %s ms is refused: any peer can propose one',
@@ -8,3 +8,38 @@ it.each([-1e300, Number.NaN])(
     expect(() => decodeEntry(bytes)).toThrow('expected a command of a replica');
   },
 );
+
+const command: SessionCommand = {
+  kind: 'command',
+  server: 'a',
+  session: 'one',
+  number: 2 ** 40,
+  machine: '',
+  version: 1,
+  data: Uint8Array.of(1, 2),
+  token: null,
+};
+
+it.each<Partial<SessionCommand>>([
+  { server: 'b' },
+  { session: 'two' },
+  { machine: 'x' },
+  { version: 2 },
+  { token: Number.MAX_SAFE_INTEGER },
+  { data: new Uint8Array(2000).fill(7) },
+])('a command that differs from the one before comes back equal: %#', (difference) => {
+  const commands = [command, { ...command, ...difference }, command];
+  expect(commands.map(encodeEntry).map(decodeEntry)).toEqual(commands);
+});
+
+it('a command that ends before its data is refused, whatever follows it in memory', () => {
+  const bytes = encodeEntry(command);
+  for (let end = 3; end < bytes.length - command.data.length; end += 1) {
+    expect(() => decodeEntry(bytes.subarray(0, end))).toThrow('expected a command of a replica');
+  }
+});
+
+it.each([-1, 1.5])('a command of version %s is refused', (version) => {
+  const bytes = encodeEntry({ ...command, version });
+  expect(() => decodeEntry(bytes)).toThrow('expected a command of a replica');
+});
