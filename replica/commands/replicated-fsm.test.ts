@@ -2,7 +2,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { ZERO_TIME } from '../../internal/time/timestamp.ts';
+import { Timestamp, ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { type Log, LogType } from '../../raft/ports/log.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { persisted } from '../../testing/fake/fake-snapshot.ts';
@@ -121,6 +121,26 @@ it('an answer can be anything, as it is in no snapshot and leaves no process', a
   const outcomes = told.flatMap((input) => (input.kind === 'accepted' ? [input.outcome] : []));
   expect(outcomes).toEqual(answers.map((response) => ({ kind: 'applied', response })));
   expect((await snapshotOf(fsm)).length).toBeLessThan(200);
+});
+
+it('a state machine gets a command and an entry that share nothing with the log', () => {
+  const buffers: number[] = [];
+  const { fsm } = newFSM({
+    apply(command: Uint8Array, { data, appendedAt }) {
+      for (const bytes of [command, data]) buffers.push(bytes?.fill(0).buffer.byteLength ?? 0);
+      appendedAt.setTime(5);
+    },
+    snapshot: () => [],
+    async restore() {},
+  });
+  fsm.apply(logOf(encodeEntry({ kind: 'open', ...own, replaces: '', machines: [['', 1]] })));
+  const data = fsm.encode('', new Uint8Array(100).fill(7));
+  const entry: Entry = { kind: 'command', ...own, number: 1, machine: '', data };
+  const newLog = () => ({ ...logOf(encodeEntry(entry), 2), appendedAt: new Timestamp(1, 0) });
+  const log = newLog();
+  fsm.apply(log);
+  expect(buffers).toEqual([100, data.length]);
+  expect(log).toEqual(newLog());
 });
 
 /** Opens the session of this server, and applies its first command. */

@@ -10,7 +10,6 @@ import {
 } from '../../dev/sim/replica/simulated-replicas.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { LogType } from '../../raft/ports/log.ts';
 import { RaftState } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { Scheduler, SimProcess } from '../../testing/sim/world/scheduler.ts';
@@ -236,8 +235,7 @@ describe('the event "apply"', () => {
     const waits: WeakRef<Promise<void>>[] = [];
     const apply = async (index: number): Promise<void> => {
       const data = msgpackCodec.encode(index);
-      const entry = { index, term: 1, type: LogType.LogCommand, data, extensions: null };
-      const stored = events.applied('', { ...entry, appendedAt: systemClock.wallTime() }, 1);
+      const stored = events.applied('', { index, data }, 1);
       if (stored === undefined) throw new Error('expected a promise');
       waits.push(new WeakRef(stored));
       await stored;

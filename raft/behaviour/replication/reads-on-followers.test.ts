@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { RecordingMeter } from '../../../dev/fixtures/observer/metrics.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { inmemConfig, makeClusterCustom } from '../../../testing/kit/make-cluster.ts';
@@ -27,4 +28,19 @@ it('a follower waits until it has applied what the leader has confirmed', async 
   const waiting = follower.untilApplied(index + 1).error();
   await follower.shutdown();
   expect(await waiting).toMatchObject({ code: 'ERR_RAFT_SHUTDOWN' });
+});
+
+it('of writes in a row, only the last needs a request that tells its commit', async () => {
+  const [clock, meter] = [newVirtualClock(), new RecordingMeter()];
+  const conf = { ...inmemConfig(), clock, meter, random: seededRandom(1), eagerCommit: true };
+  await using cluster = await makeClusterCustom({ peers: 2, bootstrap: true, conf });
+  const leader = await cluster.leader();
+  const [follower] = await cluster.followers();
+  const sizes = () => meter.values('raft.replication.appendEntries.logs');
+  await leader.barrier(1000);
+  const [before, startMs] = [sizes().length, clock.monotonicMs()];
+  for (let count = 0; count < 4; count += 1) await leader.apply(utf8('command'), 1000);
+  await follower?.untilApplied(leader.lastIndex(), 1000);
+  expect(sizes().slice(before, before + 4)).toEqual([1, 1, 1, 1]);
+  expect(clock.monotonicMs()).toBe(startMs);
 });
