@@ -3,7 +3,9 @@ import { delay, type Server, startServers } from '../../../dev/fixtures/durable/
 import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
+import { Raft } from '../../raft.ts';
 import { IDLE_LIMIT_MS } from '../../runtime/durable/full-snapshots.ts';
+import { NODE_LIMITS } from '../../runtime/node-limits.ts';
 
 const errorsOf = ({ node }: Server) => node.lines.filter((line) => line.startsWith('error'));
 
@@ -52,6 +54,36 @@ describe('the size is sent first', () => {
     await servers.expectEachOnce();
     expect([leader.count('snapshot'), follower.count('stage')]).toEqual([2, 1]);
     expect(leader.database.openSnapshots).toBe(0);
+  });
+
+  it('the log that is kept for a follower may be as large as the full snapshot', async () => {
+    const { servers, leader } = await startServers(1);
+    const { time } = servers;
+    await servers.restore(leader, Array(5).fill('x'.repeat(2000)));
+    await leader.stop();
+    leader.node.renew(leader.node.fsm);
+    const { config, fsm, store, snaps, transport: trans } = leader.node;
+    const limits = { ...NODE_LIMITS, retainableBytes: 1, logMarkBytes: 1 };
+    const raft = await Raft.start({
+      config,
+      fsm,
+      logs: store,
+      stable: store,
+      snaps,
+      trans,
+      limits,
+    });
+    const follower = await servers.add();
+    leader.at('before read', () => delay(servers, 40));
+    await time.until(() => raft.leaderWithID().id !== '');
+    await time.result(raft.addNonvoter(follower.node.id, follower.node.address));
+    for (let count = 0; count < 12; count += 1) {
+      await time.result(raft.apply(utf8('y'.repeat(200))));
+      await time.result(raft.snapshot());
+      await time.pass(40);
+    }
+    await time.until(() => follower.items.length === 17);
+    expect(follower.count('stage')).toBe(1);
   });
 
   it('a new voter waits for a count that takes many election timeouts', async () => {
