@@ -18,18 +18,26 @@ const [id = '', address = '', data = '', member] = process.argv.slice(2);
 const send = (message: LargeMessage): void => void process.send?.(message);
 const keyOf = (number: number): string => `key/${String(number).padStart(10, '0')}`;
 
+/** Leaves out what a replica says all the time while it is overloaded on purpose. */
+function show(fields: object, message: string): void {
+  if (!/took too long|was blocked/.test(message)) console.error(`${id}: ${message}`, fields);
+}
+
 let installed = 0;
 const logger: Logger = {
   ...silentLogger,
-  error: (...parts: unknown[]) => console.error(`${id}:`, ...parts),
-  info(...parts: unknown[]) {
-    if (parts.includes('Installed remote snapshot')) installed += 1;
+  warn: show,
+  error: show,
+  info(_, message) {
+    if (message === 'Installed remote snapshot') installed += 1;
   },
 };
 
 const beginMs = performance.now();
 const map = durableMap<string, string>(join(data, 'map'));
-const place = member === undefined ? { peers: { [id]: address } } : { address, join: [member] };
+// A cluster with one founder gives no second vote.
+const place =
+  member === undefined ? { peers: { [id]: address } } : { address, join: [member], voter: false };
 const replica = await startReplica({ id, data, machine: map, logger, ...place });
 const startMs = performance.now() - beginMs;
 

@@ -53,7 +53,7 @@ async function stop(replica: LargeReplica): Promise<void> {
 async function fill(args: readonly string[], gb: number): Promise<void> {
   const replica = start(args);
   await replica.call('ready', null);
-  replica.onFilled = (keys) => say(`filled to ${((keys * VALUE_BYTES) / GB).toFixed(2)} GB`);
+  replica.onFilled = (keys) => say(`filled to ${((keys * VALUE_BYTES) / GB).toFixed(3)} GB`);
   await replica.call('fill', keysIn(gb));
   await stop(replica);
 }
