@@ -6,13 +6,14 @@ import type { SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { newWorld, randomsOf, type TracedWorld } from '../../../testing/sim/world/world.ts';
+import { Databases, drawDurableShare } from '../durable/databases.ts';
 import { Workload } from './clients/workload.ts';
 import { watchCommitted } from './committed-log.ts';
 import { drawFaults, faultsOfReplicas, replaceDisk, serves, setAbsurdTime } from './faults.ts';
 import { drawReplicaProfile } from './profiles.ts';
 import { replicaRules } from './rules.ts';
 import { describeReplica, type RunOptions, type RunResult, resultOf } from './run-result.ts';
-import { RunningReplica } from './running-replica.ts';
+import { type ReplicaStart, RunningReplica } from './running-replica.ts';
 import { drawReplicaLimits } from './small-limits.ts';
 import type { ReplicaWorkload } from './workload.ts';
 
@@ -32,6 +33,7 @@ class ReplicaRun {
   readonly #world: TracedWorld;
   readonly #cluster: SupervisedCluster<RunningReplica>;
   readonly #limits: ReplicaLimits;
+  readonly #databases: Databases<string>;
   readonly #workload: ReplicaWorkload;
   readonly #injector: FaultInjector;
   readonly #areFaultsEarly: boolean;
@@ -48,6 +50,7 @@ class ReplicaRun {
     const ids = ['a', 'b', 'c', 'd', 'e'].slice(0, profile.nodes);
     for (const id of ids) this.#cluster.add(id);
     this.#limits = drawReplicaLimits(seed);
+    this.#databases = new Databases(this.#world, drawDurableShare(seed));
     const committed = watchCommitted(checker);
     this.#workload = new Workload({
       seed,
@@ -66,9 +69,10 @@ class ReplicaRun {
     // founder a term, and after a restart the others take it for a member. A disk rots while
     // another founder has no data yet, and so a majority has none.
     const notEarly: readonly unknown[] = ['stranger', ...damageFaults];
-    const kinds = drawFaults(random, own).filter(
+    const drawn = drawFaults(random, own).filter(
       (kind) => !this.#areFaultsEarly || !notEarly.includes(kind),
     );
+    const kinds = this.#databases.withFaults(drawn);
     const everyMs = oneOf(random, [300, 600, 1200]);
     const faults = randomFor('faults');
     this.#injector = new FaultInjector(this.#cluster, faults, kinds, everyMs, strikes ?? null);
@@ -87,9 +91,15 @@ class ReplicaRun {
   async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
     if (node.random.next() < ABSURD_SHARE) setAbsurdTime(process, node.random);
     const peers = Object.fromEntries(this.#cluster.nodes.map(({ id, address }) => [id, address]));
-    const options = { peers, ...this.#workload.optionsFor(node.id, process) };
+    const database = this.#databases.open(node, process);
+    const options = { peers, ...this.#workload.optionsFor(node.id, process, database) };
     process.watcher = (what) => this.#workload.happened(process, what);
-    const start = { options, limits: this.#limits, discovery: null };
+    const start: ReplicaStart = {
+      options,
+      limits: this.#limits,
+      discovery: null,
+      ...(database && { watchTransport: (transport) => this.#databases.watch(node, transport) }),
+    };
     const running = await RunningReplica.start(node, process, start);
     this.#workload.started(running);
     return running;
@@ -110,6 +120,7 @@ class ReplicaRun {
     this.#injector.start();
     await this.#until(() => false, FAULTS_MS);
     this.#injector.stop();
+    this.#databases.calm();
   }
 
   /** An operator replaces each disk that has rotted, and all replicas become ready. */
@@ -130,6 +141,7 @@ class ReplicaRun {
       const { fsm_pending: pending } = raft.stats();
       return pending === '0';
     };
+    await this.#expect(() => (this.#databases.areReleased ? null : 'snapshots to be released'));
     this.#workload.windDown();
     await this.#expect(
       () => this.#workload.waitsFor() ?? (nodes.every(hasAll) ? null : 'all to apply the same'),
@@ -146,6 +158,7 @@ class ReplicaRun {
       running.process.deliver(0, () => void this.#close(running).then(() => open.delete(running)));
     }
     await this.#expect(() => (open.size === 0 ? null : 'all replicas to close'));
+    this.#databases.expectReleased();
   }
 
   #allServe(): Promise<void> {

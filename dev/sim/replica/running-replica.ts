@@ -30,6 +30,8 @@ export interface ReplicaStart {
   readonly limits: ReplicaLimits;
   /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
   readonly discovery: OpenDiscovery | null;
+  /** Gets its transport before that is used. */
+  readonly watchTransport?: (transport: WatchedTransport) => void;
   /** What its platform has beyond a disk and a network. Default: nothing. */
   readonly platform?: Partial<Pick<Platform, 'damagedData' | 'findBackup' | 'writeArchive'>>;
 }
@@ -151,6 +153,7 @@ class SimulatedPlatform implements Platform {
       logger: this.#node.newLogger(this.#process),
       shared,
     });
+    this.#start.watchTransport?.(this.#transport);
     return this.#transport;
   };
 

@@ -6,6 +6,7 @@ import type { ReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
 import type { Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
+import type { SimulatedDatabase } from '../durable/simulated-database.ts';
 
 /** What a workload may know of its run, and do to it. */
 export interface ReplicaWorld {
@@ -48,8 +49,16 @@ export type ProcessEvent = 'paused' | 'resumed' | 'closing' | 'closed' | 'ended'
 
 /** The application in all processes of a run, and the judge of what it was told. */
 export interface ReplicaWorkload {
-  /** Called inside each new process, before its replica opens. */
-  optionsFor(id: ServerID, process: SimProcess): ApplicationOptions;
+  /**
+   * Called inside each new process, before its replica opens.
+   *
+   * @param database for its main state machine; `null` if that is in memory
+   */
+  optionsFor(
+    id: ServerID,
+    process: SimProcess,
+    database: SimulatedDatabase | null,
+  ): ApplicationOptions;
   /** Called inside the process. From here on, its clients go by the timers of that process. */
   started(started: StartedReplica): void;
   happened(process: SimProcess, what: ProcessEvent): void;

@@ -14,6 +14,11 @@ export interface Troubles {
   afterItem(): void;
 }
 
+/** The items of a snapshot. The second is empty, so that a restore can fail between two. */
+export function itemsOf(lines: readonly string[], version: number): unknown[] {
+  return [lines, []].map((part) => ({ [`linesOfVersion${version}`]: part }));
+}
+
 /**
  * A user's state machine that appends a line for each command. It changes its one object in place,
  * and gives that same object to callers and to snapshots. Each version has its own snapshot format.
@@ -27,6 +32,8 @@ export class Journal {
   /** The version of its last command. */
   lastVersion = 0;
   restores = 0;
+  /** The last entry that its database had at the start: it gets no command up to there. */
+  keptIndex = 0;
   /** A snapshot has taken away lines, after it had applied a command. */
   hasGoneBack = false;
   readonly #troubles: Troubles | null;
@@ -54,8 +61,7 @@ export class Journal {
   }
 
   snapshot(version: number): unknown[] {
-    // The second item is empty, so that a restore can fail between two.
-    return [this.state.lines, []].map((lines) => ({ [`linesOfVersion${version}`]: lines }));
+    return itemsOf(this.state.lines, version);
   }
 
   parseItem(item: unknown, version: number): string[] {
@@ -63,15 +69,23 @@ export class Journal {
   }
 
   async restore(items: AsyncIterable<string[]>, version: number): Promise<void> {
-    this.highestVersion = Math.max(this.highestVersion, version);
     this.restores += 1;
-    const parts: string[][] = [];
+    this.replaceBy(await this.read(items, version));
+  }
+
+  /** The lines of a snapshot. */
+  async read(items: AsyncIterable<unknown>, version: number): Promise<string[]> {
+    this.highestVersion = Math.max(this.highestVersion, version);
+    const parts: unknown[] = [];
     for await (const part of items) {
       parts.push(part);
       this.#troubles?.afterItem();
     }
     await this.#troubles?.delay();
-    const lines = parts.flat();
+    return parts.flat().map(String);
+  }
+
+  replaceBy(lines: string[]): void {
     this.hasGoneBack ||= this.lastVersion > 0 && lines.length < this.state.lines.length;
     this.state = { lines };
   }

@@ -1,5 +1,6 @@
 import { replicatedMap } from '../../../../replica/map/replicated-map.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import type { SimulatedDatabase } from '../../durable/simulated-database.ts';
 import type {
   ApplicationOptions,
   ProcessEvent,
@@ -8,6 +9,7 @@ import type {
   StartedReplica,
 } from '../workload.ts';
 import { type Application, Client, errorWith } from './client.ts';
+import { durableJournal } from './durable-journal.ts';
 import { Journal, type Troubles } from './journal.ts';
 import { Listeners } from './listeners.ts';
 import { handOver, once, request, requestForBurst, whileLeader } from './locks.ts';
@@ -68,15 +70,20 @@ export class Workload implements ReplicaWorkload {
     this.#look();
   }
 
-  optionsFor(id: string, process: SimProcess): ApplicationOptions {
+  optionsFor(
+    id: string,
+    process: SimProcess,
+    database: SimulatedDatabase | null,
+  ): ApplicationOptions {
     const run = this.#run;
     const life = newLife(id, this.#drawCode(id), run.now());
     run.history.lives.push(life);
     const journal = new Journal(life.code, drawTroubles(run, life, process));
+    const machine = database === null ? journal : durableJournal(journal, database);
     const application = { run, life, process, journal, map: replicatedMap<Key, unknown>() };
     const listeners = new Listeners(application);
     this.#members.set(process, { ...application, listeners, client: null, servedAt: 0 });
-    return { machine: journal, machines: { [MAP]: application.map }, on: listeners.given() };
+    return { machine, machines: { [MAP]: application.map }, on: listeners.given() };
   }
 
   started({ process, replica }: StartedReplica): void {
