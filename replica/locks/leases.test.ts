@@ -187,3 +187,17 @@ it('after a snapshot, a process drops what no caller wants and aborts what is go
   const stray = a.runner.table.list().find(({ name }) => name === 'released');
   expect(a.unsent.map(({ command }) => command)).toEqual([{ kind: 'drop', id: stray?.id }]);
 });
+
+it('starts no callback until the rest of a snapshot has followed the table', async () => {
+  const cluster = new LockCluster();
+  const { a, b } = cluster;
+  a.applies = false;
+  const holder = a.hold('x', { ttl });
+  await cluster.run();
+  await a.restoreFrom(b, cluster.log, async () => {
+    await cluster.run();
+    expect(holder.lock).toBeUndefined();
+  });
+  await cluster.run();
+  expect(holder.lock?.token).toBe(1);
+});

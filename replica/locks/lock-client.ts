@@ -24,7 +24,7 @@ export type LockInput =
   | { readonly kind: 'answered'; readonly command: LockCommand; readonly outcome: CommandOutcome }
   /** The table has granted or removed a request, of any process. */
   | { readonly kind: 'changed'; readonly id: string }
-  /** A snapshot has replaced the table. */
+  /** A snapshot has replaced the table, and all other state. */
   | { readonly kind: 'restored' }
   | { readonly kind: 'timer'; readonly lease: string };
 
@@ -86,6 +86,8 @@ export class LockClient {
   readonly #leaseByTtl = new Map<number, OwnLease>();
   readonly #requests = new Map<string, OwnRequest>();
   readonly #requestByCall = new Map<LockCall, OwnRequest>();
+  /** `LockTable.restores` when the whole state was last replaced. */
+  #restores = 0;
   #nowMs = 0;
   #out: LockEffect[] = [];
 
@@ -159,6 +161,8 @@ export class LockClient {
    */
   #start(request: OwnRequest | undefined): void {
     if (request?.phase !== 'waiting' || !this.#isCertain(request.lease)) return;
+    // A snapshot replaces the table first; the data that the last holder wrote may follow later.
+    if (this.#restores !== this.#table.restores) return;
     const token = this.#table.tokenOf(request.id);
     if (typeof token !== 'number') return;
     request.phase = 'running';
@@ -224,6 +228,7 @@ export class LockClient {
 
   /** Compares everything with the new table, and drops the requests in it that no caller wants. */
   #restored(): void {
+    this.#restores = this.#table.restores;
     for (const lease of [...this.#leases.values()]) {
       for (const id of this.#table.requestsOf(lease.id)) {
         if (!this.#requests.has(id)) this.#sendDrop(id);

@@ -61,6 +61,8 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
   readonly jobs = new DoneJobs();
   /** Called after an entry, with each request that it has granted or removed. */
   onChange: (id: string) => void = () => {};
+  /** How many snapshots have replaced it in this process. */
+  restores = 0;
   #time = new ClusterClock();
   readonly #leases = new Map<string, Lease>();
   /** In the order of the log. */
@@ -156,6 +158,7 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
     const parts = [this.#leases, this.#requests, this.#queues, this.#holders, this.jobs];
     for (const part of parts) part.clear();
     for (const item of all) this.#restoreItem(item);
+    this.restores += 1;
   }
 
   #restoreItem(item: LockItem): void {
