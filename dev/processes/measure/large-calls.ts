@@ -6,6 +6,9 @@ import { fileURLToPath } from 'node:url';
 export const VALUE_BYTES = 1000;
 export const HEAP_LIMIT_MB = 256;
 
+export const keyOf = (number: number): string => `key/${String(number).padStart(10, '0')}`;
+export const firstValueOf = (key: string): string => `0 ${key}`.padEnd(VALUE_BYTES, '.');
+
 /** What large-replica.ts does for its parent. */
 export interface LargeCalls {
   /** Waits until it has all writes. `startMs` is how long `startReplica` took. */
@@ -21,7 +24,7 @@ export interface LargeCalls {
   /** The bytes in use after a garbage collection. */
   heap(none: null): Promise<number>;
   stampsOf(keys: readonly string[]): Promise<number[]>;
-  /** Of all keys, revisions and values. */
+  /** Of all keys and values. */
   digest(none: null): Promise<string>;
   close(none: null): Promise<void>;
 }

@@ -5,7 +5,7 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { type Logger, silentLogger } from '../../../index.ts';
 import { durableMap, startReplica } from '../../../replica/index.ts';
 import { check } from '../command-line.ts';
-import { type LargeCalls, type LargeMessage, VALUE_BYTES } from './large-calls.ts';
+import { firstValueOf, keyOf, type LargeCalls, type LargeMessage } from './large-calls.ts';
 
 const CHANGES_AT_ONCE = 500;
 const TRANSACTIONS_AT_ONCE = 4;
@@ -16,7 +16,6 @@ const NO_LIMIT_MS = 3_600_000;
 
 const [id = '', address = '', data = '', member] = process.argv.slice(2);
 const send = (message: LargeMessage): void => void process.send?.(message);
-const keyOf = (number: number): string => `key/${String(number).padStart(10, '0')}`;
 
 /** Leaves out what a replica says all the time while it is overloaded on purpose. */
 function show(fields: object, message: string): void {
@@ -59,7 +58,7 @@ async function fill(from: number, to: number): Promise<void> {
     while (next < to) {
       const changes = Array.from({ length: Math.min(CHANGES_AT_ONCE, to - next) }, (_, at) => {
         const key = keyOf(next + at);
-        return { set: [key, `0 ${key}`.padEnd(VALUE_BYTES, '.')] as const };
+        return { set: [key, firstValueOf(key)] as const };
       });
       next += changes.length;
       await replica.apply({ changes }, NO_LIMIT_MS);
@@ -111,7 +110,7 @@ const calls: LargeCalls = {
     const hash = createHash('sha1');
     let count = 0;
     for (const [key, value] of map) {
-      hash.update(`${key} ${map.revision(key)} ${value}\n`);
+      hash.update(`${key} ${value}\n`);
       count += 1;
       if (count % 2000 === 0) await turn();
     }

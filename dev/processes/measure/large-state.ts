@@ -1,22 +1,26 @@
 /**
  * A `durableMap` that is far larger than the heap. After `npm run build`:
- * `node dist/dev/processes/measure/large-state.js [--gb 10] [--dir DIRECTORY]`. Measures one
- * replica at 1 GB and at the given size, kills it under writes, and lets it fill a new replica.
+ * `node dist/dev/processes/measure/large-state.js [--gb 10] [--dir DIRECTORY] [--direct]`. Measures
+ * one replica at 1 GB and at the given size, kills it under writes, and lets it fill a new replica.
+ * With `--direct`, only the first gigabyte goes through the log, which saves minutes.
  */
 import { rmSync } from 'node:fs';
 import { mkdtemp, rm, statfs } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { DurableMapMachine } from '../../../replica/map/disk/durable-map-machine.ts';
+import { packValue } from '../../../replica/map/packed-bytes.ts';
 import { freeAddress } from '../cluster/ports.ts';
 import { check, runCheck, UsageError } from '../command-line.ts';
-import { HEAP_LIMIT_MB, LargeReplica, VALUE_BYTES } from './large-calls.ts';
+import { firstValueOf, HEAP_LIMIT_MB, keyOf, LargeReplica, VALUE_BYTES } from './large-calls.ts';
 
 const GB = 1e9;
 /** Two databases, and the snapshot that the new replica stores. */
 const DISK_PER_GB = 4.2;
 const DISK_FOR_LOGS_GB = 1;
+const DIRECT_KEYS_AT_ONCE = 2000;
 const STARTS = 3;
 const WRITE_MS = 5000;
 const PROGRESS_MS = 15_000;
@@ -56,6 +60,29 @@ async function fill(args: readonly string[], gb: number): Promise<void> {
   replica.onFilled = (keys) => say(`filled to ${((keys * VALUE_BYTES) / GB).toFixed(3)} GB`);
   await replica.call('fill', keysIn(gb));
   await stop(replica);
+}
+
+/** Adds the same entries to the map of a stopped replica, whose position stays. */
+async function fillDirectly(directory: string, gb: number): Promise<void> {
+  const machine = new DurableMapMachine(directory);
+  await machine.open();
+  try {
+    const { store } = machine;
+    while (store.size < keysIn(gb)) {
+      const end = Math.min(keysIn(gb), store.size + DIRECT_KEYS_AT_ONCE);
+      store.transact(() => {
+        while (store.size < end) {
+          const key = keyOf(store.size);
+          store.set(key, { bytes: packValue(firstValueOf(key)), revision: 1, endsMs: null });
+        }
+      });
+      await (store.records.isFull ? machine.sync() : turn());
+      if (end % keysIn(0.5) === 0) say(`filled directly to ${(end * VALUE_BYTES) / GB} GB`);
+    }
+    await machine.sync();
+  } finally {
+    await machine.close();
+  }
 }
 
 /** The checkpoint follows the writes, so its sync has their pages to write. */
@@ -138,21 +165,25 @@ async function fillNew(old: LargeReplica, args: readonly string[]): Promise<void
   say(`both have ${first}`);
 }
 
-async function readOptions(): Promise<{ gb: number; dir: string }> {
-  const options = { gb: { type: 'string' }, dir: { type: 'string' } } as const;
-  const { gb: given = '10', dir = tmpdir() } = parseArgs({ options }).values;
+async function readOptions(): Promise<{ gb: number; dir: string; direct: boolean }> {
+  const options = {
+    gb: { type: 'string' },
+    dir: { type: 'string' },
+    direct: { type: 'boolean' },
+  } as const;
+  const { gb: given = '10', dir = tmpdir(), direct = false } = parseArgs({ options }).values;
   const gb = Number(given);
   if (!(gb >= 0.01)) throw new UsageError(`--gb: expected 0.01 or more, got "${given}"`);
   const { bavail, bsize } = await statfs(dir);
   const [free, needed] = [(bavail * bsize) / GB, gb * DISK_PER_GB + DISK_FOR_LOGS_GB];
-  if (free >= needed) return { gb, dir };
+  if (free >= needed) return { gb, dir, direct };
   const fits = Math.max(0, (free - DISK_FOR_LOGS_GB) / DISK_PER_GB - 0.05).toFixed(1);
   const text = `expected ${needed.toFixed(1)} GB free in ${dir}, got ${free.toFixed(1)}`;
   throw new UsageError(`${text}: give another --dir, or --gb ${fits}`);
 }
 
 await runCheck('large state', async () => {
-  const { gb, dir } = await readOptions();
+  const { gb, dir, direct } = await readOptions();
   const smallGB = gb > 1 ? 1 : Number((gb / 10).toPrecision(3));
   const root = await mkdtemp(join(dir, 'quorate-large-'));
   for (const signal of ['SIGINT', 'SIGTERM']) {
@@ -167,7 +198,7 @@ await runCheck('large state', async () => {
   try {
     await fill(args, smallGB);
     const small = await measure(args, smallGB);
-    await fill(args, gb);
+    await (direct ? fillDirectly(join(root, 'a', 'map'), gb) : fill(args, gb));
     say(`${gb} GB against ${smallGB} GB: ${ratiosOf(await measure(args, gb), small)}`);
     const replica = await killUnderWrites(args);
     await fillNew(replica, ['b', await freeAddress(), join(root, 'b'), address]);
