@@ -2,7 +2,7 @@ import { createReadStream } from 'node:fs';
 import { mkdir, readdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { printable } from '../../internal/log/printable.ts';
-import { openState } from '../../raft/runtime/durable/open-state.ts';
+import { openState } from '../../raft/durable/open-state.ts';
 import { backupState } from '../../replica/backup/backup-state.ts';
 import { REQUEST_FILE } from '../../replica/backup/restore-request.ts';
 import { archiveOf } from '../../replica/backup/take-backup.ts';

@@ -1,6 +1,7 @@
 import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { decodeConfiguration, encodeConfiguration } from '../../raft/configuration-codec.ts';
+import { openState } from '../../raft/durable/open-state.ts';
 import { asError } from '../../raft/errors.ts';
 import {
   type OpenSnapshot,
@@ -8,7 +9,6 @@ import {
   SnapshotVersionMax,
 } from '../../raft/ports/snapshot.ts';
 import type { Raft } from '../../raft/raft.ts';
-import { openState } from '../../raft/runtime/durable/open-state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 

@@ -11,8 +11,10 @@ export type RecordedRole = 'leader' | 'follower' | `${'leading' | 'following' | 
 
 /** The built file that plays a role. */
 function programOf(role: RecordedRole): string {
-  const name = role.endsWith('-map') ? 'recorded-map' : 'recorded-node';
-  return join(ROOT, `dist/dev/processes/power-cut/${name}.js`);
+  const path = role.endsWith('-map')
+    ? 'dist/dev/processes/power-cut/recorded-map.js'
+    : 'dist/dev/processes/power-cut/recorded-node.js';
+  return join(ROOT, path);
 }
 
 /** The system calls of a node. */

@@ -1,6 +1,7 @@
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { encodePeers } from '../../configuration-codec.ts';
+import type { FullSnapshotOptions } from '../../durable/open-state.ts';
 import { asError } from '../../errors.ts';
 import { type OpenSnapshot, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
@@ -13,14 +14,6 @@ import type { DurableState } from './durable-state.ts';
 export const IDLE_LIMIT_MS = 30_000;
 
 type Chunks = AsyncIterable<Uint8Array>;
-
-/** How to make a full snapshot. */
-export interface FullSnapshotOptions {
-  /** Changes the bytes before they are counted and read. */
-  readonly convert?: ((chunks: Chunks) => Chunks) | undefined;
-  /** Counting fails once this is false. */
-  readonly isWanted?: () => boolean;
-}
 
 /** The length and the checksum of bytes. */
 class Tally {

@@ -1,11 +1,20 @@
-import { HeldReader } from '../../../internal/held-reader.ts';
-import { RaftError } from '../../../internal/raft-error.ts';
-import type { OpenSnapshot, SnapshotStore } from '../../ports/snapshot.ts';
-import type { FullSnapshotOptions, FullSnapshots } from './full-snapshots.ts';
+import { HeldReader } from '../../internal/held-reader.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import type { OpenSnapshot, SnapshotStore } from '../ports/snapshot.ts';
+
+type Chunks = AsyncIterable<Uint8Array>;
+
+/** How to make a full snapshot. */
+export interface FullSnapshotOptions {
+  /** Changes the bytes before they are counted and read. */
+  readonly convert?: ((chunks: Chunks) => Chunks) | undefined;
+  /** Counting fails once this is false. */
+  readonly isWanted?: () => boolean;
+}
 
 /** A node, whose state may be on disk. */
 export interface StateSource {
-  readonly fullSnapshots?: FullSnapshots | null;
+  readonly fullSnapshots?: { open(options: FullSnapshotOptions): Promise<OpenSnapshot> } | null;
 }
 
 type Store = Pick<SnapshotStore, 'list' | 'open'>;
