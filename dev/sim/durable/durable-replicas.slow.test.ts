@@ -1,0 +1,9 @@
+import { expect, it } from 'vitest';
+import { runReplicas } from '../replica/run.ts';
+import { drawDurableShare } from './databases.ts';
+
+const SEEDS = Array.from({ length: 15 }, (_, at) => at + 1).filter(drawDurableShare);
+
+it.each(SEEDS)('replicas with databases keep every rule with seed %i', async (seed) => {
+  expect((await runReplicas({ seed })).violation).toBeNull();
+});
