@@ -29,7 +29,7 @@ import { MachineSet } from './machine-set.ts';
 import { ReplicaSnapshots } from './replica-snapshots.ts';
 import { SessionTable } from './session-table.ts';
 import { stateItemsOfReplica } from './state-items.ts';
-import { bytesOf, commandOf } from './state-machine.ts';
+import { bytesOf, checkCommandOf, commandOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
 
@@ -119,7 +119,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     if (version > versionIn(this.code, entry.machine)) {
       throw new RaftError('ERR_MACHINE_VERSION', `the leader does not have version ${version} yet`);
     }
-    commandOf(machine, entry.data, version);
+    checkCommandOf(machine, entry.data, version);
   }
 
   /** Applies a command or a configuration. */

@@ -102,6 +102,12 @@ export function commandOf(machine: AnyMachine, data: Uint8Array, version: number
   return checkParsed('parseCommand', value, machine.parseCommand(value, version));
 }
 
+/** Throws as {@link commandOf} does. Copies no bytes unless `parseCommand` gets them. */
+export function checkCommandOf(machine: AnyMachine, data: Uint8Array, version: number): void {
+  if (machine.parseCommand === undefined) viewValue(data, COMMAND_LIMITS);
+  else commandOf(machine, data, version);
+}
+
 /** Parses a decoded item of a snapshot. Throws if it is none in this version. */
 export function itemOf(machine: AnyMachine, value: unknown, version: number): unknown {
   if (machine.parseItem === undefined) return value;
