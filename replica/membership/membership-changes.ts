@@ -6,7 +6,7 @@ import {
   type ServerAddress,
   votersOf,
 } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
@@ -71,8 +71,9 @@ export class MembershipChanges {
       const text = `${server.id} is the last one with a vote: close it to end the cluster`;
       throw new RaftError('ERR_INVALID_CONFIGURATION', text);
     }
+    if (address === peerRequests.address) return this.#removeItself(server, timeout);
     await this.#remove(server, timeout);
-    if (address !== peerRequests.address) await this.dismiss(server, timeout);
+    await this.dismiss(server, timeout);
   }
 
   /**
@@ -83,6 +84,20 @@ export class MembershipChanges {
   async dismiss(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
     const isTold = await this.#options.peerRequests.tellToLeave(server).catch(() => false);
     if (isTold) await this.#remove(server, timeout);
+  }
+
+  /**
+   * The removal of the last voter with older code raises the version in force. If that replica
+   * applies its removal before the leader's answer arrives, it stops as outdated.
+   */
+  async #removeItself(server: Server, timeout: Timeout): Promise<void> {
+    try {
+      await this.#remove(server, timeout);
+    } catch (error) {
+      const members = this.#options.raft()?.getConfiguration().configuration();
+      const isRemoved = members !== undefined && !inConfiguration(members, server.id);
+      if (!isRemoved || !hasCode(error, 'ERR_MACHINE_VERSION')) throw error;
+    }
   }
 
   #remove(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
