@@ -1,8 +1,9 @@
-import { mkdir, realpath } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
 import { throwInvalid } from '../arguments.ts';
@@ -141,7 +142,7 @@ export class LMDBEnvironment implements KeyDatabase {
     let lock: DirectoryLock | null = null;
     try {
       await refuseGoFiles(path, 1);
-      await mkdir(path, { recursive: true });
+      await nodeFileSystem.makeDirectory(path);
       lock = await DirectoryLock.take(await realpath(path));
       return await LMDBEnvironment.#open(lock, opener, await checkDirectory(lock.path));
     } catch (thrown) {

@@ -1,5 +1,6 @@
-import { mkdir, open, realpath, rename, rm, stat } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { checkFile, checkRoom, nullIfMissing, syncDirectory } from '../../../store/data-files.ts';
 import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
@@ -26,7 +27,7 @@ export class MapDirectory {
 
   /** Makes the directory if necessary. Throws `ERR_STORE_LOCKED` if it is in use. */
   static async lock(path: string): Promise<MapDirectory> {
-    await mkdir(path, { recursive: true });
+    await nodeFileSystem.makeDirectory(path);
     return new MapDirectory(await DirectoryLock.take(await realpath(path)));
   }
 
@@ -40,7 +41,6 @@ export class MapDirectory {
       await empty.records.sync();
       await this.#rename();
       await this.unstage();
-      await syncDirectory(dirname(this.#lock.path));
     }
     await checkFile(this.#inUse, this.#inUse + LOCK);
     const store = await this.#openStore(this.#inUse, failed);
