@@ -48,7 +48,8 @@ const server = createServer(async (request, response) => {
     if (!Object.hasOwn(routes, url)) throw new Error(`expected one of ${Object.keys(routes)}`);
     response.end(`${JSON.stringify(await routes[url](request))}\n`);
   } catch (error) {
-    response.writeHead(400).end(`${error.message}\n`);
+    // After 504 the command may have been applied, so a client must not simply send it again.
+    response.writeHead(error.code === 'ERR_OUTCOME_UNKNOWN' ? 504 : 400).end(`${error.message}\n`);
   }
 });
 await once(server.listen(portOf(id) + 1000, '127.0.0.1'), 'listening');
