@@ -149,7 +149,7 @@ export async function recoverCluster(
   }
   const log = loggerOf(conf);
   const runnable = runnableFSM(fsm);
-  const durable = DurableState.of(runnable);
+  const durable = DurableState.of(runnable, clockOf(conf), log);
   await step('failed to check the state machine', () => checkDatabaseMark(stable, durable, true));
   const databases = durable && new DatabaseStart(durable);
   const mark = async (value: number): Promise<void> => {

@@ -115,7 +115,7 @@ describe('a replica with a database', () => {
     b.listeners = { apply: ({ command }) => heard.push(command) };
     databaseOf(b).steps.length = 0;
     await expectEverywhere([1, 2]);
-    expect([[...new Set(databaseOf(b).steps)], heard]).toEqual([['position'], []]);
+    expect([[...new Set(databaseOf(b).steps)], heard]).toEqual([['position'], [2]]);
     const locks = await replicas.call(b, async () => b.replica?.locks.query());
     expect(locks?.held.map(({ name }) => name)).toEqual(['in the checkpoint', 'in the log']);
   });
@@ -215,6 +215,11 @@ describe('a replica with a database', () => {
     await apply(1);
     await checkpoint(b);
     await apply(2);
+    replicas.crash(b);
+    const foreign = new SimulatedDatabase<unknown>({ items: ['theirs'], position: '1 1 1 1' });
+    databases.set('b', foreign);
+    expect(await more.failureOf(b)).toMatchObject({ code: 'ERR_STATE_DAMAGED' });
+    expect(foreign.items).toEqual(['theirs']);
     replicas.crash(b);
     databases.set('b', new SimulatedDatabase());
     await more.expectEverywhere([1, 2]);

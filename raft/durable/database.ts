@@ -4,12 +4,15 @@ import { performStep, throwIfError } from '../errors.ts';
 import type { DurableStorage, Position } from '../ports/durable-fsm.ts';
 import type { FSM, FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
-import { indexOf, positionAfter } from './position.ts';
+import type { SnapshotIdentity } from '../ports/snapshot.ts';
+import { indexOf, positionAfter, positionOfSnapshot } from './position.ts';
 
 /** The database of one durable state machine: knows which entries it has. */
 export class Database {
   /** The name of its state machine; `''` for the main one. */
   readonly name: string;
+  /** Sees each wait of a start, a checkpoint or an install for a method of the machine. */
+  watch: <T>(method: string, call: Promise<T>) => Promise<T> = (_, call) => call;
   readonly #storage: DurableStorage;
   #position: Position | null = null;
   #index = 0;
@@ -43,7 +46,7 @@ export class Database {
 
   /** Asks the machine where it is. */
   async open(): Promise<void> {
-    this.#moveTo(await this.#stored());
+    this.#moveTo(await this.watch('position', this.#stored()));
   }
 
   /**
@@ -52,7 +55,8 @@ export class Database {
    * @param last the last entry of the transaction, as the log has it
    */
   async commit<T>(last: Log, transaction: (position: Position) => MaybePromise<T>): Promise<T> {
-    const position = positionAfter(last);
+    await this.expectPosition();
+    const position = positionAfter(last, this.name);
     const result = await transaction(position);
     this.#moveTo(position);
     if (!this.#isProven) await this.expectPosition();
@@ -60,14 +64,18 @@ export class Database {
     return result;
   }
 
-  /** Throws unless the machine has stored its position: a start would apply commands again. */
+  /**
+   * Throws unless the machine is where this server left it. If it has not stored its position, or
+   * another server writes to its database, too, commands would be applied twice.
+   */
   async expectPosition(): Promise<void> {
     const stored = await this.#stored();
     if (stored === this.#position) return;
     throw new RaftError(
       'ERR_FSM_ANSWER',
       `expected position() to give ${describe(this.#position)}, got ${describe(stored)}: ` +
-        'applyBatch() and swap() must store the position that they get',
+        'applyBatch() and swap() must store the position that they get, and each server needs a ' +
+        'database of its own',
     );
   }
 
@@ -75,7 +83,8 @@ export class Database {
     return this.#step('sync', () => this.#storage.sync());
   }
 
-  async swap(position: Position): Promise<void> {
+  async swap(snapshot: SnapshotIdentity): Promise<void> {
+    const position = positionOfSnapshot(snapshot, this.name);
     await this.#step('swap', () => this.#storage.swap(position));
     this.#moveTo(position);
     await this.expectPosition();
@@ -83,7 +92,8 @@ export class Database {
 
   #step(verb: string, work: () => MaybePromise<void>): Promise<void> {
     const failure = `failed to ${verb} ${this}`;
-    return performStep('ERR_STORE_FAILED', failure, async () => throwIfError(await work()));
+    const call = performStep('ERR_STORE_FAILED', failure, async () => throwIfError(await work()));
+    return this.watch(verb, call);
   }
 
   async #stored(): Promise<Position | null> {

@@ -10,7 +10,7 @@ export type Position = string;
 
 /** The methods that every durable state machine has, whatever its commands are. Beyond Go. */
 export interface DurableStorage {
-  /** The position that was stored last; `null` for a new database. */
+  /** The position that was stored last; `null` for a new database. Called before each batch. */
   position(): MaybePromise<Position | null>;
   /**
    * Resolves when all transactions and swaps so far are on disk. The node then deletes their
@@ -60,9 +60,9 @@ export const DURABLE_METHODS = ['position', 'applyBatch', 'sync', 'snapshot', 's
 
 /**
  * True for what is meant as a durable state machine, even if it lacks a method: the error then
- * names that method. A state machine in memory may have a `position` of its own.
+ * names that method. A state machine in memory may have a `position` or a `sync` of its own.
  */
 export function isDurable(machine: unknown): machine is DurableStorage {
-  const marks = ['position', 'stage', 'swap'].filter((name) => hasMethod(machine, name));
-  return marks.length >= (hasMethod(machine, 'restore') ? 3 : 1);
+  const marks = ['position', 'sync', 'stage', 'swap'].filter((name) => hasMethod(machine, name));
+  return marks.length >= (hasMethod(machine, 'restore') ? 2 : 1);
 }

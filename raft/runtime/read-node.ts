@@ -29,7 +29,7 @@ export async function readNode(given: Parts): Promise<Started> {
   const clock = clockOf(config);
   const inTime = <S extends object>(store: S): S =>
     withTimeLimit(store, clock, diskLimitMs(config));
-  const durable = DurableState.of(given.fsm);
+  const durable = DurableState.of(given.fsm, clock, log);
   const initial = await readRecoveredState({
     ...given,
     isOneStore: Object.is(given.logs, given.stable),

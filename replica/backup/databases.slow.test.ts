@@ -50,19 +50,33 @@ async function backupOf(commands: readonly string[]): Promise<string> {
   return path;
 }
 
-it.each([
-  ['higher', [...'abcdef'], ['x']],
-  ['lower', ['a'], [...'uvwxyz']],
-])('a backup with a %s index replaces a database', async (_, saved, old) => {
-  const [restore, database] = await Promise.all([backupOf(saved), filled('old', old)]);
+it('a backup fills an empty database, and overwrites no other', async () => {
+  const [restore, newer] = await Promise.all([backupOf(['a', 'b']), filled('old', ['x'])]);
+  const refusal = { code: 'ERR_STATE_DAMAGED' };
+  await expect(start('new', newer.machine(), { restore })).rejects.toMatchObject(refusal);
+  expect(newer.items).toEqual(['x']);
+  const database = new SimulatedDatabase();
   const machine = database.machine();
   const replica = await start('new', machine, { restore });
   expectTypeOf(await replica.apply('next', GENEROUS_MS)).toEqualTypeOf<number>();
   await replica.close();
-  expect(await (await start('new', machine, { restore })).apply('last', GENEROUS_MS)).toBe(
-    saved.length + 2,
-  );
-  expect([database.items, database.misuses]).toEqual([[...saved, 'next', 'last'], []]);
+  expect(await (await start('new', machine, { restore })).apply('last', GENEROUS_MS)).toBe(4);
+  expect([database.items, database.misuses]).toEqual([['a', 'b', 'next', 'last'], []]);
+});
+
+it('two machines do not start with their databases exchanged', async () => {
+  const [main, other] = [new SimulatedDatabase(), new SimulatedDatabase()];
+  const [peers, data] = [{ a: await freeAddress() }, join(directory, 'a')];
+  const startWith = (first: SimulatedDatabase, second: SimulatedDatabase) => {
+    const given = { machine: first.machine(), machines: { other: second.machine() } };
+    return startReplica({ id: 'a', peers, data, logger, config, ...given });
+  };
+  const replica = await startWith(main, other);
+  await replica.apply('for the main one', GENEROUS_MS);
+  await replica.machines.other.apply('for the other', GENEROUS_MS);
+  await replica.close();
+  await expect(startWith(other, main)).rejects.toMatchObject({ code: 'ERR_STATE_DAMAGED' });
+  expect([main.items, other.items]).toEqual([['for the main one'], ['for the other']]);
 });
 
 it('a start stages a backup again after a failure', async () => {
@@ -100,4 +114,11 @@ it('a durable machine that lacks a method is refused by its name', async () => {
   const machine = new SimulatedDatabase().machine();
   Reflect.deleteProperty(machine, 'sync');
   await expect(start('a', machine)).rejects.toThrow('machine must be an object with sync()');
+});
+
+it('a machine that is half converted is not taken for one in memory', async () => {
+  const { stage: _, swap: __, ...half } = new SimulatedDatabase().machine();
+  const machine = { ...half, apply() {}, restore() {} };
+  // @ts-expect-error: its applyBatch() takes a position
+  await expect(start('a', machine)).rejects.toThrow('machine must be an object with stage()');
 });

@@ -172,8 +172,20 @@ describe('durable machines', () => {
     const sentAgain = logs.slice(1).map((log) => ({ ...log, index: log.index + 5 }));
     await fsm.applyBatch([...logs, ...sentAgain]);
     expect([main.items, x.items, y.items]).toEqual([[1, 4], [2, 5], [3]]);
-    expect(told.filter((text) => text.startsWith('heard'))).toEqual(['heard 4', 'heard 6']);
-    expect([main.position, x.position]).toEqual(logs.slice(4).map(positionAfter));
+    const heard = [2, 3, 4, 5, 6].map((index) => `heard ${index}`);
+    expect(told.filter((text) => text.startsWith('heard'))).toEqual(heard);
+    const positions = logs.slice(4).map((log, at) => positionAfter(log, at === 0 ? '' : 'x'));
+    expect([main.position, x.position]).toEqual(positions);
+  });
+
+  it('leave no snapshot of a machine in memory open, as they have several at once', async () => {
+    const release = vi.fn();
+    const snapshot = () => Object.assign([1], { release });
+    const y = { ...list(), immutableItems: true, snapshot };
+    const { fsm, databases } = await start({ '': new SimulatedDatabase().machine(), y });
+    await fsm.applyBatch(logsOf([command(1, 'y')]));
+    const open = [await fsm.snapshot(), await databases?.snapshot()];
+    expect(release).toHaveBeenCalledTimes(open.length);
   });
 
   it('get a tick only if it ends something, and only once', async () => {
@@ -194,7 +206,7 @@ describe('durable machines', () => {
     await first.fsm.applyBatch(entries);
     const second = await start({ '': timed() });
     await second.fsm.applyBatch(entries);
-    expect(positions).toEqual(expected.map(positionAfter));
+    expect(positions).toEqual(expected.map((log) => positionAfter(log, '')));
     expect([first, second].map(({ told }) => told.includes('expired'))).toEqual([true, false]);
     expect(second.fsm.time.timeMs).toBe(300);
   });
@@ -221,7 +233,7 @@ describe('durable machines', () => {
     const inMemory = (await databases?.stage(streamOf([bytes]))) ?? [];
     expect([main.items, y.items]).toEqual([[1, 4], [3]]);
     await fsm.restore(streamOf(inMemory));
-    for (const database of databases?.all ?? []) await database.swap('9 2 snapshot 0');
+    for (const one of databases?.all ?? []) await one.swap({ index: 9, term: 2, id: 'new' });
     expect([main.items, x.items, y.items, told]).toEqual([[2], [], [1], []]);
     databases?.swapped();
     expect(told).toEqual(['session', 'resend', 'restored']);

@@ -180,6 +180,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
         const outcome = this.#addTo(run, entry, log);
         if (outcome === null) continue;
         yield* run.flush();
+        if (outcome === APPLIED_EARLIER && entry.kind === 'command')
+          yield* this.#repeat(entry, log);
         this.#accepted(entry, outcome);
       }
     }
@@ -210,6 +212,12 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     this.#machines.withState.add(name);
     run.add(target, version, { entry, log, command });
     return null;
+  }
+
+  /** The last process may have ended after the commit of a batch, and before its listeners. */
+  *#repeat({ machine, data }: SessionCommand, { index }: Log): Steps {
+    const stored = this.#options.applied(machine, { index, data }, this.versionOf(machine));
+    if (stored !== undefined) yield stored;
   }
 
   #applyOther({ type, index, data }: Log): void {

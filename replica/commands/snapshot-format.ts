@@ -6,6 +6,7 @@ import { FrameReader, framesOf, writeItems } from '../../raft/typed/item-frames.
 import { captureItems, restoreItems } from '../../raft/typed/snapshot-items.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ClockItem } from '../time/cluster-clock.ts';
+import { isBuiltIn } from './built-in.ts';
 import type { MachineSet } from './machine-set.ts';
 import type { Session } from './session-table.ts';
 import { type AnyMachine, isDurableMachine, itemOf } from './state-machine.ts';
@@ -43,10 +44,14 @@ export async function captureSnapshot(
   const release = (): void => {
     for (const part of parts.splice(0)) part.release();
   };
+  // With a database, several snapshots are open at once. A user's machine in memory may hold writes
+  // back until `release`, so its items are encoded and released before the next snapshot begins.
+  const hasDatabase = machines.all.some(({ database }) => database !== null);
   try {
     for (const [name, version] of listedIn(header)) {
       const { machine, database } = machines.get(name);
-      const areImmutable = database !== null || machine.immutableItems === true;
+      const mayStayOpen = !hasDatabase || isBuiltIn(machine);
+      const areImmutable = database !== null || (machine.immutableItems === true && mayStayOpen);
       const items = await machine.snapshot(version);
       parts.push(await captureItems(items, format, areImmutable));
     }

@@ -53,7 +53,8 @@ export interface StateMachine {
   /**
    * Optional, for a large state: `true` declares that no later command changes what `snapshot`
    * returns, neither the list nor anything inside an item. Commands then go on while the items are
-   * encoded. If the declaration is wrong, commands count twice after a restore. Default: false.
+   * encoded. If the declaration is wrong, commands count twice after a restore. It has no effect
+   * in a replica that also has a durable machine. Default: false.
    */
   readonly immutableItems?: boolean;
   /**

@@ -6,12 +6,10 @@ import type { RunnerParts } from '../runner-parts.ts';
 /**
  * For a replica whose log is missing or damaged: rejects with `ERR_STATE_DAMAGED` if a database has
  * commands. Its node would refuse that database, too, but only after the replica has founded a
- * cluster, or has had itself removed from one. A backup replaces the databases, and the repair
- * of a damaged log empties a map.
+ * cluster, or has had itself removed from one. The repair of a damaged log empties a map.
  */
 export async function refuseFilledDatabases(parts: RunnerParts): Promise<void> {
-  const { id, machines, damage, backup } = parts;
-  if (backup !== null && !damage) return;
+  const { id, machines, damage } = parts;
   for (const { machine, database } of new MachineSet(id, machines).all) {
     if (damage && machine instanceof MapMachine) continue;
     await database?.open();
@@ -19,7 +17,7 @@ export async function refuseFilledDatabases(parts: RunnerParts): Promise<void> {
     const text =
       `${database} is at entry ${database.index}, but the log of this replica is ` +
       `${damage ? 'damaged' : 'missing'}: put the data directory back, or delete the database, ` +
-      'and the replica gets everything from the others';
+      `and the replica gets everything from ${parts.backup ? 'the backup or ' : ''}the others`;
     throw new RaftError('ERR_STATE_DAMAGED', text, damage ? { cause: damage.error } : {});
   }
 }

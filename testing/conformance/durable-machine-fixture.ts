@@ -74,7 +74,7 @@ export class TestDatabase {
 
   /** The position after the first `count` commands. */
   positionAfter(count: number): Position {
-    return positionAfter(this.#log(count - 1));
+    return positionAfter(this.#log(count - 1), '');
   }
 
   /** Applies one batch. `onLast` is called when the state machine reads its last command. */

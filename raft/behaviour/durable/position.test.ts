@@ -30,14 +30,28 @@ describe('position and data are one transaction', () => {
     expect(leader.raft.fatal?.message).toContain('must store the position that they get');
   });
 
-  it('a machine that stores only its first position stops the node at a checkpoint', async () => {
-    let first: string | null = null;
+  it.each(['batch', 'checkpoint'])('a position that is lost stops the node at a %s', async (at) => {
+    let lost: string | null = null;
     const { servers, leader } = await startServers(1, {
-      fsm: (database) => ({ ...database.fsm(), position: () => (first ??= database.position) }),
+      fsm: (database) => ({ ...database.fsm(), position: () => lost ?? database.position }),
     });
-    await expect(servers.checkpoint(leader)).rejects.toThrow();
-    expect(leader.raft.fatal).toMatchObject({ code: 'ERR_FSM_ANSWER' });
-    expect(await leader.snaps.list()).toEqual([]);
+    lost = '1 1 1 1';
+    const next = at === 'batch' ? servers.write(leader) : servers.checkpoint(leader);
+    await expect(next).rejects.toThrow();
+    expect(leader.raft.fatal?.message).toContain('expected position() to give');
+    expect([leader.items, await leader.snaps.list()]).toEqual([['c1', 'c2'], []]);
+  });
+
+  it('servers that share a database stop, and apply no command twice', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    await servers.time.pass(100);
+    follower.database = leader.database;
+    await follower.restart();
+    void servers.send(await servers.leader()).catch(() => {});
+    const failure = () => leader.raft.fatal ?? follower.raft.fatal;
+    await servers.time.until(() => failure() !== null);
+    expect(failure()?.message).toContain('each server needs a database of its own');
+    expect(leader.items).toEqual(['c1', 'c2', 'c3']);
   });
 
   it.each([4, 4n, '', 'four', utf8('4 2'), {}])('a start refuses the position %o', async (got) => {
@@ -82,6 +96,17 @@ describe('sync, then the checkpoint, then compact', () => {
     leader.crash();
     await leader.restart();
     await servers.expectEachOnce();
+  });
+
+  it('a sync that does not end is named in the log', async () => {
+    const { servers, leader } = await startServers(1);
+    const gate = new Gate();
+    leader.at('before sync', gate.pass);
+    const taken = leader.raft.snapshot();
+    await servers.time.pass(5100);
+    expect(leader.node.lines.join()).toMatch(/still waiting for the database/);
+    gate.open();
+    await servers.time.result(taken);
   });
 
   it('a failed sync stops the node, which keeps its log', async () => {

@@ -1,4 +1,6 @@
+import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 import {
   encodeCheckpoint,
   onlyFullSnapshot,
@@ -11,12 +13,14 @@ import {
   type Databases,
   type FSMWithDatabases,
 } from '../../durable/database.ts';
-import { positionOfSnapshot } from '../../durable/position.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotIdentity } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import { SnapshotStream } from '../fsm/snapshot-stream.ts';
+
+/** A method of a machine that takes longer is named in the log. */
+const SLOW_MS = 5000;
 
 /**
  * Makes the checkpoints of an FSM with databases, and replaces its state by a full snapshot.
@@ -46,8 +50,15 @@ export class DurableState {
   }
 
   /** `null` for an FSM whose whole state is in memory. */
-  static of(fsm: FSMWithDatabases): DurableState | null {
+  static of(fsm: FSMWithDatabases, clock: Clock, log: Logger): DurableState | null {
     const databases = fsm[DATABASES] ?? null;
+    for (const database of databases?.all ?? []) {
+      database.watch = (method, call) => {
+        const warn = () => log.warn({ method, ms: SLOW_MS }, `still waiting for ${database}`);
+        const timer = clock.setTimer(SLOW_MS, warn);
+        return call.finally(() => timer.cancel());
+      };
+    }
     return databases && new DurableState(fsm, databases);
   }
 
@@ -143,7 +154,7 @@ export class DurableState {
     this.#staged = [];
     this.#staging = Promise.resolve();
     await this.#endSnapshots(new RaftError('ERR_SNAPSHOT', 'a newer snapshot replaced the state'));
-    await this.#inTurn((database) => database.swap(positionOfSnapshot(snapshot)));
+    await this.#inTurn((database) => database.swap(snapshot));
     this.#swapped = snapshot;
     this.#databases.swapped();
     this.onSwapped();

@@ -63,25 +63,39 @@ export class DatabaseStart {
   }
 
   /**
-   * Swaps after a full snapshot. Otherwise throws `ERR_STATE_DAMAGED` unless each database is where
-   * the checkpoint says, or at an entry of the log after it.
+   * Swaps after a full snapshot. Otherwise each database must be where the checkpoint says, or at
+   * an entry of the log after it. Throws `ERR_STATE_DAMAGED` for one that does not belong here.
    */
   async finish(stored: Stored): Promise<void> {
     const { snapshot, stable } = stored;
-    if (this.#positions === null && snapshot !== null) await this.#durable.swap(snapshot);
-    else await this.#compare(stored);
-    if ((await readUint64(stable, KEY_DATABASES)) !== DatabaseMark.None) return;
-    await stable.setUint64(KEY_DATABASES, DatabaseMark.InUse);
+    const isFull = this.#positions === null && snapshot !== null;
+    const isFirstStart = (await readUint64(stable, KEY_DATABASES)) === DatabaseMark.None;
+    if (!isFull) await this.#compare(stored);
+    else if (isFirstStart) await this.#expectEmpty();
+    // Before the swap: after a crash in it, the next start finds a database that is not empty.
+    if (isFirstStart) await stable.setUint64(KEY_DATABASES, DatabaseMark.InUse);
+    if (isFull) await this.#durable.swap(snapshot);
+  }
+
+  /** These stores have never had a database, so the swap would delete the data of other ones. */
+  async #expectEmpty(): Promise<void> {
+    for (const database of this.#durable.databases) {
+      await database.open();
+      if (database.position === null) continue;
+      const text = `expected ${database} to be empty, as this data directory has had none`;
+      const got = `got one at entry ${database.index}: move it away, and the start fills a new one`;
+      throw new RaftError('ERR_STATE_DAMAGED', `${text}, ${got}`);
+    }
   }
 
   async #compare({ snapshot, terms, logs }: Stored): Promise<void> {
     for (const database of this.#durable.databases) {
       await database.open();
-      const { position, index } = database;
-      const expected = this.#positions?.get(database.name) ?? null;
+      const { name, position, index } = database;
+      const expected = this.#positions?.get(name) ?? null;
       if (position === expected) continue;
       const isInLog = index > (snapshot?.index ?? 0) && terms.termAt(index) !== undefined;
-      if (isInLog && positionAfter(await logs.getLog(index)) === position) continue;
+      if (isInLog && positionAfter(await logs.getLog(index), name) === position) continue;
       const advice = `Put the right files back, or ${JOIN_AFRESH}`;
       throw new RaftError('ERR_STATE_DAMAGED', `${mismatch(database, expected)} ${advice}`);
     }
@@ -93,7 +107,7 @@ function mismatch(database: Database, expected: Position | null): string {
   if (index >= indexOf(expected)) {
     return (
       `${database} is at an entry ${index} that is not in this server's log: is it the database ` +
-      'of another cluster, or was the data directory deleted?'
+      'of another cluster or state machine, or was the data directory deleted?'
     );
   }
   const got =

@@ -1,4 +1,3 @@
-import { indexOf } from '../../../../raft/durable/position.ts';
 import type { DurableMachine } from '../../../../raft/typed/durable-machine.ts';
 import type { SimulatedDatabase } from '../../durable/simulated-database.ts';
 import { itemsOf, type Journal, type JournalCommand } from './journal.ts';
@@ -14,7 +13,6 @@ export function durableJournal(
 ): DurableMachine<JournalCommand> {
   const { append, snapshot, stage, swap, ...connection } = database.connect();
   journal.state = { lines: [...database.items] };
-  journal.keptIndex = indexOf(database.position);
   return {
     ...connection,
     version: journal.version,

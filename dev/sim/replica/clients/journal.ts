@@ -32,8 +32,6 @@ export class Journal {
   /** The version of its last command. */
   lastVersion = 0;
   restores = 0;
-  /** The last entry that its database had at the start: it gets no command up to there. */
-  keptIndex = 0;
   /** A snapshot has taken away lines, after it had applied a command. */
   hasGoneBack = false;
   readonly #troubles: Troubles | null;

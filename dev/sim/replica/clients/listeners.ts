@@ -59,8 +59,7 @@ export class Listeners {
     run.history.listeners.push(calls);
     let restores: number | null = null;
     return async (event) => {
-      const mayFollowGap =
-        restores !== journal.restores || (calls.at(-1)?.index ?? 0) < journal.keptIndex;
+      const mayFollowGap = restores !== journal.restores;
       // Only the journal tells of a snapshot, and it is in none before its first command.
       restores = journal.state.lines.length === 0 ? null : journal.restores;
       const { index, command } = event;
