@@ -1,9 +1,34 @@
-interface Listening {
-  readonly runs: Set<() => void>;
-  readonly tell: () => void;
+/**
+ * A caller that waits, in a ring with all others of its signal. Not a `Set`: many callers come and
+ * go, and a `Set` makes new tables for them, which cost a linearizable read a third of its time.
+ */
+class Waiter {
+  readonly run: () => void;
+  previous: Waiter = this;
+  next: Waiter = this;
+
+  constructor(run: () => void) {
+    this.run = run;
+  }
+
+  /** Joins a ring as its last. */
+  join(head: Waiter): void {
+    this.previous = head.previous;
+    this.next = head;
+    head.previous.next = this;
+    head.previous = this;
+  }
+
+  leave(): void {
+    this.previous.next = this.next;
+    this.next.previous = this.previous;
+    this.previous = this;
+    this.next = this;
+  }
 }
 
-const listening = new WeakMap<AbortSignal, Listening>();
+/** The head of each ring. Its `run` is the listener of the signal. */
+const heads = new WeakMap<AbortSignal, Waiter>();
 
 /**
  * Runs `run` once when `signal` is aborted, which must not have happened yet. All callers share one
@@ -12,23 +37,27 @@ const listening = new WeakMap<AbortSignal, Listening>();
  * @returns call it to stop waiting
  */
 export function onAbort(signal: AbortSignal, run: () => void): () => void {
-  const { runs, tell } = listening.get(signal) ?? listenTo(signal);
-  runs.add(run);
+  const head = heads.get(signal) ?? listenTo(signal);
+  const waiter = new Waiter(run);
+  waiter.join(head);
   return () => {
-    if (!runs.delete(run) || runs.size > 0) return;
-    signal.removeEventListener('abort', tell);
-    listening.delete(signal);
+    if (waiter.next === waiter) return;
+    waiter.leave();
+    if (head.next !== head) return;
+    signal.removeEventListener('abort', head.run);
+    heads.delete(signal);
   };
 }
 
-function listenTo(signal: AbortSignal): Listening {
-  const runs = new Set<() => void>();
-  const tell = (): void => {
-    listening.delete(signal);
-    for (const run of runs) run();
-  };
-  const fresh = { runs, tell };
-  listening.set(signal, fresh);
-  signal.addEventListener('abort', tell, { once: true });
-  return fresh;
+function listenTo(signal: AbortSignal): Waiter {
+  const head: Waiter = new Waiter(() => {
+    heads.delete(signal);
+    for (let first = head.next; first !== head; first = head.next) {
+      first.leave();
+      first.run();
+    }
+  });
+  heads.set(signal, head);
+  signal.addEventListener('abort', head.run, { once: true });
+  return head;
 }
