@@ -33,6 +33,14 @@ describe('FakeRaft', () => {
     expect(await raft.readIndex()).toBe(3);
   });
 
+  it('has a status with its role and its indexes', async () => {
+    const raft = new FakeRaft(new MockFSM());
+    await raft.apply(utf8('a'));
+    expect(raft.status()).toMatchObject({ role: 'Leader', commitIndex: 2, finishedIndex: 2 });
+    raft.loseLeadership();
+    expect(raft.status().role).toBe('Follower');
+  });
+
   it('waits for an index until it is applied, or timeout, signal or shutdown end that', async () => {
     const raft = new FakeRaft(new MockFSM());
     raft.loseLeadership();

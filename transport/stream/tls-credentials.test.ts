@@ -100,8 +100,9 @@ describe('credentials', () => {
     layer.setCredentials(renewal);
     expect(loggedIn(0.5)).toEqual(['warn']);
     await layer.close();
-    layer.setCredentials(member);
-    expect(vi.getTimerCount()).toBe(0);
+    layer.setCredentials(renewal);
+    levels.length = 0;
+    expect(loggedIn(5)).toEqual([]);
   });
 
   it.each<[string, Partial<TLSOptions>, RegExp]>([
