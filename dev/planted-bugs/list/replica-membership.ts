@@ -27,6 +27,6 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
     find: 'ms >= after && missed >= MISSED_ROUNDS',
     replace: 'ms >= after && missed < 0',
     search: 'platform',
-    test: 'replica/membership/gossip-founders.test.ts',
+    test: 'replica/membership/gossip-founders.slow.test.ts',
   },
 ];
