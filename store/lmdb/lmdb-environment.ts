@@ -63,7 +63,9 @@ function pagesBytes(root: Root): number {
 
 /** Opens or makes a file with one database. The caller has checked that LMDB will accept it. */
 export async function openLMDBFile(path: string): Promise<LMDBFile> {
-  const root = open<Uint8Array, Uint8Array>({ path, noSubdir: true, ...SETTINGS });
+  // Keys are read at random. For one page that is not cached, the system would read up to 512 kB.
+  const options = { path, noSubdir: true, noReadAhead: true, ...SETTINGS };
+  const root = open<Uint8Array, Uint8Array>(options);
   try {
     checkAlone(root);
     await growTo(path, pagesBytes(root));

@@ -17,8 +17,8 @@ import { check, runCheck, UsageError } from '../command-line.ts';
 import { firstValueOf, HEAP_LIMIT_MB, keyOf, LargeReplica, VALUE_BYTES } from './large-calls.ts';
 
 const GB = 1e9;
-/** Two databases, and the snapshot that the new replica stores. */
-const DISK_PER_GB = 4.2;
+/** Two databases, whose pages are half full, and the snapshot that the new replica stores. */
+const DISK_PER_GB = 5.2;
 const DISK_FOR_LOGS_GB = 1;
 const DIRECT_KEYS_AT_ONCE = 2000;
 const STARTS = 3;
