@@ -5,6 +5,7 @@
  * `unsynced-map` leads with a map whose `sync()` does nothing, which must be noticed.
  */
 import { writeSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { silentLogger } from '../../../index.ts';
 import { replicatedMap, startReplica } from '../../../replica/index.ts';
 import { DurableMapMachine } from '../../../replica/map/disk/durable-map-machine.ts';
@@ -38,17 +39,24 @@ async function startLeader() {
   const peers = { peer: await freeAddress() };
   const machine = replicatedMap<string, string>();
   const options = { id: 'peer', peers, store, machine, logger: silentLogger, config: CONFIG };
-  return { replica: await startReplica(options), address: peers.peer };
+  return { replica: await startReplica(options), address: peers.peer, store };
+}
+
+/** A leader keeps the entries for a follower that it has just heard, so this may take rounds. */
+async function leaveBehind({ replica, store }: Awaited<ReturnType<typeof startLeader>>) {
+  const nextNeeded = store.lastIndex() + 1;
+  while (store.firstIndex() <= nextNeeded) {
+    await write(replica, 8);
+    await replica.raft?.snapshot();
+    await sleep(CONFIG.electionTimeout);
+  }
 }
 
 if (role === 'unsynced-map') DurableMapMachine.prototype.sync = async () => {};
 const leader = role === 'following-map' ? await startLeader() : null;
 const address = await freeAddress();
 for (let start = 1; start <= STARTS; start += 1) {
-  if (leader !== null) {
-    await write(leader.replica, 8);
-    await leader.replica.raft?.snapshot();
-  }
+  if (leader !== null) await leaveBehind(leader);
   const { replica, said } = await startMap(directory, address, leader?.address);
   await replica.sync(NO_LIMIT_MS);
   if (leader !== null && !said.includes('Installed remote snapshot')) {
