@@ -117,8 +117,8 @@ it('a durable machine that lacks a method is refused by its name', async () => {
 });
 
 it('a machine that is half converted is not taken for one in memory', async () => {
-  const { stage: _, swap: __, ...half } = new SimulatedDatabase().machine();
-  const machine = { ...half, apply() {}, restore() {} };
-  // @ts-expect-error: its applyBatch() takes a position
+  const machine = new SimulatedDatabase().machine();
+  Object.assign(machine, { apply() {}, restore() {} });
+  for (const method of ['stage', 'swap']) Reflect.deleteProperty(machine, method);
   await expect(start('a', machine)).rejects.toThrow('machine must be an object with stage()');
 });
