@@ -1,11 +1,12 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { fstatSync, readSync, statSync } from 'node:fs';
+import { readSync } from 'node:fs';
 import { type FileHandle, open, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pid } from 'node:process';
+import { WatchedFile } from '../internal/files/watched-file.ts';
 import { RaftError } from '../internal/raft-error.ts';
 
 /** The lock file, which also identifies the owner. */
@@ -68,10 +69,8 @@ export class DirectoryLock {
   readonly path: string;
   readonly #identity: string;
   readonly #file: FileHandle;
-  readonly #ownerPath: string;
-  readonly #inode: number;
-  /** False on file systems on which a file has not the same inode number each time. */
-  readonly #hasInode: boolean;
+  /** Looked at with each write: once it is gone, the next process locks a new file at once. */
+  readonly #owner: WatchedFile;
   readonly #number = Buffer.from(randomBytes(NUMBER_BYTES / 2).toString('hex'));
   readonly #found = Buffer.alloc(NUMBER_BYTES);
 
@@ -79,9 +78,7 @@ export class DirectoryLock {
     this.path = path;
     this.#identity = identity;
     this.#file = file;
-    this.#ownerPath = join(path, OWNER_FILE);
-    this.#inode = fstatSync(file.fd).ino;
-    this.#hasInode = statSync(this.#ownerPath).ino === this.#inode;
+    this.#owner = new WatchedFile(join(path, OWNER_FILE));
   }
 
   /** Locks a directory. Throws `ERR_STORE_LOCKED` when it is locked already. */
@@ -116,7 +113,7 @@ export class DirectoryLock {
    * only what the system has in memory.
    */
   isOurs(): boolean {
-    if (this.#isGone()) return false;
+    if (this.#owner.isGone()) return false;
     const length = readSync(this.#file.fd, this.#found, 0, NUMBER_BYTES, 0);
     return length === NUMBER_BYTES && this.#found.equals(this.#number);
   }
@@ -128,8 +125,8 @@ export class DirectoryLock {
    */
   check(): void {
     if (this.isOurs()) return;
-    const owner = this.#ownerPath;
-    const reason = this.#isGone()
+    const owner = this.#owner.path;
+    const reason = this.#owner.isGone()
       ? `${owner} was removed or moved, so another process may open a store there: this one stops`
       : `another process has opened the store at ${this.path} and writes to it: this one stops; ` +
         `see ${owner}`;
@@ -140,14 +137,5 @@ export class DirectoryLock {
   async release(): Promise<void> {
     openDirectories.delete(this.#identity);
     await this.#file.close();
-  }
-
-  /**
-   * True when the locked file is no longer at its path, because somebody removed or moved it or the
-   * directory: the next process would lock a new file.
-   */
-  #isGone(): boolean {
-    if (!this.#hasInode) return false;
-    return statSync(this.#ownerPath, { throwIfNoEntry: false })?.ino !== this.#inode;
   }
 }

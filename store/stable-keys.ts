@@ -45,7 +45,7 @@ export interface KeyDatabase extends KeyRecords {
   readonly acknowledged: SegmentEnd;
   /** Notes an entry that is durable and about to be acknowledged. Does not wait for the disk. */
   noteAcknowledged(end: SegmentEnd): void;
-  /** Throws when another process has opened the directory. */
+  /** Throws when another process has opened the directory, or the database is no longer in it. */
   checkOwner(): void;
   /** The error for a write of `sizeBytes` to a file in the directory that failed. */
   writeError(thrown: unknown, sizeBytes: number): Promise<Error>;

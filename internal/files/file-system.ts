@@ -20,7 +20,10 @@ export interface ReadableFile {
 
 /** A file that is read and written in place. */
 export interface EditableFile extends ReadableFile {
-  /** Writes all bytes at `position`. Resolves when they are on the disk. */
+  /**
+   * Writes all bytes at `position`. Resolves when they are on the disk. Rejects if the file has not
+   * been at its path for a second.
+   */
   write(bytes: Uint8Array, position: number): Promise<void>;
 }
 

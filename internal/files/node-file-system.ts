@@ -12,6 +12,7 @@ import type {
   WritableFile,
 } from './file-system.ts';
 import { syncDirectory as syncNames } from './sync-directory.ts';
+import { WatchedFile } from './watched-file.ts';
 
 /** A function that calls `operation` through {@link onDisk}. */
 function limited<A extends unknown[], T>(operation: (...args: A) => Promise<T>) {
@@ -105,6 +106,7 @@ function readableFile(fd: number): ReadableFile {
 async function editableFile(path: string): Promise<EditableFile> {
   const { O_RDWR, O_CREAT, O_DSYNC } = fs.constants;
   const fd = await openFile(path, O_RDWR | O_CREAT | (WRITES_THROUGH ? O_DSYNC : 0), 0o666);
+  const watched = new WatchedFile(path);
   return {
     ...readableFile(fd),
     async write(bytes, position) {
@@ -114,6 +116,7 @@ async function editableFile(path: string): Promise<EditableFile> {
         done += (await onDisk(write)).bytesWritten;
       }
       if (!WRITES_THROUGH) await syncData(fd);
+      watched.check();
     },
   };
 }

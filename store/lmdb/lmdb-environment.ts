@@ -4,6 +4,7 @@ import { type Database, open, type RootDatabase } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { WatchedFile } from '../../internal/files/watched-file.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
 import { throwInvalid } from '../arguments.ts';
@@ -118,11 +119,13 @@ export class LMDBEnvironment implements KeyDatabase {
   readonly diskReport: FailureFile;
   readonly #values: Bytes;
   readonly #root: Root;
+  readonly #file: WatchedFile;
   readonly #lock: DirectoryLock;
   readonly #watermark: WatermarkWriter;
 
   private constructor(
     root: Root,
+    file: WatchedFile,
     lock: DirectoryLock,
     watermark: WatermarkWriter,
     failure: FailureFile,
@@ -130,6 +133,7 @@ export class LMDBEnvironment implements KeyDatabase {
     this.diskReport = failure;
     this.#watermark = watermark;
     this.path = lock.path;
+    this.#file = file;
     this.#lock = lock;
     this.#root = root;
     this.logs = root.openDB<Uint8Array, Uint8Array>('logs', BINARY);
@@ -163,13 +167,14 @@ export class LMDBEnvironment implements KeyDatabase {
     let watermark: WatermarkWriter | null = null;
     let failure: FailureFile | null = null;
     try {
+      const file = new WatchedFile(join(path, DATA_FILE));
       checkAlone(root);
       await lock.claim();
-      await growTo(join(path, DATA_FILE), pagesBytes(root));
+      await growTo(file.path, pagesBytes(root));
       await checkFormat(root, path, opener);
       watermark = await WatermarkWriter.open(path, found);
       failure = await FailureFile.open(path, () => lock.isOurs());
-      const environment = new LMDBEnvironment(root, lock, watermark, failure);
+      const environment = new LMDBEnvironment(root, file, lock, watermark, failure);
       await syncDirectory(path);
       await syncDirectory(dirname(path));
       return environment;
@@ -186,9 +191,10 @@ export class LMDBEnvironment implements KeyDatabase {
     return this.#lock.number;
   }
 
-  /** Throws when another process has opened the directory: see {@link DirectoryLock.check}. */
+  /** See {@link DirectoryLock.check} and {@link WatchedFile.check}. */
   checkOwner(): void {
     this.#lock.check();
+    this.#file.check();
   }
 
   get acknowledged(): SegmentEnd {
@@ -223,7 +229,7 @@ export class LMDBEnvironment implements KeyDatabase {
   async commit(queue: () => void, records: readonly Pair[]): Promise<void> {
     this.checkOwner();
     // If an older copy was written over the open file, LMDB would give it the next number.
-    const [file, before] = [join(this.path, DATA_FILE), this.#lastTransaction()];
+    const [file, before] = [this.#file.path, this.#lastTransaction()];
     checkTransaction(file, before, this.#watermark.mark.transaction);
     try {
       await onDisk(() => this.#values.batch(queue));

@@ -1,8 +1,8 @@
-import { cp, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { cp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { afterEach, describe, expect, it, vi } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { MapOnLog } from '../../../dev/fixtures/replica/map-on-log.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
 import { durableMap } from './durable-map.ts';
@@ -25,6 +25,36 @@ async function opened(count = 0) {
   await fill('a');
   return { log, machine, map, directory, fill, file: join(directory, 'map.mdb') };
 }
+
+describe('a map on disk whose file is no longer at its path', () => {
+  const nothing = async function* () {};
+  async function replace(file: string): Promise<void> {
+    await cp(file, `${file}.copy`);
+    await rename(`${file}.copy`, file);
+  }
+
+  it.each([rm, replace])('fails a second after $name, also after a swap', async (harm) => {
+    vi.useFakeTimers({ toFake: ['performance'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { machine, fill, file } = await opened(1);
+    machine.onFailure = vi.fn();
+    await machine.stage(nothing());
+    await machine.swap(null);
+    vi.advanceTimersByTime(1000);
+    await fill('b');
+    await harm(file);
+    vi.advanceTimersByTime(1000);
+    await expect(fill('c')).rejects.toEqual(withCode('ERR_STORE_WRITE'));
+    expect(machine.onFailure).toHaveBeenCalledWith(withCode('ERR_STORE_WRITE'));
+  });
+
+  it('does not swap a copy of its staged file in', async () => {
+    const { machine, directory } = await opened(1);
+    await machine.stage(nothing());
+    await replace(join(directory, 'staged.mdb'));
+    await expect(machine.swap(null)).rejects.toEqual(withCode('ERR_STORE_WRITE'));
+  });
+});
 
 describe('a transaction of a map on disk', () => {
   it('changes nothing and tells no watch if it fails', async () => {

@@ -1,6 +1,7 @@
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
+import { WatchedFile } from '../../../internal/files/watched-file.ts';
 import { checkFile, checkRoom, nullIfMissing, syncDirectory } from '../../../store/data-files.ts';
 import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
@@ -17,6 +18,8 @@ export class MapDirectory {
   readonly #lock: DirectoryLock;
   readonly #inUse: string;
   readonly #stagedPath: string;
+  /** For each of the two paths, the file that was last opened there or moved there. */
+  readonly #files = new Map<string, WatchedFile>();
   #staged: DiskStore | null = null;
 
   private constructor(lock: DirectoryLock) {
@@ -101,12 +104,19 @@ export class MapDirectory {
 
   async #rename(): Promise<void> {
     this.#lock.check();
+    this.#files.get(this.#stagedPath)?.checkNow();
     for (const ending of ['', LOCK]) await rename(this.#stagedPath + ending, this.#inUse + ending);
+    this.#files.set(this.#inUse, new WatchedFile(this.#inUse));
     await syncDirectory(this.#lock.path);
   }
 
-  async #openStore(file: string, failed: (error: Error) => void): Promise<DiskStore> {
-    const options = { path: this.#lock.path, checkOwner: () => this.#lock.check(), failed };
-    return new DiskStore(new Records(await openLMDBFile(file), options));
+  async #openStore(path: string, failed: (error: Error) => void): Promise<DiskStore> {
+    const file = await openLMDBFile(path);
+    this.#files.set(path, new WatchedFile(path));
+    const checkOwner = (): void => {
+      this.#lock.check();
+      this.#files.get(path)?.check();
+    };
+    return new DiskStore(new Records(file, { path: this.#lock.path, checkOwner, failed }));
   }
 }

@@ -41,7 +41,7 @@ export interface RecordsSnapshot {
 export interface RecordsOptions {
   /** The directory, for errors. */
   readonly path: string;
-  /** Throws if another process has taken the directory. */
+  /** Throws if another process has taken the directory, or the file is no longer in it. */
   readonly checkOwner: () => void;
   /** Is told of damage, and of a read or write that failed. */
   readonly failed: (error: Error) => void;

@@ -1,0 +1,53 @@
+import { type BigIntStats, statSync } from 'node:fs';
+import { RaftError } from '../raft-error.ts';
+
+/** How long {@link WatchedFile.check} trusts its last look. */
+const LOOK_INTERVAL_MS = 1000;
+/** The inode numbers of Windows and of some other systems do not fit into a number. */
+const EXACT = { bigint: true, throwIfNoEntry: false } as const;
+
+function isSame(one: BigIntStats | undefined, other: BigIntStats | undefined): boolean {
+  return one?.ino === other?.ino && one?.dev === other?.dev;
+}
+
+/**
+ * Notices when an open file is no longer at its path. The system goes on writing to such a file,
+ * and the next start does not find what was written.
+ */
+export class WatchedFile {
+  readonly path: string;
+  /** `null` on file systems on which a file has not the same inode number each time. */
+  readonly #opened: BigIntStats | undefined | null;
+  #nextLookMs = 0;
+
+  /** Call it as soon as the file is open: from then on, no other file gets its inode number. */
+  constructor(path: string) {
+    this.path = path;
+    const opened = statSync(path, EXACT);
+    this.#opened = isSame(opened, statSync(path, EXACT)) ? opened : null;
+  }
+
+  /** True if the file, or a directory above it, was deleted, moved or replaced. Looks each time. */
+  isGone(): boolean {
+    const found = statSync(this.path, EXACT);
+    return found === undefined || (this.#opened !== null && !isSame(found, this.#opened));
+  }
+
+  /**
+   * Throws `ERR_STORE_WRITE` if the file is gone. Call it after a write, before that is
+   * acknowledged. It looks only if its last look is a second old, so it needs no timer.
+   */
+  check(): void {
+    if (performance.now() >= this.#nextLookMs) this.checkNow();
+  }
+
+  /** The same, however new the last look is. */
+  checkNow(): void {
+    const nowMs = performance.now();
+    if (this.isGone()) {
+      const text = `${this.path} was deleted, moved or replaced while it was open`;
+      throw new RaftError('ERR_STORE_WRITE', `${text}, so what is written to it would be lost`);
+    }
+    this.#nextLookMs = nowMs + LOOK_INTERVAL_MS;
+  }
+}

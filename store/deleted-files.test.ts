@@ -1,0 +1,67 @@
+import { cp, readdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
+import { logOf } from '../dev/fixtures/runtime.ts';
+import { KEY_CURRENT_TERM } from '../raft/ports/stable.ts';
+import { type LMDBStore, newLMDBStore } from './lmdb/index.ts';
+import { newWALStore, type WALStore } from './wal/index.ts';
+
+type Store = WALStore | LMDBStore;
+
+const append = (store: Store) => store.storeLog(logOf(store.lastIndex() + 1, 1, 10));
+const vote = (store: Store) => store.setUint64(KEY_CURRENT_TERM, 2);
+
+const remove = (path: string) => rm(path, { recursive: true });
+const move = (path: string) => rename(path, `${path}.old`);
+async function replace(path: string): Promise<void> {
+  await move(path);
+  await cp(`${path}.old`, path, { recursive: true });
+}
+
+let path = '';
+
+beforeEach(async () => {
+  path = join(await temporaryDirectory(onTestFinished), 'store');
+  vi.useFakeTimers({ toFake: ['performance'] });
+});
+afterEach(() => void vi.useRealTimers());
+
+async function opened(open: (options: { path: string }) => Promise<Store>): Promise<Store> {
+  const store = await open({ path });
+  onTestFinished(() => store.close());
+  await append(store);
+  return store;
+}
+
+const segment = async () => join(path, 'log', ...(await readdir(join(path, 'log'))));
+const log = async () => join(path, 'log');
+const data = async () => join(path, 'data.mdb');
+
+describe.each([remove, replace])('after $name', (harm) => {
+  it.each([
+    { open: newWALStore, file: segment, write: append },
+    { open: newWALStore, file: log, write: append },
+    { open: newWALStore, file: data, write: append },
+    { open: newWALStore, file: data, write: vote },
+    { open: newLMDBStore, file: data, write: append },
+    { open: newLMDBStore, file: data, write: vote },
+  ])('of $file.name, $open.name refuses $write.name a second later', async (row) => {
+    const store = await opened(row.open);
+    const harmed = await row.file();
+    await harm(harmed);
+    // A write in between does not put off the next look.
+    vi.advanceTimersByTime(999);
+    await row.write(store);
+    vi.advanceTimersByTime(1);
+    const refusal = { code: 'ERR_STORE_WRITE', message: expect.stringContaining(harmed) };
+    await expect(row.write(store)).rejects.toMatchObject(refusal);
+    await expect(append(store)).rejects.toMatchObject({ code: 'ERR_STORE_FAILED' });
+  });
+});
+
+it('refuses the next write at once if a copy has replaced the directory', async () => {
+  const store = await opened(newWALStore);
+  await replace(path);
+  await expect(append(store)).rejects.toMatchObject({ code: 'ERR_STORE_LOCKED' });
+});
