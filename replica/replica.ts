@@ -247,7 +247,8 @@ export class Replica<
    * a new member.
    *
    * @param address where the others reach it. Default: this replica, which is closed in any case
-   * @param timeout as for {@link Replica.apply}
+   * @param timeout as for {@link Replica.apply}, but for each step: the wait for this replica's
+   *   jobs, and the removal, which is repeated for another replica once that has stopped
    * @returns resolves when it is no member any more; rejects with `ERR_NOT_MEMBER` if there is none
    *   at this address, with `ERR_INVALID_CONFIGURATION` for the last one that votes, and with
    *   `ERR_NO_MAJORITY` if no majority of the remaining voters answers

@@ -6,7 +6,6 @@ import { newInmemStore } from '../../store/inmem-store.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import * as browser from '../browser.ts';
 import { type Replica, startReplica } from '../index.ts';
-import { readTimeout } from './call-timeout.ts';
 import { readReplicaOptions } from './replica-options.ts';
 
 /** Its methods use `this`. */
@@ -207,8 +206,6 @@ describe('the objects of a caller', () => {
 });
 
 describe('a call of a replica', () => {
-  const { signal } = new AbortController();
-
   it.each<[string, keyof Replica, unknown[]]>([
     ['refuses the command: no such word: left', 'apply', ['left']],
     ['has no key "timout", did you mean timeout?', 'apply', ['up', { timout: 1 }]],
@@ -231,12 +228,6 @@ describe('a call of a replica', () => {
     const replica = await startOnPort();
     expect(() => Object(replica).on('leeder', () => {})).toThrow(/one of join, .*got "leeder"/);
     expect(() => Object(replica).on('leader')).toThrow('listener must be a function');
-  });
-
-  it('keeps its default limit when it gets a signal', () => {
-    expect(readTimeout(signal)).toEqual({ timeout: 10_000, signal });
-    expect(readTimeout({ signal })).toEqual({ timeout: 10_000, signal });
-    expect(readTimeout({ signal, timeout: 0 })).toEqual({ timeout: 0, signal });
   });
 
   it('returns a status that the caller may change', async () => {

@@ -3,7 +3,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
 import type { Timeout } from '../../raft/timeout.ts';
-import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
+import { readTimeout } from '../arguments/call-timeout.ts';
 import type { Lock } from './lock.ts';
 import type { LockMode } from './lock-command.ts';
 import { callOf, type LockRequestOptions } from './lock-options.ts';
@@ -99,8 +99,8 @@ export function newLockManager(locks: LockRunner, syncUntil: SyncUntil): LockMan
       const { call, callback } = readRequest(name, rest);
       return await locks.hold<T>(call, (lock) => callback(lock));
     },
-    async query(timeout = DEFAULT_TIMEOUT_MS) {
-      await syncUntil(timeout, locks.untilNow());
+    async query(timeout) {
+      await syncUntil(readTimeout(timeout), locks.untilNow());
       const found: LockManagerSnapshot = { held: [], pending: [] };
       for (const { name, mode, server, token } of locks.table.list()) {
         (token === null ? found.pending : found.held).push({ name, mode, clientId: server });

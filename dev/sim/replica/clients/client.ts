@@ -119,10 +119,14 @@ export class Client implements Application {
   }
 
   /** The time limit of a call in one of its forms, sometimes with a signal. */
-  timeoutOf(call: Call): number | { timeout: number; signal?: AbortSignal } | undefined {
+  timeoutOf(call: Call): number | { timeout?: number; signal?: AbortSignal } | undefined {
     const timeout = call.timeoutMs === NEVER ? 0 : call.timeoutMs;
-    if (this.run.chance(0.15)) return { timeout, signal: this.signalFor(call, 500) };
-    if (timeout === DEFAULT_TIMEOUT_MS) return undefined;
+    const isDefault = timeout === DEFAULT_TIMEOUT_MS;
+    if (this.run.chance(0.15)) {
+      const signal = this.signalFor(call, 500);
+      return isDefault ? { signal } : { timeout, signal };
+    }
+    if (isDefault) return undefined;
     return this.run.chance(0.5) ? timeout : { timeout };
   }
 
