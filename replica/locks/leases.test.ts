@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { LockCluster } from '../../dev/fixtures/replica/lock-cluster.ts';
+import type { Lock } from './lock.ts';
 
 const ttl = 3000;
 const LOST = { code: 'ERR_LOCK_LOST' };
@@ -200,4 +201,62 @@ it('starts no callback until the rest of a snapshot has followed the table', asy
   });
   await cluster.run();
   expect(holder.lock?.token).toBe(1);
+});
+
+describe('the callbacks of a process start in the order of their grants', () => {
+  /** The holder of "x" asks for it again, then for three free locks, and then releases it. */
+  async function askAndRelease(yTtl = ttl) {
+    const cluster = new LockCluster();
+    const { a } = cluster;
+    const first = a.hold('x', { ttl });
+    await cluster.run();
+    const tokens: number[] = [];
+    const job = (_signal: AbortSignal, token: number): void => void tokens.push(token);
+    const callback = ({ signal, token }: Lock): void => job(signal, token);
+    a.applies = false;
+    for (let n = 0; n < 2; n += 1) void a.locks.request('x', { ttl, mode: 'shared' }, callback);
+    void a.locks.request('y', { ttl: yTtl }, callback);
+    void a.jobs.once('y', job, { ttl });
+    void a.jobs.whileLeader('y', job, { ttl });
+    first.release();
+    await cluster.run();
+    return { cluster, tokens };
+  }
+
+  it('if they are granted in one batch', async () => {
+    const { cluster, tokens } = await askAndRelease();
+    cluster.a.applies = true;
+    await cluster.run();
+    expect(tokens).toEqual([2, 3, 4, 5, 6]);
+  });
+
+  it('if they are granted in a snapshot', async () => {
+    const { cluster, tokens } = await askAndRelease();
+    await cluster.a.restoreFrom(cluster.b, cluster.log);
+    await cluster.run();
+    expect(tokens).toEqual([2, 3, 4, 5, 6]);
+  });
+
+  it('if the first one needs a renewal before it starts', async () => {
+    const { cluster, tokens } = await askAndRelease(1000);
+    await cluster.run(700);
+    cluster.a.applies = true;
+    await cluster.run();
+    expect(tokens).toEqual([2, 3, 4, 5, 6]);
+  });
+
+  it('and one that was given up holds back no other', async () => {
+    const cluster = new LockCluster();
+    const { a } = cluster;
+    const caller = new AbortController();
+    a.applies = false;
+    const [, next] = [a.hold('x', { ttl: 1000, signal: caller.signal }), a.hold('y')];
+    await cluster.run(700);
+    [a.sends, a.applies] = [false, true];
+    await cluster.run();
+    expect(next.lock).toBeUndefined();
+    caller.abort();
+    await cluster.run();
+    expect(next.lock?.token).toBe(2);
+  });
 });

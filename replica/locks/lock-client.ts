@@ -73,8 +73,8 @@ const CERTAIN_FOR = 2 / 3;
 
 /**
  * The requests and leases of this process. It compares them with this replica's copy of the table
- * whenever either has changed: starts what is granted, reports what is lost, and asks again for
- * what has lost its place.
+ * whenever either has changed: starts what is granted in the order of the grants, reports what is
+ * lost, and asks again for what has lost its place.
  *
  * It only computes: time, random numbers and the log are inputs and effects.
  */
@@ -86,6 +86,8 @@ export class LockClient {
   readonly #leaseByTtl = new Map<number, OwnLease>();
   readonly #requests = new Map<string, OwnRequest>();
   readonly #requestByCall = new Map<LockCall, OwnRequest>();
+  /** Requests that are granted and have not started, in the order of their tokens. */
+  #granted = new Set<OwnRequest>();
   /** `LockTable.restores` when the whole state was last replaced. */
   #restores = 0;
   #nowMs = 0;
@@ -108,6 +110,8 @@ export class LockClient {
     this.#nowMs = nowMs;
     this.#out = [];
     this.#follow(input);
+    const next = this.#nextToStart();
+    if (next !== undefined) this.#out.push({ kind: 'granted', call: next.call });
     return this.#out;
   }
 
@@ -122,7 +126,7 @@ export class LockClient {
       case 'answered':
         return this.#answered(input.command, input.outcome);
       case 'changed':
-        return this.#compare(this.#requests.get(input.id));
+        return this.#changed(this.#requests.get(input.id));
       case 'restored':
         return this.#restored();
       case 'timer':
@@ -156,15 +160,22 @@ export class LockClient {
   }
 
   /**
-   * A grant proves nothing by itself: this replica may apply it late, when the others have already
-   * ended the lease and granted the lock again. So the local clock decides.
+   * The request with the oldest grant, if it may start now. A grant proves nothing by itself: this
+   * replica may apply it late, when the others have already ended the lease and granted the lock
+   * again. So the local clock decides.
    */
-  #start(request: OwnRequest | undefined): void {
-    if (request?.phase !== 'waiting' || !this.#isCertain(request.lease)) return;
+  #nextToStart(): OwnRequest | undefined {
+    const [request] = this.#granted;
+    if (request?.phase !== 'waiting' || !this.#isCertain(request.lease)) return undefined;
     // A snapshot replaces the table first; the data that the last holder wrote may follow later.
-    if (this.#restores !== this.#table.restores) return;
+    return this.#restores === this.#table.restores ? request : undefined;
+  }
+
+  #start(request: OwnRequest | undefined): void {
+    if (request === undefined || request !== this.#nextToStart()) return;
     const token = this.#table.tokenOf(request.id);
     if (typeof token !== 'number') return;
+    this.#granted.delete(request);
     request.phase = 'running';
     request.token = token;
     this.#out.push({ kind: 'started', call: request.call, token });
@@ -172,6 +183,7 @@ export class LockClient {
 
   #drop(request: OwnRequest | undefined): void {
     if (request === undefined || request.phase === 'dropping') return;
+    this.#granted.delete(request);
     request.phase = 'dropping';
     this.#sendDrop(request.id);
   }
@@ -219,16 +231,30 @@ export class LockClient {
   #yieldIfLate(lease: OwnLease): void {
     if (this.#isCertain(lease)) return;
     for (const request of [...lease.requests]) {
-      const isGranted = typeof this.#table.tokenOf(request.id) === 'number';
-      if (request.phase !== 'waiting' || !isGranted) continue;
+      if (request.phase !== 'waiting' || !this.#isGranted(request)) continue;
       this.#sendDrop(request.id);
       this.#askAgain(request);
     }
   }
 
+  /** True if the table has granted a request whose caller still waits. */
+  #isGranted({ id, phase }: OwnRequest): boolean {
+    const waits = phase === 'asking' || phase === 'waiting';
+    return waits && typeof this.#table.tokenOf(id) === 'number';
+  }
+
+  /** The table reports grants in their order, and before the command that asked is answered. */
+  #changed(request: OwnRequest | undefined): void {
+    if (request !== undefined && this.#isGranted(request)) this.#granted.add(request);
+    this.#compare(request);
+  }
+
   /** Compares everything with the new table, and drops the requests in it that no caller wants. */
   #restored(): void {
     this.#restores = this.#table.restores;
+    const granted = [...this.#requests.values()].filter((request) => this.#isGranted(request));
+    const tokenOf = ({ id }: OwnRequest): number => this.#table.tokenOf(id) ?? 0;
+    this.#granted = new Set(granted.sort((one, other) => tokenOf(one) - tokenOf(other)));
     for (const lease of [...this.#leases.values()]) {
       for (const id of this.#table.requestsOf(lease.id)) {
         if (!this.#requests.has(id)) this.#sendDrop(id);
@@ -249,7 +275,6 @@ export class LockClient {
     const token = this.#table.tokenOf(request.id);
     if (token === undefined) this.#missing(request);
     else if (phase === 'running' && token !== request.token) this.#out.push({ kind: 'lost', call });
-    else if (phase === 'waiting' && token !== null) this.#out.push({ kind: 'granted', call });
   }
 
   #hasEnded({ id, pending }: OwnLease): boolean {
@@ -290,6 +315,7 @@ export class LockClient {
     const { id, call, lease } = request;
     this.#requests.delete(id);
     this.#requestByCall.delete(call);
+    this.#granted.delete(request);
     lease.requests.delete(request);
     if (lease.requests.size === 0) this.#forgetLease(lease);
   }

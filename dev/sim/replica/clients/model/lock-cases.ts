@@ -49,6 +49,10 @@ export const LOCK_CASES = [
     if (isBad) h.query(20, { held: [ofA] });
     h.turn(30, 100, 110, { life: h.b });
   }),
+  breaks('start-order', 'a later grant starts first in its process', (h, isBad) => {
+    h.turn(10, 30, 40, { token: 1 });
+    h.turn(11, 20, 40, { token: 2, name: 'y', life: isBad ? h.a : h.b });
+  }),
   breaks('passes-on', 'a released lock waits for its ttl', (h, isBad) => {
     h.turn(11_000, 11_010, 11_100);
     h.turn(11_020, isBad ? 12_500 : 11_110, 12_600, { life: h.b });

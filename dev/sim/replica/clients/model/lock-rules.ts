@@ -80,6 +80,18 @@ export function* firstCome(history: History): Iterable<string> {
   }
 }
 
+export function* startOrder({ turns }: History): Iterable<string> {
+  const started = turns.filter(hasStarted);
+  // A job that is left when interrupted waits for its record, and `lock()` has no callback.
+  for (const turn of started.filter(({ kind, leaves }) => kind !== 'lock' && !leaves)) {
+    const early = started.find(({ life, token, startedAt }) => {
+      return life === turn.life && token > turn.token && startedAt < turn.startedAt;
+    });
+    if (early === undefined) continue;
+    yield `${describe(early)} started before ${describe(turn)}, which was granted first`;
+  }
+}
+
 export function* passesOn(history: History): Iterable<string> {
   for (const turn of history.turns) {
     const waitedUntil = Math.min(turn.startedAt, wantedUntil(turn), history.endAt);

@@ -29,6 +29,7 @@ export const PROMISES = {
   'tokens-rise': locks.tokensRise,
   fencing: locks.fencing,
   'first-come': locks.firstCome,
+  'start-order': locks.startOrder,
   'passes-on': locks.passesOn,
   'if-available': locks.ifAvailable,
   'query-is-current': locks.queryIsCurrent,
