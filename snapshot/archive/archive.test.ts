@@ -9,7 +9,7 @@ import { Configuration } from '../../raft/configuration.ts';
 import { readArchive, writeArchive } from './archive.ts';
 import { readArchiveFile, writeArchiveFile } from './archive-file.ts';
 import type { Backup } from './backup.ts';
-import { TarReader, tarHeader } from './tar.ts';
+import { TarReader, tarEnd, tarHeader, tarPadding } from './tar.ts';
 
 const STATE = Buffer.from('the state');
 const meta = {
@@ -41,6 +41,18 @@ it.each([8 ** 11 - 1, 8 ** 11, 2 ** 40 + 1])('a header has a size of %d bytes', 
   expect(await new TarReader(streamOf(input)).header('state.bin')).toBe(size);
   const listed = execFileSync('sh', ['-c', 'tar -tvf - 2>&1 || true'], { input });
   expect(listed.toString()).toContain(` ${size} `);
+});
+
+it('further files are skipped, as the seal of Vault, unless they are cut or damaged', async () => {
+  const files = gunzipSync(await buffer(archive())).subarray(0, -tarEnd().length);
+  const header = tarHeader('SHA256SUMS.sealed', 600, info.time);
+  const seal = [header, Buffer.alloc(600, 7), tarPadding(600)];
+  const readWith = (...rest: Uint8Array[]) => read(gzipSync(Buffer.concat([files, ...rest])));
+  expect(await readWith(...seal, tarEnd())).toEqual(whole);
+  expect(await readWith(...seal, ...seal, tarEnd())).toEqual(whole);
+  await expect(readWith(header, Buffer.alloc(100))).rejects.toThrow('one that ends early');
+  await expect(readWith(...seal.slice(1), tarEnd())).rejects.toThrow('bytes after its last file');
+  await expect(readWith(...seal, tarEnd(), header)).rejects.toThrow('bytes after its last file');
 });
 
 it('an archive that is cut anywhere is refused', async () => {

@@ -113,7 +113,8 @@ async function* checkedState(
   for (const [name, sum] of Object.entries({ [META]: metaSum, [STATE]: hash.digest('hex') })) {
     if (!lines.includes(`${sum}  ${name}`)) throw badArchive(`a ${name} with a wrong checksum`);
   }
-  await tar.expectEnd();
+  // Vault adds SHA256SUMS.sealed, which only its own key opens.
+  await tar.skipRest();
 }
 
 /** Go's `SnapshotMeta` as JSON, with a few more keys that Go skips. */

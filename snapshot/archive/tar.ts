@@ -47,6 +47,19 @@ export function tarPadding(sizeBytes: number): Uint8Array {
   return new Uint8Array((BLOCK_BYTES - (sizeBytes % BLOCK_BYTES)) % BLOCK_BYTES);
 }
 
+/** Name and size of a file; `null` if the block is no header. */
+function decodeHeader(block: Buffer): { name: string; sizeBytes: number } | null {
+  const numberIn = (from: number, to: number): number =>
+    Number.parseInt(block.toString('latin1', from, to), 8);
+  if (numberIn(AT.sum, AT.type) !== sumOf(block)) return null;
+  const [name = ''] = block.toString('utf8', 0, NAME_BYTES).split('\0');
+  const isBinary = block[AT.size] === BINARY_MARK;
+  const sizeBytes = isBinary
+    ? Number(block.readBigUInt64BE(AT.size + 4))
+    : numberIn(AT.size, AT.time);
+  return Number.isSafeInteger(sizeBytes) && sizeBytes >= 0 ? { name, sizeBytes } : null;
+}
+
 /** Reads the files of a tar stream in their order. Rejects with `ERR_BAD_BACKUP`. */
 export class TarReader {
   readonly #source: AsyncIterator<Uint8Array>;
@@ -58,18 +71,10 @@ export class TarReader {
 
   /** Reads the header of the next file, which must have this name. Returns its size in bytes. */
   async header(name: string): Promise<number> {
-    const header = await joined(this.#take(BLOCK_BYTES));
-    const numberIn = (from: number, to: number): number =>
-      Number.parseInt(header.toString('latin1', from, to), 8);
-    if (numberIn(AT.sum, AT.type) !== sumOf(header)) throw badArchive(`no header for ${name}`);
-    const [found] = header.toString('utf8', 0, NAME_BYTES).split('\0');
-    if (found !== name) throw badArchive(`${JSON.stringify(found)} in place of ${name}`);
-    const isBinary = header[AT.size] === BINARY_MARK;
-    const sizeBytes = isBinary
-      ? Number(header.readBigUInt64BE(AT.size + 4))
-      : numberIn(AT.size, AT.time);
-    if (Number.isSafeInteger(sizeBytes) && sizeBytes >= 0) return sizeBytes;
-    throw badArchive(`no size for ${name}`);
+    const file = decodeHeader(await joined(this.#take(BLOCK_BYTES)));
+    if (file === null) throw badArchive(`no header for ${name}`);
+    if (file.name !== name) throw badArchive(`${JSON.stringify(file.name)} in place of ${name}`);
+    return file.sizeBytes;
   }
 
   /** The bytes of the file whose header was just read. */
@@ -85,10 +90,20 @@ export class TarReader {
     return joined(this.content(sizeBytes));
   }
 
-  /** Reads to the end of the stream, where gzip compares its own checksum. */
-  async expectEnd(): Promise<void> {
+  /** Skips further files, up to the end of the stream, where gzip compares its own checksum. */
+  async skipRest(): Promise<void> {
+    for (;;) {
+      const block = await joined(this.#take(BLOCK_BYTES));
+      const file = decodeHeader(block);
+      if (file === null) return this.#expectZeros(block);
+      for await (const _ of this.content(file.sizeBytes));
+    }
+  }
+
+  async #expectZeros(block: Uint8Array): Promise<void> {
+    this.#rest = Buffer.concat([block, this.#rest]);
     do {
-      if (this.#rest.some((byte) => byte !== 0)) throw badArchive('one with more files');
+      if (this.#rest.some((byte) => byte !== 0)) throw badArchive('bytes after its last file');
     } while (await this.#load());
   }
 
