@@ -6,7 +6,8 @@ import { DATA_FILE, hasSegments } from '../store/data-files.ts';
 import { LOG_DIRECTORY } from '../store/wal/segment-list.ts';
 import { WATERMARK_FILE } from '../store/watermark.ts';
 
-const SNAPSHOTS = 'snapshots';
+/** The directory in which a file snapshot store keeps its snapshots, here and in Go. */
+export const SNAPSHOTS = 'snapshots';
 /** At the top of a mounted disk; only root may read it. */
 export const LOST_AND_FOUND = 'lost+found';
 
@@ -64,11 +65,6 @@ async function find(
   return found;
 }
 
-/** The directories of snapshots in a directory or below it. */
-export function findSnapshots(directory: string, unreadable: unknown[]): Promise<string[]> {
-  return find(directory, SNAPSHOTS, 'directory', unreadable);
-}
-
 /** The data files in a directory or below it; also missing ones beside other files of a store. */
 export async function findStores(directory: string, unreadable: unknown[]): Promise<string[]> {
   if (!(await isThere(directory, 'directory'))) return [];
@@ -97,7 +93,7 @@ export async function findPlaces(directory: string): Promise<Places> {
   const home = isSnapshots ? dirname(path) : path;
   const unreadable: unknown[] = [];
   let stores = await findStores(home, unreadable);
-  let snapshots = isSnapshots ? [path] : await findSnapshots(path, unreadable);
+  let snapshots = isSnapshots ? [path] : await find(path, SNAPSHOTS, 'directory', unreadable);
   // These snapshots do not belong to any of several stores.
   if (isSnapshots && stores.length > 1) stores = [];
   const isStore = stores[0] === join(path, DATA_FILE);

@@ -1,19 +1,20 @@
 import { spawnSync } from 'node:child_process';
 import { constants } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import process from 'node:process';
 import { findGoFiles, isWALSegment } from '../../internal/files/go-stores.ts';
 import { codeOf } from '../../raft/errors.ts';
-import { findSnapshots, NotADataDirectory, severalNodes } from '../places.ts';
+import { ageOf } from '../../snapshot/snapshot-name.ts';
+import { NotADataDirectory, SNAPSHOTS, severalNodes } from '../places.ts';
 import { BoltFile } from './bolt-file.ts';
 import type { GoStore } from './go-store.ts';
 import { asRaftBoltDB } from './raft-boltdb.ts';
 import { asRaftWAL } from './raft-wal.ts';
 import { DamagedSource, SourceFile } from './source-file.ts';
 
-/** Consul has its log in raft/wal/. */
-const DEPTH = 2;
+/** How many levels below a data directory are searched. Nomad has its log in server/raft/wal/. */
+export const GO_DEPTH = 3;
 /** On macOS and BSD, `open` takes a shared lock with this flag. */
 const O_SHLOCK = 0x10;
 
@@ -22,6 +23,15 @@ export type Report = (line: string) => void;
 
 function inUse(path: string): NotADataDirectory {
   return new NotADataDirectory(`a server has ${path} open: stop it first`);
+}
+
+/** The error for snapshots that are elsewhere or in another format, which is no damage. */
+export function snapshotsNotFound(expected: string, advice = ''): NotADataDirectory {
+  return new NotADataDirectory(
+    `${expected}, found none: name the directory that has both the log and the snapshots below ` +
+      'it. If the service has a snapshot store of its own, as Vault has, replace the server ' +
+      `instead (docs/mixed-clusters.md)${advice}`,
+  );
 }
 
 /** Opens a BoltDB file with a shared lock. BoltDB holds an exclusive one while it is open. */
@@ -49,6 +59,18 @@ function hasEntries(store: GoStore): boolean {
   return false;
 }
 
+/** The directories called `snapshots` in a directory, and up to `depth` levels below it. */
+async function findSnapshotStores(directory: string, depth: number): Promise<string[]> {
+  const found: string[] = [];
+  for (const entry of await readdir(directory, { withFileTypes: true }).catch(() => [])) {
+    if (entry.isFile()) continue;
+    const path = join(directory, entry.name);
+    if (entry.name === SNAPSHOTS) found.push(path);
+    if (depth > 0) found.push(...(await findSnapshotStores(path, depth - 1)));
+  }
+  return found.sort();
+}
+
 /** The data directory of a Go server. No server can start on it until it is closed. */
 export class GoDirectory {
   readonly #path: string;
@@ -63,7 +85,7 @@ export class GoDirectory {
     if (!(await stat(this.#path).catch(() => null))?.isDirectory()) {
       throw new NotADataDirectory(`expected a directory, but ${this.#path} is none`);
     }
-    const paths = await findGoFiles(this.#path, DEPTH);
+    const paths = await findGoFiles(this.#path, GO_DEPTH);
     const stores: GoStore[] = [];
     for (const path of paths) {
       if (isWALSegment(basename(path))) {
@@ -87,16 +109,29 @@ export class GoDirectory {
     );
   }
 
-  /** The directory of the snapshots; `undefined` if there is none. */
-  async snapshots(): Promise<string | undefined> {
-    const found = await findSnapshots(this.#path, []);
-    if (found.length > 1) throw severalNodes(this.#path, found);
-    return found[0];
+  /**
+   * The directory of Go's `FileSnapshotStore`, which that makes at its first start. It must be
+   * there: a follower that has just installed a snapshot may have a log that looks complete.
+   */
+  async snapshots(): Promise<string> {
+    const found = await findSnapshotStores(this.#path, GO_DEPTH);
+    const used: string[] = [];
+    for (const path of found) {
+      const names = await readdir(path);
+      if (names.some((name) => ageOf(name) !== null)) used.push(path);
+    }
+    if (used.length > 1) throw severalNodes(this.#path, used);
+    const path = used[0] ?? found[0];
+    if (path !== undefined) return path;
+    throw snapshotsNotFound(
+      `expected a directory "${SNAPSHOTS}" in ${this.#path} or below it`,
+      '. If the server has never had a snapshot, make that directory',
+    );
   }
 
   /** Changes when a server writes to a store. For systems on which the lock does not work. */
   async lastWrites(): Promise<string> {
-    const paths = await findGoFiles(this.#path, DEPTH);
+    const paths = await findGoFiles(this.#path, GO_DEPTH);
     // A server that runs may delete a file between the listing and this look at it.
     const timeOf = async (path: string) => (await stat(path).catch(() => null))?.mtimeMs;
     return (await Promise.all(paths.map(timeOf))).join();

@@ -11,9 +11,9 @@ import { dataBytes } from '../../store/store-telemetry.ts';
 import { newWALStore, type WALStore } from '../../store/wal/index.ts';
 import { copySnapshot } from '../backup/copy-snapshot.ts';
 import { NotADataDirectory } from '../places.ts';
-import { readSnapshots } from '../read-snapshots.ts';
+import { type BadSnapshot, readSnapshots } from '../read-snapshots.ts';
 import { verify } from '../verify.ts';
-import { GoDirectory, type Report } from './go-directory.ts';
+import { GoDirectory, type Report, snapshotsNotFound } from './go-directory.ts';
 import type { GoStore } from './go-store.ts';
 import { DamagedSource } from './source-file.ts';
 
@@ -39,9 +39,18 @@ function checkTarget(from: string, to: string, unfinished: string): void {
   }
 }
 
+/** False for a snapshot of another store: Vault names its directories alike, but not its files. */
+function hasFileOfGo({ path }: BadSnapshot): boolean {
+  return ['meta.json', 'state.bin'].some((name) => existsSync(join(dirname(path), name)));
+}
+
 /** Copies the snapshots, and returns the newest. */
 async function copySnapshots(from: string, to: string, report: Report) {
   const { good, bad } = await readSnapshots(from);
+  const [first] = bad;
+  if (first !== undefined && good.length === 0 && !bad.some(hasFileOfGo)) {
+    throw snapshotsNotFound(`expected meta.json and state.bin in ${dirname(first.path)}`);
+  }
   for (const { path, error } of bad) {
     // Go deletes an old snapshot file by file, so a kill may leave a part of it.
     const [age, newest] = [ageOf(basename(dirname(path))), good[0]];
@@ -84,6 +93,10 @@ async function copyLog(
   let last = 0;
   let reportedMs = Number.NEGATIVE_INFINITY;
   for (const log of from.entries()) {
+    if (snapshot === undefined && log.index > last + 1) {
+      const lacking = `${from.path} lacks the entries ${last + 1} to ${log.index - 1}`;
+      throw snapshotsNotFound(`${lacking}: expected a snapshot that has them`);
+    }
     const isAfterGap = last > 0 && log.index !== last + 1;
     if (isAfterGap && (log.index <= last || log.index > covered + 1)) {
       throw new DamagedSource(`${from.path}: expected entry ${last + 1}, got ${log.index}`);
@@ -121,8 +134,7 @@ async function convert(source: GoDirectory, to: string, report: Report): Promise
   const snapshots = await source.snapshots();
   const copies = join(to, 'snapshots');
   await mkdir(copies);
-  const newest =
-    snapshots === undefined ? undefined : await copySnapshots(snapshots, copies, report);
+  const newest = await copySnapshots(snapshots, copies, report);
   const store = await newWALStore({ path: join(to, 'raft'), segmentBytes: SEGMENT_BYTES });
   try {
     await copyVote(stable, store, report);
@@ -141,8 +153,8 @@ async function convert(source: GoDirectory, to: string, report: Report): Promise
  * `to`/snapshots. Only reads `from`. The new directory gets its name when it is whole and durable.
  *
  * @throws DamagedSource; NotADataDirectory if `from` is in use or is not the directory of one Go
- *   server, or if `to` exists; the error of the system or of the store if a file cannot be read or
- *   written
+ *   server, if its snapshots are not found, or if `to` exists; the error of the system or of the
+ *   store if a file cannot be read or written
  */
 export async function importDirectory(from: string, to: string, report: Report): Promise<void> {
   const target = resolve(to);

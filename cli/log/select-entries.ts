@@ -9,13 +9,10 @@ import {
   READ_LOG,
 } from '../../transport/admin/read-log.ts';
 import type { Connection } from '../connection.ts';
-import { GoDirectory } from '../import/go-directory.ts';
+import { GO_DEPTH, GoDirectory } from '../import/go-directory.ts';
 import { LMDBFile } from '../lmdb-file.ts';
 import { findPlaces, findStores, NotADataDirectory } from '../places.ts';
 import { entriesOnDisk } from '../read-log.ts';
-
-/** Consul has its log in raft/wal/. */
-const GO_DEPTH = 2;
 
 /** `count` entries from an index on, or the last ones if `from` is `null`. */
 export interface Selection {

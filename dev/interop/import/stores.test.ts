@@ -1,7 +1,17 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
-import { cp, mkdir, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import {
+  cp,
+  mkdir,
+  readdir,
+  readFile,
+  rename,
+  rm,
+  stat,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { importDirectory } from '../../../cli/import/import.ts';
@@ -105,8 +115,30 @@ it.each([
 
 it('refuses a gap that no snapshot covers', async () => {
   await goStores('gap', 'v2', from);
+  await goStores('conflict', 'v2', join(home, 'older'));
   await rm(join(from, 'snapshots'), { recursive: true });
+  await rename(join(home, 'older/snapshots'), join(from, 'snapshots'));
   await expect(convert()).rejects.toThrow('expected entry 11, got 21');
+});
+
+it.each([
+  ['Consul', 'raft'],
+  ['Nomad', 'server/raft'],
+])('finds raft-wal and the snapshots in the layout of %s', async (_, below) => {
+  await goStores('follow', 'wal', join(from, below));
+  await rename(join(from, below, 'raft'), join(from, below, 'wal'));
+  await convert();
+  expect(await readdir(join(to, 'snapshots'))).toHaveLength(1);
+  // The log starts at 1 and has no gap, but the server has acknowledged more than it has.
+  const logAlone = importDirectory(join(from, below, 'wal'), `${to}2`, () => {});
+  await expect(logAlone).rejects.toThrow('expected a directory "snapshots"');
+});
+
+it('takes a gap without any snapshot for snapshots that are elsewhere', async () => {
+  await goStores('gap', 'v2', from);
+  await rm(join(from, 'snapshots'), { recursive: true });
+  await mkdir(join(from, 'snapshots'));
+  await expect(convert()).rejects.toThrow('lacks the entries 11 to 20: expected a snapshot');
 });
 
 it('leaves out an older snapshot that Go was deleting, but refuses such a newer one', async () => {

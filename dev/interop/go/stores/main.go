@@ -4,6 +4,7 @@
 //	stores fill KIND DIR N  appends N small entries
 //	stores gap KIND DIR     writes 10 entries, a snapshot at 20, and 2 entries after it
 //	stores conflict KIND DIR  the same with a snapshot at 10, of another term
+//	stores follow KIND DIR  writes 10 entries and a snapshot at 20
 //	stores dump KIND DIR    prints term and vote, then one line for each entry
 //
 // KIND is v1, v2, v2-new-time or wal; LOG+STABLE, such as wal+v2, names two stores.
@@ -68,9 +69,8 @@ func randomBytes(random *rand.Rand, sizes ...int) []byte {
 }
 
 // load prints a line when every kind of write has happened several times, and goes on.
-func load(logs, stable store, dir string) {
+func load(logs, stable store, snapshots raft.SnapshotStore) {
 	random := rand.New(rand.NewSource(1))
-	snapshots := must(raft.NewFileSnapshotStore(dir, 2, io.Discard))
 	_, transport := raft.NewInmemTransport("a")
 	zones := []*time.Location{time.UTC, time.FixedZone("", 19800)}
 	last, term := uint64(0), uint64(1)
@@ -119,14 +119,16 @@ func fill(logs, stable store, count int) {
 }
 
 // install leaves what a follower has after it installed a snapshot of a later term at index.
-func install(logs, stable store, dir string, index uint64) {
+func install(logs, stable store, snapshots raft.SnapshotStore, index uint64) {
 	fill(logs, stable, 10)
 	vote(stable, 2)
-	snapshots := must(raft.NewFileSnapshotStore(dir, 2, io.Discard))
 	_, transport := raft.NewInmemTransport("a")
 	sink := must(snapshots.Create(1, index, 2, raft.Configuration{}, 1, transport))
 	must(sink.Write([]byte("state")))
 	check(sink.Close())
+}
+
+func appendAfter(logs store, index uint64) {
 	check(logs.StoreLogs([]*raft.Log{{Index: index + 1, Term: 2}, {Index: index + 2, Term: 2}}))
 }
 
@@ -161,15 +163,20 @@ func main() {
 	if hasTwo {
 		stable = open(stableKind, filepath.Join(dir, "stable"))
 	}
+	snapshots := must(raft.NewFileSnapshotStore(dir, 2, io.Discard))
 	switch command {
 	case "load":
-		load(logs, stable, dir)
+		load(logs, stable, snapshots)
 	case "fill":
 		fill(logs, stable, must(strconv.Atoi(os.Args[4])))
 	case "gap":
-		install(logs, stable, dir, 20)
+		install(logs, stable, snapshots, 20)
+		appendAfter(logs, 20)
 	case "conflict":
-		install(logs, stable, dir, 10)
+		install(logs, stable, snapshots, 10)
+		appendAfter(logs, 10)
+	case "follow":
+		install(logs, stable, snapshots, 20)
 	default:
 		dump(logs, stable)
 	}
