@@ -1,29 +1,15 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { fileURLToPath } from 'node:url';
-import { describe, expect, it } from 'vitest';
-import {
-  checkLinearizable,
-  type KeyValueOperation,
-  keyValueModel,
-} from '../../testing/check/index.ts';
+import { afterEach, describe, expect, it } from 'vitest';
+import { seededRandom } from '../../internal/random.ts';
+import { checkLinearizable, keyValueModel } from '../../testing/check/index.ts';
 import { doubtfulHistory, goodHistory } from '../fixtures/random-history.ts';
+import { SEED } from '../fixtures/tier.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
+import { PeerClients } from '../processes/torture/clients.ts';
+import { askPorcupine, checkWithPorcupine } from '../processes/torture/porcupine.ts';
 
-const PORCUPINE = fileURLToPath(new URL('./go/bin/porcupine', import.meta.url));
+afterEach(closeClusters);
+
 const HISTORIES = 5000;
-
-/** What porcupine says of each history. */
-async function judgedByPorcupine(histories: readonly KeyValueOperation[][]): Promise<string[]> {
-  const child = spawn(PORCUPINE, { stdio: ['pipe', 'pipe', 'inherit'] });
-  child.stdin.end(histories.map((history) => `${JSON.stringify(history)}\n`).join(''));
-  let text = '';
-  child.stdout.setEncoding('utf8').on('data', (chunk: string) => {
-    text += chunk;
-  });
-  const [code] = await once(child, 'close');
-  expect(code).toBe(0);
-  return text.trimEnd().split('\n');
-}
 
 describe('the checker of histories', () => {
   it('agrees with porcupine on thousands of good and broken histories', async () => {
@@ -36,7 +22,7 @@ describe('the checker of histories', () => {
       };
       return seed % 4 === 0 ? goodHistory(seed, shape) : doubtfulHistory(seed, shape);
     });
-    const theirs = await judgedByPorcupine(histories);
+    const theirs = await askPorcupine(histories);
     const ours = histories.map((history) => checkLinearizable(history, keyValueModel).result);
     expect(theirs).toHaveLength(HISTORIES);
     const differing = ours.flatMap((result, seed) =>
@@ -46,4 +32,19 @@ describe('the checker of histories', () => {
     expect(ours.filter((result) => result === 'linearizable').length).toBeGreaterThan(1250);
     expect(ours.filter((result) => result === 'broken').length).toBeGreaterThan(1250);
   });
+});
+
+it('Porcupine accepts the history of a real server, but not with one false answer', async () => {
+  const cluster = await startCluster([{ id: 'n1', kind: 'ts' }]);
+  const clients = new PeerClients(cluster, seededRandom(SEED));
+  await clients.progress(100);
+  await clients.stop();
+  await clients.readAll();
+  const history = clients.history();
+  await checkWithPorcupine(history);
+  const read = history.findLast(({ input, answer }) => input.op === 'get' && answer !== null);
+  const falsified = history.map((one) =>
+    one === read && one.answer !== null ? { ...one, answer: { ...one.answer, output: '?' } } : one,
+  );
+  await expect(checkWithPorcupine(falsified)).rejects.toThrow(/^linearizable-history: .* broken$/);
 });

@@ -1,8 +1,10 @@
 import { seededRandom } from '../../../internal/random.ts';
+import { isLong } from '../../fixtures/tier.ts';
 import { killChildren } from '../cluster/child-process.ts';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { PeerClients } from './clients.ts';
 import type { FaultContext } from './fault-context.ts';
+import { checkWithPorcupine } from './porcupine.ts';
 import { checkHistory, checkLeaders, checkStates, type StateView } from './rules.ts';
 
 /** A config with which faults hit snapshots as well. */
@@ -36,8 +38,10 @@ async function viewsOf(cluster: ProcessCluster): Promise<StateView[]> {
 
 /** Compares what clients and nodes have seen so far. @throws BrokenRule */
 export async function checkRules(cluster: ProcessCluster, clients: PeerClients): Promise<void> {
-  checkHistory(clients.history());
+  const history = clients.history();
+  checkHistory(history);
   clients.forget();
+  if (isLong) await checkWithPorcupine(history);
   checkLeaders(cluster.leaders);
   checkStates(await viewsOf(cluster));
 }

@@ -1,5 +1,5 @@
 // Judges histories of a key-value store with porcupine: a line of JSON in, a word out. So our own
-// checker can be compared with one that many have used.
+// checker, and the histories of real processes, get the verdict of one that many have used.
 package main
 
 import (
@@ -108,9 +108,13 @@ func instant(at float64) int64 {
 	return int64(math.Round(at * 1000))
 }
 
-func hisequenceOf(operations []operation) []porcupine.Operation {
+func historyOf(operations []operation) []porcupine.Operation {
 	history := make([]porcupine.Operation, 0, len(operations))
 	for client, op := range operations {
+		// It changes nothing and has seen nothing, but would double the search.
+		if op.Answer == nil && op.Input.Op == "get" {
+			continue
+		}
 		one := porcupine.Operation{
 			ClientId: client,
 			Input:    op.Input,
@@ -135,7 +139,7 @@ func main() {
 		if err := json.Unmarshal(lines.Bytes(), &operations); err != nil {
 			log.Fatal(err)
 		}
-		switch porcupine.CheckOperationsTimeout(model, hisequenceOf(operations), time.Minute) {
+		switch porcupine.CheckOperationsTimeout(model, historyOf(operations), time.Minute) {
 		case porcupine.Ok:
 			fmt.Println("linearizable")
 		case porcupine.Illegal:

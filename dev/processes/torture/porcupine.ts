@@ -1,0 +1,34 @@
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { promisify } from 'node:util';
+import type { KeyValueOperation } from '../../../testing/check/index.ts';
+import { BrokenRule } from './rules.ts';
+
+const PORCUPINE = 'dev/interop/go/bin/porcupine';
+
+/** What Porcupine says of each history: `linearizable`, `broken` or `undecided`. */
+export async function askPorcupine(
+  histories: readonly (readonly KeyValueOperation[])[],
+): Promise<string[]> {
+  if (!existsSync(PORCUPINE)) {
+    throw new Error(`expected ${PORCUPINE}: build it with "npm run test:interop -- --build-only"`);
+  }
+  const running = promisify(execFile)(PORCUPINE);
+  // If it ends before it has read all, its exit code says why.
+  running.child.stdin?.on('error', () => {});
+  running.child.stdin?.end(histories.map((history) => `${JSON.stringify(history)}\n`).join(''));
+  return (await running).stdout.trimEnd().split('\n');
+}
+
+/**
+ * Lets Porcupine judge a history, and prints the result.
+ *
+ * @throws BrokenRule when it is not linearizable, Error when Porcupine is missing or gives up
+ */
+export async function checkWithPorcupine(history: readonly KeyValueOperation[]): Promise<void> {
+  const [result] = await askPorcupine([history]);
+  const text = `Porcupine on ${history.length} operations: ${result}`;
+  if (result === 'broken') throw new BrokenRule('linearizable-history', text);
+  if (result !== 'linearizable') throw new Error(text);
+  console.log(`  ${text}`);
+}
