@@ -1,11 +1,18 @@
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { isLong } from '../fixtures/tier.ts';
+import { isLong, isNewGo } from '../fixtures/tier.ts';
 
 const MINUTE_MS = 60_000;
 
 /** Begun last, they would be waited for alone. */
 const LONGEST = ['mixes.test.ts', 'snapshots.test.ts', 'upgrades.long.test.ts'];
+
+/** They start no Go server of Raft, or name its program themselves. */
+const SAME_WITH_NEW_GO = [
+  '**/gossip/**',
+  '**/import/{stores,memory.long}.test.ts',
+  '**/{link-proxy,new-go,porcupine,runbook,written-by-go}.test.ts',
+];
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -24,7 +31,7 @@ export default defineConfig({
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
     include: ['dev/interop/**/*.test.ts'],
-    exclude: isLong ? [] : ['**/*.long.test.ts'],
+    exclude: [...(isLong ? [] : ['**/*.long.test.ts']), ...(isNewGo ? SAME_WITH_NEW_GO : [])],
     setupFiles: 'dev/interop/needs-go.ts',
     testTimeout: 10 * MINUTE_MS,
     hookTimeout: 10 * MINUTE_MS,

@@ -24,6 +24,8 @@ function buildGoPrograms() {
   for (const name of PROGRAMS) build(name, '-o', `../bin/${name}`, '.');
   // The peer once more, with the last version that does not know pre-votes.
   build('peer', '-modfile=before17.mod', '-tags=before17', '-o', '../bin/peer-before17', '.');
+  // And with v1.8.0, beside the last versions of the stores that build with it.
+  build('peer', '-modfile=v18.mod', '-o', '../bin/peer-v18', '.');
   build('gossip', '-o', '../bin/serf', 'github.com/hashicorp/serf/cmd/serf');
 }
 

@@ -1,16 +1,18 @@
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { isNewGo } from '../../fixtures/tier.ts';
 import { startChild } from './child-process.ts';
 
-/** Which implementation a node runs; the last one is hashicorp/raft before 1.7. */
-export type Kind = 'go' | 'ts' | 'old-go';
+/** Which implementation a node runs; the last two are hashicorp/raft v1.6.1 and v1.8.0. */
+export type Kind = 'go' | 'ts' | 'old-go' | 'new-go';
 
 const GO_PEER = 'dev/interop/go/bin/peer';
 const REQUEST_LIMIT_MS = 120_000;
 
 /** The command line of a peer. */
 function commandOf(kind: Kind): [string, ...string[]] {
+  if (kind === 'new-go' || (kind === 'go' && isNewGo)) return [`${GO_PEER}-v18`];
   if (kind === 'go') return [GO_PEER];
   if (kind === 'old-go') return [`${GO_PEER}-before17`];
   return [process.execPath, 'dist/dev/processes/peer/main.js'];

@@ -1,0 +1,34 @@
+import { afterEach, expect, it } from 'vitest';
+import { seededRandom } from '../../internal/random.ts';
+import { SEED } from '../fixtures/tier.ts';
+import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
+import { PeerClients } from '../processes/torture/clients.ts';
+import { settle } from '../processes/torture/under-load.ts';
+
+afterEach(closeClusters);
+
+const config = { trailingLogs: 1 };
+
+it('hashicorp/raft v1.8.0 and ours each lead, and send a snapshot to the other', async () => {
+  const cluster = await startCluster([
+    { id: 'go', kind: 'new-go', config },
+    { id: 'ts', kind: 'ts', config },
+  ]);
+  const clients = new PeerClients(cluster, seededRandom(SEED));
+  for (const [leader, kind] of [
+    ['go', 'ts'],
+    ['ts', 'new-go'],
+  ] as const) {
+    await cluster.makeLead(leader);
+    await clients.progress(50);
+    await cluster.ask(leader, 'snapshot');
+    const server = `after-${leader}`;
+    const { address } = await cluster.add({ id: server, kind });
+    await cluster.start(server);
+    await cluster.ask(leader, 'addVoter', { server, address });
+    await cluster.progress();
+    const { lastSnapshotIndex } = await cluster.ask(server, 'state');
+    expect(lastSnapshotIndex).toBeGreaterThan(0);
+  }
+  await settle(cluster, clients);
+});
