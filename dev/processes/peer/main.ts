@@ -11,7 +11,9 @@ import { objectOf, parseOptions } from './options.ts';
 import { Request } from './request.ts';
 
 function print(line: object): void {
-  process.stdout.write(`${JSON.stringify(line)}\n`);
+  // Escaped as Go does: the `readline` of Node 24 ends a line at these two characters.
+  const text = JSON.stringify(line).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
+  process.stdout.write(`${text}\n`);
 }
 
 async function* linesOfInput(): AsyncGenerator<string, void> {
