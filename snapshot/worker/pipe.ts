@@ -9,6 +9,8 @@ export class PipeClosedError extends Error {}
 interface PipeMessage<T> {
   /** Absent at the end. */
   readonly value?: T;
+  /** Stands for a message that this thread could not read. */
+  readonly error?: Error;
 }
 
 /** Waits for a change. */
@@ -78,10 +80,13 @@ export class PipeReader<T> implements AsyncIterable<T> {
 
   constructor(port: MessagePort) {
     this.#port = port;
-    port.on('message', (message: PipeMessage<T>) => {
+    const receive = (message: PipeMessage<T>): void => {
       this.#messages.push(message);
       this.#waiting.wake();
-    });
+    };
+    port.on('message', receive);
+    // A worker has a larger stack, so it can send values that are too deep for the main thread.
+    port.on('messageerror', (error) => receive({ error }));
     port.on('close', () => {
       this.#closed = true;
       this.#waiting.wake();
@@ -97,6 +102,7 @@ export class PipeReader<T> implements AsyncIterable<T> {
           await this.#waiting.changed();
           continue;
         }
+        if (message.error !== undefined) throw message.error;
         if (message.value === undefined) return;
         yield message.value;
         this.#port.postMessage(null);
