@@ -1,3 +1,4 @@
+import { limitLines } from '../internal/log/limited-logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { systemRandom } from '../internal/random.ts';
 import { systemClock } from '../internal/time/clock.ts';
@@ -6,7 +7,6 @@ import { newGossipNode } from './core/node.ts';
 import { MEMBERLIST_VERSIONS, SERF_VERSIONS } from './core/versions.ts';
 import { Gossip } from './gossip.ts';
 import { GossipKeys } from './gossip-keys.ts';
-import { limitLines } from './log.ts';
 import type { WireOptions } from './messages.ts';
 import { GossipNetwork } from './network.ts';
 import { addressesOf, checkNames, type GossipOptions, profileOf, splitAddress } from './options.ts';
@@ -55,7 +55,7 @@ export async function createGossip(options: GossipOptions): Promise<Gossip> {
   };
   const { bind, advertise } = addressesOf(options);
   seeds.forEach(splitAddress);
-  const logger = limitLines(new PartLogger('memberlist', options.logger), systemClock);
+  const logger = limitLines(new PartLogger('memberlist', options.logger), systemClock, 1);
   const speaksSerf = options.protocol !== 'memberlist';
   let gossip: Gossip | null = null;
   const network = await GossipNetwork.open({

@@ -29,7 +29,7 @@ const MAX_EVENT_BYTES = 512;
 /** What {@link Gossip} is made of. */
 export interface GossipParts {
   readonly node: GossipNode;
-  readonly network: Pick<GossipNetwork, 'send' | 'request' | 'respond' | 'close'>;
+  readonly network: Pick<GossipNetwork, 'send' | 'request' | 'respond' | 'warn' | 'close'>;
   readonly clock: Clock;
   readonly lookup: FindAddresses;
   readonly keys: GossipKeys | null;
@@ -302,10 +302,13 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     const { requestID } = effect;
     const end = (message: Awaited<ReturnType<GossipNetwork['request']>> | null, error: string) =>
       this.#runner.input({ kind: 'response', requestID, message, error });
-    this.#network.request(effect).then(
-      (message) => end(message, ''),
-      (error) => end(null, error instanceof Error ? error.message : String(error)),
-    );
+    this.#network
+      .request(effect)
+      .then(
+        (message) => end(message, ''),
+        (error) => end(null, error instanceof Error ? error.message : String(error)),
+      )
+      .catch((error) => this.#network.warn(error));
   }
 
   #tell({ change, name, keys }: Extract<GossipEffect, { readonly kind: 'member' }>): void {

@@ -8,7 +8,6 @@ import { PacketSocket } from './packet-socket.ts';
 import { StreamClient } from './stream-client.ts';
 import { StreamServer } from './stream-server.ts';
 import { Allowance } from './wire/allowance.ts';
-import { GossipError } from './wire/errors.ts';
 import { decodePacket, encodePacket, type PacketMessage } from './wire/packet.ts';
 import type { StreamMessage } from './wire/stream-body.ts';
 import { ANSWER_ALLOWANCE_BYTES, UNPACKING_ALLOWANCE_BYTES } from './wire/wire-limits.ts';
@@ -59,17 +58,7 @@ export class GossipNetwork {
       try {
         const packets = await PacketSocket.bind(
           { host: bind.host, port: server.port },
-          {
-            onPacket: (bytes, from) => {
-              try {
-                onPacket(decodePacket(bytes, wire), from);
-              } catch (error) {
-                if (!(error instanceof GossipError)) throw error;
-                onError(error);
-              }
-            },
-            onError,
-          },
+          { onPacket: (bytes, from) => onPacket(decodePacket(bytes, wire), from), onError },
         );
         return new GossipNetwork(options, packets, server, new StreamClient(wire, unpacking));
       } catch (error) {
@@ -88,10 +77,10 @@ export class GossipNetwork {
     const wire = { ...this.#options.wire, checksum };
     try {
       for (const bytes of encodePacket(messages, wire)) {
-        this.#packets.send(bytes, to, (error) => this.#warn(error));
+        this.#packets.send(bytes, to, (error) => this.warn(error));
       }
     } catch (error) {
-      this.#warn(error);
+      this.warn(error);
     }
   }
 
@@ -104,7 +93,7 @@ export class GossipNetwork {
       this.#server.respond(requestID, message);
     } catch (error) {
       // An answer that is too large; the stream ends with its timeout.
-      this.#warn(error);
+      this.warn(error);
     }
   }
 
@@ -113,7 +102,8 @@ export class GossipNetwork {
     await Promise.all([this.#packets.close(), this.#server.close()]);
   }
 
-  #warn(error: unknown): void {
+  /** Logs why a packet or a stream has failed. */
+  warn(error: unknown): void {
     warn(error, this.#options.logger);
   }
 }

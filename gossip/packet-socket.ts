@@ -1,5 +1,6 @@
 import dgram from 'node:dgram';
 import { isIPv6 } from 'node:net';
+import { catchListeners } from '../transport/stream/catch-listeners.ts';
 import type { HostPort } from '../transport/stream/socket-address.ts';
 import { type Endpoint, formatEndpoint, parseAddress } from './core/address.ts';
 
@@ -9,6 +10,7 @@ const RECEIVE_BUFFER_BYTES = 2 * 1024 * 1024;
 /** What a {@link PacketSocket} tells. */
 export interface PacketSocketEvents {
   onPacket(bytes: Uint8Array, from: Endpoint): void;
+  /** Also gets what `onPacket` throws. */
   onError(error: Error): void;
 }
 
@@ -42,6 +44,7 @@ export class PacketSocket {
       socket.close();
       throw error;
     }
+    catchListeners(socket, (error) => events.onError(error));
     socket.on('error', (error) => events.onError(error));
     socket.on('message', (bytes, from) => {
       events.onPacket(bytes, { addr: parseAddress(from.address), port: from.port });

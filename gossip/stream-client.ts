@@ -1,4 +1,5 @@
 import net from 'node:net';
+import { catchListeners } from '../transport/stream/catch-listeners.ts';
 import type { Endpoint } from './core/address.ts';
 import type { WireOptions } from './messages.ts';
 import { splitEndpoint } from './packet-socket.ts';
@@ -27,6 +28,7 @@ export class StreamClient {
       const timer = setTimeout(() => {
         socket.destroy(new Error(`no answer within ${timeoutMs} ms`));
       }, timeoutMs);
+      catchListeners(socket, (error) => socket.destroy(error));
       socket.on('error', reject);
       socket.on('close', () => {
         clearTimeout(timer);
@@ -34,15 +36,10 @@ export class StreamClient {
         reject(new Error('the connection was closed without an answer'));
       });
       socket.on('data', (chunk) => {
-        try {
-          const answer = reader.push(chunk);
-          if (answer === null) return;
-          resolve(answer);
-          socket.destroy();
-        } catch (error) {
-          reject(error);
-          socket.destroy();
-        }
+        const answer = reader.push(chunk);
+        if (answer === null) return;
+        resolve(answer);
+        socket.destroy();
       });
       socket.write(bytes);
     });

@@ -1,4 +1,5 @@
 import net from 'node:net';
+import { catchListeners } from '../transport/stream/catch-listeners.ts';
 import type { HostPort } from '../transport/stream/socket-address.ts';
 import type { WireOptions } from './messages.ts';
 import type { Allowance } from './wire/allowance.ts';
@@ -95,6 +96,10 @@ export class StreamServer {
     const reader = new StreamReader(wire, 'request', unpacking);
     // Not reset by data: a stream that brings a byte now and then must not stay open.
     const timer = setTimeout(() => this.#drop(stream), timeoutMs);
+    catchListeners(socket, (error) => {
+      onError(error);
+      this.#drop(stream);
+    });
     socket.on('close', () => {
       clearTimeout(timer);
       this.#drop(stream);
@@ -107,13 +112,8 @@ export class StreamServer {
     socket.on('data', (chunk) => {
       this.#hold(stream, chunk.length);
       if (socket.destroyed) return;
-      try {
-        const message = reader.push(chunk);
-        if (message !== null) this.#onRequest(stream, message);
-      } catch (error) {
-        onError(error instanceof Error ? error : new Error(String(error)));
-        this.#drop(stream);
-      }
+      const message = reader.push(chunk);
+      if (message !== null) this.#onRequest(stream, message);
     });
   }
 

@@ -16,6 +16,8 @@ export interface TransportLimits {
   readonly maxReadAheadBytes: number;
   /** Unread bytes, before the peer is paused. */
   readonly maxBufferedBytes: number;
+  /** Warnings of one kind in a minute, if not the usual number. The simulator judges every one. */
+  readonly maxWarnings?: number;
 }
 
 /** The limits of every transport outside the simulator. */

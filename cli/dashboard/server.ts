@@ -77,6 +77,7 @@ export async function serve(site: Site, port: number): Promise<Served> {
   });
   server.maxConnections = MAX_CONNECTIONS;
   await once(server.setTimeout(IDLE_TIMEOUT_MS).listen(port, HOST), 'listening');
+  server.on('error', () => {}); // a connection was not accepted; the page asks again
   const bound = server.address();
   return {
     url: `http://${HOST}:${typeof bound === 'object' ? bound?.port : port}/#${token}`,

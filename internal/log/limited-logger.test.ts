@@ -1,16 +1,22 @@
 import { expect, it, vi } from 'vitest';
-import { LimitedLogger } from './limited-logger.ts';
+import { LimitedLogger, limitLines } from './limited-logger.ts';
 import { silentLogger } from './logger.ts';
 
-it('logs one error about a subject, and remembers a bounded number of them', () => {
+it('counts by the message while there are too many subjects', () => {
   const error = vi.fn();
   const log = new LimitedLogger({ ...silentLogger, error });
-  for (let i = 0; i < 101; i += 1) log.error(`s${i}`, 0, {}, 'text');
-  expect(error).toHaveBeenCalledTimes(101);
-  log.error('s100', 0, {}, 'text');
-  expect(error).toHaveBeenCalledTimes(101);
+  for (let i = 0; i < 1000; i += 1) log.error(`s${i}`, 0, {}, 'text');
   log.error('s0', 0, {}, 'text');
-  expect(error).toHaveBeenCalledTimes(102);
+  expect(error).toHaveBeenCalledTimes(101);
+  log.error('new', 0, {}, 'other text');
+  log.error('s1000', 60_000, {}, 'text');
+  for (const subject of ['a', 'b']) log.error(subject, 120_000, {}, 'text');
+  expect(error.mock.calls.slice(101)).toEqual([
+    [{}, 'other text'],
+    [{ suppressed: 899 }, 'text'],
+    [{}, 'text'],
+    [{}, 'text'],
+  ]);
 });
 
 it('says after a minute how many lines it has suppressed', () => {
@@ -23,5 +29,22 @@ it('says after a minute how many lines it has suppressed', () => {
     { ms: 1 },
     { ms: 60_000, suppressed: 3 },
     { ms: 120_000 },
+  ]);
+});
+
+it('limits the warnings of each message and code, and writes 20 lines that name members', () => {
+  const [info, warn] = [vi.fn(), vi.fn()];
+  let nowMs = 0;
+  const log = limitLines({ ...silentLogger, info, warn }, { monotonicMs: () => nowMs }, 1);
+  for (; nowMs <= 60_000; nowMs += 60) {
+    log.info({ node: nowMs }, 'member has failed');
+    for (const code of ['A', 'B']) log.warn({ error: { code } }, 'packet has failed');
+  }
+  expect(info).toHaveBeenCalledTimes(21);
+  expect(warn.mock.calls.map(([{ error, suppressed }]) => [error.code, suppressed])).toEqual([
+    ['A', undefined],
+    ['B', undefined],
+    ['A', 999],
+    ['B', 999],
   ]);
 });

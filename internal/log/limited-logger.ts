@@ -1,10 +1,14 @@
+import type { Clock } from '../time/clock.ts';
 import type { LogFields, Logger } from './logger.ts';
 
 /** The time in which the lines about one subject are limited. */
 const INTERVAL_MS = 60_000;
 
-/** Maximum number of subjects that are remembered. */
+/** Above so many subjects, new ones are counted by their message: others can invent subjects. */
 const MAX_SUBJECTS = 100;
+
+/** Lines a minute of each kind: enough to name the members that fail. */
+const MAX_LINES = 20;
 
 /** The lines about one subject since `startMs`, written or not. */
 interface Interval {
@@ -40,15 +44,53 @@ export class LimitedLogger {
     fields: LogFields,
     message: string,
   ): void {
-    const last = this.#intervals.get(subject);
+    const key = this.#hasRoomFor(subject, nowMs) ? subject : message;
+    const last = this.#intervals.get(key);
     if (last !== undefined && nowMs - last.startMs < INTERVAL_MS) {
       last.lines += 1;
       if (last.lines <= this.#maxLines) this.#log[level](fields, message);
       return;
     }
-    if (last === undefined && this.#intervals.size >= MAX_SUBJECTS) this.#intervals.clear();
-    this.#intervals.set(subject, { startMs: nowMs, lines: 1 });
+    this.#intervals.set(key, { startMs: nowMs, lines: 1 });
     const suppressed = (last?.lines ?? 0) - this.#maxLines;
     this.#log[level](suppressed > 0 ? { ...fields, suppressed } : fields, message);
   }
+
+  #hasRoomFor(subject: string, nowMs: number): boolean {
+    const intervals = this.#intervals;
+    if (intervals.has(subject) || intervals.size < MAX_SUBJECTS) return true;
+    for (const [key, { startMs }] of intervals) {
+      // A minute longer than it limits lines, so that the next line can still give the count.
+      if (nowMs - startMs >= 2 * INTERVAL_MS) intervals.delete(key);
+    }
+    return intervals.size < MAX_SUBJECTS;
+  }
+}
+
+/**
+ * The logger for a port, where strangers can cause every line. It limits the lines of each kind: the
+ * message and the code of its error, which no stranger chooses.
+ *
+ * @param maxWarnings how many warnings or errors of one kind are written in a minute
+ */
+export function limitLines(
+  logger: Logger,
+  clock: Pick<Clock, 'monotonicMs'>,
+  maxWarnings = MAX_LINES,
+): Logger {
+  const infos = new LimitedLogger(logger, MAX_LINES);
+  const warnings = new LimitedLogger(logger, maxWarnings);
+  const writer =
+    (level: keyof Logger, log: LimitedLogger) => (fields: LogFields, message: string) => {
+      const { code }: { readonly code?: unknown } = Object(fields['error']);
+      const kind = typeof code === 'string' ? `${message} ${code}` : message;
+      log.write(level, kind, clock.monotonicMs(), fields, message);
+    };
+  return {
+    trace: writer('trace', infos),
+    debug: writer('debug', infos),
+    info: writer('info', infos),
+    warn: writer('warn', warnings),
+    error: writer('error', warnings),
+  };
 }

@@ -47,3 +47,11 @@ it('loses no line and throws nothing when the logger throws', () => {
   );
   write.mockRestore();
 });
+
+it('cuts every text and removes its control characters, but leaves a stack whole', () => {
+  const { logger, kept } = keeping();
+  const text = `a\nb\x1b\u202e${'c'.repeat(5000)}`;
+  new PartLogger('raft', logger).error({ from: text, error: new Error(text), stack: text }, text);
+  const short = `a b${'c'.repeat(995)}...`;
+  expect(kept).toEqual([[{ from: short, error: short, stack: text }, short]]);
+});

@@ -3,6 +3,7 @@ import { writesAsHclog } from './hclog.ts';
 import { newLineLogger } from './line-logger.ts';
 import { standardError } from './log-output.ts';
 import type { LogFields, Logger } from './logger.ts';
+import { shownText } from './shown-value.ts';
 
 /** A part of a node that logs; the node sets its logger at start. */
 export interface WithLogger {
@@ -13,6 +14,22 @@ export interface WithLogger {
 /** True when `part` uses the node's logger. */
 export function supportsLogger(part: unknown): part is WithLogger {
   return hasMethod(part, 'useLogger');
+}
+
+/** The most characters of a message, or of the text in one field. */
+const MAX_TEXT_LENGTH = 1000;
+
+function shortText(text: string): string {
+  return shownText(text.slice(0, MAX_TEXT_LENGTH + 1).replaceAll(/[\n\t]/g, ' '), MAX_TEXT_LENGTH);
+}
+
+/** Cuts a text or an error and removes its control characters: it may quote another process. */
+function shortValue(key: string, value: unknown): unknown {
+  if (key === 'stack') return value; // its lines name the place in the user's code
+  const text = value instanceof Error ? value.message : value;
+  if (typeof text !== 'string') return value;
+  const short = shortText(text);
+  return short === text ? value : short;
 }
 
 /** Field names that pino and bunyan use themselves. */
@@ -34,7 +51,7 @@ function plain(fields: LogFields): LogFields {
 
 /**
  * The logger of a part of a node: the user's, or hclog's lines on standard error. If the user's
- * logger throws, the line goes to standard error and the node continues.
+ * logger throws, the line goes to standard error and the node continues. Every text is kept short.
  */
 export class PartLogger implements Logger, WithLogger {
   readonly #fallback: Logger;
@@ -75,7 +92,10 @@ export class PartLogger implements Logger, WithLogger {
     this.#write('error', fields, message);
   }
 
-  #write(level: keyof Logger, fields: LogFields, message: string): void {
+  #write(level: keyof Logger, given: LogFields, text: string): void {
+    const entries = Object.entries(given).map(([key, value]) => [key, shortValue(key, value)]);
+    const fields: LogFields = Object.fromEntries(entries);
+    const message = shortText(text);
     try {
       this.#logger[level](writesAsHclog in this.#logger ? fields : plain(fields), message);
     } catch (thrown) {

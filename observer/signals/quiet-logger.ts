@@ -1,5 +1,5 @@
 import { writesAsHclog } from '../../internal/log/hclog.ts';
-import { LimitedLogger } from '../../internal/log/limited-logger.ts';
+import { LimitedLogger, limitLines } from '../../internal/log/limited-logger.ts';
 import type { LogFields, Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { Changes } from './changes.ts';
@@ -17,6 +17,8 @@ const REPEATING = new Set([
   'heartbeat timeout reached, starting election',
   'Election timeout reached, restarting election',
   'no known peers, aborting election',
+  'duplicate requestVote for same term',
+  'ignoring installSnapshot request with older term than current term',
 ]);
 const REJECTED_VOTE = /^rejecting (pre-)?vote request since (we|our) /;
 /** The steps of an election, which repeat as long as there is no majority. */
@@ -25,7 +27,8 @@ const GRANTED = new Set(['pre-vote granted', 'vote granted']);
 
 /**
  * The logger of a node. It writes Go's repeating messages once a minute for each peer, and as
- * information while the servers start. The rules log every event, so they need no state for this.
+ * information while the servers start. Other problems are limited too, as requests can cause them.
+ * The rules log every event, so they need no state for this.
  */
 export class QuietLogger implements Logger {
   /** The logger behind this one converts the fields. */
@@ -37,12 +40,14 @@ export class QuietLogger implements Logger {
   readonly error = this.#at('error');
   readonly #log: Logger;
   readonly #limited: LimitedLogger;
+  readonly #problems: Logger;
   readonly #clock: Clock;
   readonly #changes: Changes;
 
   constructor(log: Logger, clock: Clock, changes: Changes) {
     this.#log = log;
     this.#limited = new LimitedLogger(log);
+    this.#problems = limitLines(log, clock);
     this.#clock = clock;
     this.#changes = changes;
   }
@@ -59,9 +64,9 @@ export class QuietLogger implements Logger {
       REPEATING.has(message) ||
       REJECTED_VOTE.test(message) ||
       (this.#changes.isRefusing && ELECTION.test(message));
-    if (!isRepeating) return this.#log[level](fields, message);
-    const nowMs = this.#clock.monotonicMs();
     const isProblem = level === 'warn' || level === 'error';
+    if (!isRepeating) return (isProblem ? this.#problems : this.#log)[level](fields, message);
+    const nowMs = this.#clock.monotonicMs();
     const shown = isProblem && this.#changes.isStarting(nowMs) ? 'info' : level;
     const peer = fields['peer'] ?? fields['target'] ?? fields['server-id'] ?? fields['from'] ?? '';
     this.#limited.write(shown, `${shown} ${message} ${peer}`, nowMs, fields, message);

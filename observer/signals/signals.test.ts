@@ -6,6 +6,8 @@ import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { ListFSM } from '../../dev/fixtures/runtime.ts';
 import { ROOT } from '../../dev/root.ts';
 import { Configuration, defaultConfig, newRaft, seededRandom } from '../../index.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { RequestVoteRequest } from '../../raft/ports/messages.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { VirtualClock } from '../../testing/kit/virtual-clock.ts';
@@ -81,6 +83,22 @@ describe('the log of a node', () => {
       const lines = take(log).filter((line) => /^(warn|error)|is the leader/.test(line));
       expect(lines).toEqual([`info ${leader.id} is the leader`]);
     }
+  });
+
+  it('limits the lines that requests cause, whoever they name as their sender', async () => {
+    const { leader, follower } = await startCluster();
+    take(leader.log);
+    for (let i = 0; i < 300; i += 1) {
+      const addr = utf8(`stranger ${i}`);
+      const id = i < 150 ? addr : utf8(follower.id);
+      const rpcHeader = { protocolVersion: 3, id, addr };
+      const request = new RequestVoteRequest({ rpcHeader, term: 1 });
+      await follower.trans.requestVote(leader.id, leader.id, request);
+    }
+    expect(leader.log.of('rejecting vote request since node is not in configuration')).toHaveLength(
+      20,
+    );
+    expect(leader.log.of('rejecting vote request since we have a leader').length).toBeLessThan(102);
   });
 
   it('says once that a follower is down, counts the failures, and says when it is back', async () => {

@@ -1,3 +1,5 @@
+import { limitLines } from '../../internal/log/limited-logger.ts';
+import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ConnectionLimiter } from '../network/connection-limiter.ts';
 import { AnsweringConnection } from '../requests/request-server.ts';
@@ -29,10 +31,12 @@ export class AdminServer {
   readonly #slot: StreamSlot;
   readonly #rights: Rights;
   readonly #relay: Relay;
+  readonly #refusals: Logger;
 
   /** @param more handlers of a replica, which replace those of a plain node of the same kind */
   constructor(target: AdminPort, more: readonly Handler[] = []) {
     this.#target = target;
+    this.#refusals = limitLines(target.logger, target.clock);
     this.#slot = new StreamSlot(target.clock);
     const token = tokenOfProcess();
     this.#rights = new Rights(token);
@@ -81,10 +85,10 @@ export class AdminServer {
 
   /** Answers the requests of a started stream, for a node that is no replica. */
   serve(stream: StreamConnection, limiter: ConnectionLimiter): AnsweringConnection {
-    const { clock, logger } = this.#target;
+    const { clock } = this.#target;
     const handle = this.handle.bind(this);
     const maxRequestBytes = this.maxRequestBytes.bind(this);
-    const options = { clock, logger, handle, maxRequestBytes, limits: LIMITS };
+    const options = { clock, logger: this.#refusals, handle, maxRequestBytes, limits: LIMITS };
     return new AnsweringConnection(stream, options, limiter);
   }
 

@@ -3,7 +3,11 @@ import { runMicrotask } from '../../internal/microtask.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
+import {
+  guardedHandler,
+  type StreamConnection,
+  type StreamHandler,
+} from '../stream/stream-layer.ts';
 import { decodeCount, encodeCount, Kind, malformed } from './message.ts';
 
 /**
@@ -83,7 +87,7 @@ export class MessageStream implements StreamConnection {
   }
 
   start(handler: StreamHandler): void {
-    this.#handler = handler;
+    this.#handler = guardedHandler(handler, this);
     this.resume();
   }
 

@@ -2,6 +2,7 @@ import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import type { Channel } from '../../internal/channel.ts';
 import { checkObject } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { limitLines } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { type PartLogger, supportsLogger } from '../../internal/log/part-logger.ts';
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
@@ -141,7 +142,7 @@ export class NetworkTransport
       own,
       inbox: this.#inbox,
       clock: this.#clock,
-      logger: this.#logger,
+      logger: limitLines(this.#logger, this.#clock, own.maxWarnings),
       timeFormat: this.#timeFormat,
       heartbeatHandler: () => this.#heartbeatHandler,
       snapshotHandler: config.snapshotHandler ?? (() => null),

@@ -49,6 +49,13 @@ const closing = (socket: net.Socket) =>
   );
 
 describe('requests between replicas', () => {
+  it('of strangers are logged 20 times a minute', async () => {
+    const { socket, warnings } = await open(async () => null);
+    for (let i = 0; i < 30; i += 1)
+      await closing(socket().end(Uint8Array.of(PROTOCOL_HEADER, 99 + i)));
+    expect(warnings).toHaveLength(20);
+  });
+
   it('share a connection, and are answered in any order', async () => {
     const second = newDeferred<void>();
     const { call } = await open(async (_kind, body) => {

@@ -1,3 +1,4 @@
+import { limitLines } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -235,7 +236,8 @@ export class AnsweringConnection implements StreamHandler, LimitedConnection {
 export class RequestServer {
   readonly #accepting: AcceptLoop<AnsweringConnection>;
 
-  constructor(options: RequestServerOptions) {
+  constructor(given: RequestServerOptions) {
+    const options = { ...given, logger: limitLines(given.logger, given.clock) };
     const { layer, clock, logger } = options;
     const { connections, incompleteBytes } = options.limits;
     const limits = new ConnectionLimiter(

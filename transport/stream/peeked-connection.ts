@@ -1,5 +1,6 @@
 import type { ServerAddress } from '../../raft/configuration.ts';
 import {
+  guardedHandler,
   type Origin,
   type StreamConnection,
   type StreamHandler,
@@ -53,7 +54,8 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
     this.#stream.start(this);
   }
 
-  start(handler: StreamHandler): void {
+  start(given: StreamHandler): void {
+    const handler = guardedHandler(given, this);
     this.#handler = handler;
     for (let event = this.#kept.shift(); event !== undefined; event = this.#kept.shift()) {
       if (this.#isClosed) return;

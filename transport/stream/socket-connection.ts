@@ -5,7 +5,12 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import type { HostLookup } from './host-lookup.ts';
 import { joinHostPort, splitHostPort } from './socket-address.ts';
-import type { Origin, StreamConnection, StreamHandler } from './stream-layer.ts';
+import {
+  guardedHandler,
+  type Origin,
+  type StreamConnection,
+  type StreamHandler,
+} from './stream-layer.ts';
 
 /** Idle time after which the system sends a keep-alive probe; Go's default. */
 const KEEP_ALIVE_DELAY_MS = 15_000;
@@ -81,7 +86,8 @@ export class SocketConnection implements StreamConnection {
     socket.on('error', (error) => this.#fail(readableError(error)));
   }
 
-  start(handler: StreamHandler): void {
+  start(given: StreamHandler): void {
+    const handler = guardedHandler(given, this);
     this.#handler = handler;
     const socket = this.#socket;
     socket.on('end', () => this.#handler?.ended());

@@ -1,8 +1,11 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { hasCode } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 
-/** Receives the events of a {@link StreamConnection}. */
+/**
+ * Receives the events of a {@link StreamConnection}. If a method throws, the connections of this
+ * package call `failed` with that error, and close.
+ */
 export interface StreamHandler {
   /** Bytes arrived; the handler may keep them. */
   received(chunk: Uint8Array): void;
@@ -102,6 +105,33 @@ export function checkConnection(from: 'accept' | 'dial', given: StreamConnection
     `expected ${from}() of the stream layer to give a StreamConnection, got ` +
       `${Object(given).constructor?.name}; wrap a socket: new SocketConnection(socket)`,
   );
+}
+
+/** `handler`, but what it throws ends `stream` and not the process. */
+export function guardedHandler(handler: StreamHandler, stream: StreamConnection): StreamHandler {
+  const failed = (error: Error): void => {
+    try {
+      handler.failed(error);
+    } catch {
+      stream.destroy(); // no one is left to tell
+    }
+  };
+  const guarded =
+    <T>(call: (value: T) => void) =>
+    (value: T): void => {
+      try {
+        call(value);
+      } catch (thrown) {
+        failed(asError(thrown));
+        stream.destroy();
+      }
+    };
+  return {
+    received: guarded((chunk) => handler.received(chunk)),
+    ended: guarded<void>(() => handler.ended()),
+    drained: guarded<void>(() => handler.drained()),
+    failed,
+  };
 }
 
 /** True for a connection with a certificate of `readerCA`. */

@@ -13,6 +13,7 @@ import {
   readChain,
   validateChain,
 } from './certificates.ts';
+import { legacyObjectOf } from './peer-certificate.ts';
 import { readableError } from './socket-connection.ts';
 
 /** Default time limit for a handshake. */
@@ -47,8 +48,8 @@ export interface TLSOptions extends TLSCredentials {
   readonly serverName?: string;
   /**
    * Restricts which certificates are accepted, in both directions: names, one of which a
-   * certificate must contain, or a function that checks a certificate. Default: every certificate
-   * that `serverName` and `ca` allow.
+   * certificate must contain, or a function that checks a certificate. Only `true` admits: a
+   * promise, another value or an exception refuses. Default: all that `serverName` and `ca` allow.
    */
   readonly allowedNames?: readonly string[] | ((certificate: tls.PeerCertificate) => boolean);
   /**
@@ -61,7 +62,7 @@ export interface TLSOptions extends TLSCredentials {
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
   /** Limit for a handshake, in milliseconds, more than 0. Default 10,000. */
   readonly handshakeTimeout?: number;
-  /** Logs every rejected peer. Default: the logger of the node. */
+  /** Logs rejected peers. Default: the logger of the node. */
   readonly logger?: Logger;
 }
 
@@ -180,7 +181,7 @@ export function renewed(old: CheckedOptions, options: TLSOptions): CheckedOption
   const { chain } = next;
   const problem = validateChain(chain, Date.now());
   if (problem !== null) throw invalid(problem);
-  if (serverName !== undefined && tls.checkServerIdentity(serverName, chain.own.toLegacyObject())) {
+  if (serverName !== undefined && tls.checkServerIdentity(serverName, legacyObjectOf(chain.own))) {
     const got = describeCertificate(chain.own);
     throw invalid(`expected a certificate for ${serverName}, got that of ${got}`);
   }

@@ -2,8 +2,11 @@ import { X509Certificate } from 'node:crypto';
 import net from 'node:net';
 import tls from 'node:tls';
 import { checkObject } from '../../internal/checks.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import { limitLines } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { PartLogger } from '../../internal/log/part-logger.ts';
+import { shownText } from '../../internal/log/shown-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock, type TimerHandle } from '../../internal/time/clock.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
@@ -14,11 +17,24 @@ import type { NetworkTransportConfig } from '../network/network-transport-config
 import { newTransportOver } from '../network/new-network-transport.ts';
 import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
-import { describeCertificate, endMs, isMemberChain, watchCertificate } from './certificates.ts';
+import { catchListeners } from './catch-listeners.ts';
+import {
+  type Authorities,
+  endMs,
+  isMemberChain,
+  isSignedBy,
+  watchCertificate,
+} from './certificates.ts';
 import { hostLookup } from './host-lookup.ts';
+import {
+  describePeer,
+  legacyObjectOf,
+  MAX_QUOTED_LENGTH,
+  peerCertificateOf,
+} from './peer-certificate.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import { openSocket, readableError, SocketConnection, socketOptions } from './socket-connection.ts';
-import type { StreamConnection, StreamLayer } from './stream-layer.ts';
+import type { Origin, StreamConnection, StreamLayer } from './stream-layer.ts';
 import {
   type CheckedOptions,
   checked,
@@ -46,13 +62,9 @@ function remoteAddressOf(socket: net.Socket): ServerAddress {
 }
 
 /** Why OpenSSL rejects the certificate of a client, and whose it is. */
-function rejectionOf(socket: tls.TLSSocket): Error | undefined {
-  const { raw } = socket.getPeerCertificate();
-  if (raw === undefined) return new RaftError('ERR_TLS', 'tls: peer did not return a certificate');
-  if (socket.authorized) return undefined;
-  const shown = new X509Certificate(raw);
+function rejectionOf(socket: tls.TLSSocket): Error {
   // Declared as an error, but it is the code of OpenSSL.
-  const problem = `${String(socket.authorizationError)} (${describeCertificate(shown)})`;
+  const problem = `${String(socket.authorizationError)} (${describePeer(socket)})`;
   return new RaftError('ERR_TLS', `expected a valid certificate of the peer: ${problem}`);
 }
 
@@ -64,14 +76,25 @@ function chainOf(socket: tls.TLSSocket): X509Certificate[] {
   return [...seen].map(({ raw }) => new X509Certificate(raw));
 }
 
-/** Adds to the error for a rejected server whose certificate it has shown. */
-function namingCertificate(socket: tls.TLSSocket): tls.TLSSocket {
+/** True if a valid certificate is signed for a member, and false if for a reader. */
+function isMember(socket: tls.TLSSocket, shown: X509Certificate, known: Authorities): boolean {
+  if (known.readers.length === 0) return true;
+  // Reading the chain can abort Node 24, so it is read only to find an intermediate authority.
+  const isDirect = isSignedBy([shown], [...known.members, ...known.readers]);
+  return isMemberChain(isDirect ? [shown] : chainOf(socket), known);
+}
+
+/** Opens a socket that no certificate of a server harms, and whose error names a rejected one. */
+function connect(options: tls.ConnectionOptions): tls.TLSSocket {
+  const socket = tls.connect(options);
+  catchListeners(socket, (error) => socket.destroy(error));
+  // Node calls it for `checkServerIdentity`, and its own would read all that the server has sent.
+  Object.assign(socket, { getPeerCertificate: () => legacyObjectOf(peerCertificateOf(socket)) });
   // Before Node's own listener, which destroys the socket and with it the certificate.
   return socket.prependOnceListener('secure', () => {
-    const { raw } = socket.getPeerCertificate();
+    const shown = describePeer(socket);
     socket.prependOnceListener('error', (error) => {
-      if (socket.authorized || raw === undefined) return;
-      error.message += ` (${describeCertificate(new X509Certificate(raw))})`;
+      if (!socket.authorized) error.message += ` (${shown})`;
     });
   });
 }
@@ -91,6 +114,7 @@ export class TLSStreamLayer implements StreamLayer {
   readonly #address: ServerAddress;
   readonly #accepted = new AcceptQueue();
   readonly #logger: PartLogger;
+  readonly #refusals: Logger;
   /** Connections during their handshake, by remote address. */
   readonly #handshakes = new Map<ServerAddress, net.Socket>();
   #options: CheckedOptions;
@@ -102,6 +126,7 @@ export class TLSStreamLayer implements StreamLayer {
     this.#server = server;
     this.#address = address;
     this.#logger = newNetLogger(options.logger);
+    this.#refusals = limitLines(this.#logger, systemClock);
     this.#options = options;
     this.#context = tls.createSecureContext(options.context);
     server.on('connection', (socket: net.Socket) => this.#connected(socket));
@@ -164,10 +189,7 @@ export class TLSStreamLayer implements StreamLayer {
     };
     const timeoutMs = timeout > 0 ? timeout : this.#options.handshakeTimeout;
     const how = { address, event: 'secureConnect', timeoutMs, signal, names: hostLookup } as const;
-    return openSocket(
-      (options) => namingCertificate(tls.connect({ ...options, ...settings })),
-      how,
-    );
+    return openSocket((options) => connect({ ...options, ...settings }), how);
   }
 
   /**
@@ -215,36 +237,45 @@ export class TLSStreamLayer implements StreamLayer {
 
   #secured(socket: tls.TLSSocket): void {
     this.#handshakes.delete(remoteAddressOf(socket));
-    const connection = new SocketConnection(socket);
-    const invalid = rejectionOf(socket);
-    if (invalid !== undefined) return this.#refuse(socket, invalid);
-    const certificate = socket.getPeerCertificate();
-    const { serverName: name, authorities } = this.#options;
-    const isMember =
-      authorities.readers.length === 0 || isMemberChain(chainOf(socket), authorities);
-    const owner = String(certificate.subject?.CN ?? certificate.subjectaltname ?? '');
-    connection.origin = { kind: isMember ? 'member' : 'reader', name: owner };
-    if (!isMember) return this.#accepted.push(connection);
-    const wrongName = name === undefined ? undefined : tls.checkServerIdentity(name, certificate);
-    const rejection = wrongName ?? this.#checkMember(certificate);
-    if (rejection === undefined) this.#accepted.push(connection);
-    else this.#refuse(socket, rejection);
+    try {
+      const connection = new SocketConnection(socket);
+      connection.origin = this.#originOf(socket);
+      this.#accepted.push(connection);
+    } catch (thrown) {
+      this.#refuse(socket, readableError(asError(thrown)));
+    }
   }
 
-  /** Why a valid certificate is not that of a member. */
+  /** Who has connected. Throws if it is neither a member nor a reader. */
+  #originOf(socket: tls.TLSSocket): Origin {
+    const shown = peerCertificateOf(socket);
+    if (!socket.authorized) throw rejectionOf(socket);
+    const certificate = legacyObjectOf(shown);
+    const { serverName: name, authorities } = this.#options;
+    const owner = String(certificate.subject?.CN ?? certificate.subjectaltname ?? '');
+    if (!isMember(socket, shown, authorities)) return { kind: 'reader', name: owner };
+    const wrongName = name === undefined ? undefined : tls.checkServerIdentity(name, certificate);
+    const rejection = wrongName ?? this.#checkMember(certificate);
+    if (rejection !== undefined) throw rejection;
+    return { kind: 'member', name: owner };
+  }
+
+  /** Why a valid certificate is not that of a member. Throws what `allowedNames` throws. */
   #checkMember(certificate: tls.PeerCertificate): Error | undefined {
     const allowed = this.#options.allowedNames;
     if (allowed === undefined) return undefined;
-    try {
-      const isMember =
-        typeof allowed === 'function'
-          ? allowed(certificate)
-          : allowed.some((name) => tls.checkServerIdentity(name, certificate) === undefined);
-      if (isMember) return undefined;
-    } catch (error) {
-      return asError(error); // a bad certificate must not end the process
+    const answer: unknown =
+      typeof allowed === 'function'
+        ? allowed(certificate)
+        : allowed.some((name) => tls.checkServerIdentity(name, certificate) === undefined);
+    if (answer === true) return undefined;
+    if (answer !== false) {
+      Promise.resolve(answer).catch(() => {}); // the rejection of a promise would end the process
+      const got = hasMethod(answer, 'then') ? 'a promise' : typeof answer;
+      return new RaftError('ERR_TLS', `expected allowedNames to return true or false, got ${got}`);
     }
-    const names = certificate.subjectaltname ?? `CN:${certificate.subject.CN}`;
+    const all = certificate.subjectaltname ?? `CN:${certificate.subject?.CN}`;
+    const names = shownText(all, MAX_QUOTED_LENGTH);
     const expected = typeof allowed === 'function' ? '' : `: ${allowed.join(', ')}`;
     const text = `expected a certificate for one of allowedNames${expected}; got one for ${names}`;
     return new RaftError('ERR_TLS', text);
@@ -252,7 +283,7 @@ export class TLSStreamLayer implements StreamLayer {
 
   #refuse(socket: tls.TLSSocket, error: Error): void {
     const fields = { 'remote-address': remoteAddressOf(socket), error };
-    this.#logger.warn(fields, 'refused connection');
+    this.#refusals.warn(fields, 'refused connection');
     socket.destroy();
   }
 }

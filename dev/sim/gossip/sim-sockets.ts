@@ -84,6 +84,9 @@ export class SimSockets {
         this.#answers.get(requestID)?.(message);
         this.#answers.delete(requestID);
       },
+      warn: (error) => {
+        throw error; // a rule has thrown
+      },
       close: async () => void this.#closed.add(socket),
     };
   }

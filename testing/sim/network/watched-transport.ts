@@ -118,7 +118,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
       maxPool: randomInteger(random, 0, 3),
       maxRPCsInFlight: randomInteger(random, 0, 5),
       msgpackUseNewTimeFormat: random.next() < 0.5,
-      limits: drawTransportLimits(random, maxBytes),
+      limits: { ...drawTransportLimits(random, maxBytes), maxWarnings: Number.POSITIVE_INFINITY },
       ...shared,
       timeout: timeoutMs,
       snapshotHandler: () => {

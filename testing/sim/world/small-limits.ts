@@ -33,7 +33,7 @@ const ranges: Ranges<keyof NodeLimits> = {
 };
 
 /** The same for a transport; {@link drawTransportBytes} draws its `maxBytes`. */
-const transportRanges: Ranges<Exclude<keyof TransportLimits, 'maxBytes'>> = {
+const transportRanges: Ranges<Exclude<keyof TransportLimits, 'maxBytes' | 'maxWarnings'>> = {
   maxConnections: [6, 12],
   maxWaiting: [0, 3],
   maxReadAhead: [1, 4],

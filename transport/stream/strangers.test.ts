@@ -1,0 +1,181 @@
+// An exception or a rejection that nothing catches fails the run.
+import { once } from 'node:events';
+import net from 'node:net';
+import tls from 'node:tls';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { ListFSM } from '../../dev/fixtures/runtime.ts';
+import {
+  ALT_NAMES,
+  CarelessAuthority,
+  der,
+  extension,
+  IS_AUTHORITY,
+  nameOf,
+} from '../../dev/fixtures/transport/odd-certificates.ts';
+import { Receiver } from '../../dev/fixtures/transport/stream.ts';
+import { defaultConfig, newRaft } from '../../index.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
+import { newInmemStore } from '../../store/inmem-store.ts';
+import { newMessageStreamLayer } from '../message/index.ts';
+import { PROTOCOL_HEADER } from '../requests/frames.ts';
+import { newMux } from './mux.ts';
+import { splitHostPort } from './socket-address.ts';
+import type { StreamLayer } from './stream-layer.ts';
+import { newTCPStreamLayer, newTCPTransportWithConfig } from './tcp-stream-layer.ts';
+import { newTLSStreamLayer, type TLSOptions } from './tls-stream-layer.ts';
+
+const [ours, theirs] = [new CarelessAuthority('ours'), new CarelessAuthority('theirs')];
+
+/** A name that is a BIT STRING. */
+const NO_TEXT = nameOf(der(0x03, '\0A'));
+
+function closing(socket: net.Socket): Promise<unknown> {
+  return new Promise((end) => socket.on('error', end).on('close', end).resume());
+}
+
+/** What a layer says of a peer with these credentials: in its log, and when it dials the peer. */
+async function refusals(peer: tls.SecureContextOptions, options: object = {}): Promise<string[]> {
+  const logger = new KeptLog();
+  const settings: TLSOptions = { ...ours.issue(), logger, ...options };
+  const layer = await newTLSStreamLayer('127.0.0.1:0', null, settings);
+  onTestFinished(() => layer.close());
+  layer.accept().then(
+    (connection) => connection.destroy(),
+    () => {},
+  );
+  await closing(
+    tls.connect({ ...splitHostPort(layer.addr()), ...peer, ca: [], rejectUnauthorized: false }),
+  );
+  const server = tls.createServer(peer, (socket) => void closing(socket));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const dialled = await layer.dial(`127.0.0.1:${Object(server.address()).port}`, GENEROUS_MS).then(
+    (connection) => connection.destroy(),
+    (error) => error,
+  );
+  return [logger.of('refused connection')[0]?.fields['error'], dialled].map(String);
+}
+
+const both = (text: string | RegExp) => [expect.stringMatching(text), expect.stringMatching(text)];
+
+describe('both ends of TLS refuse a peer', () => {
+  it('whose list of names is malformed', async () => {
+    const extensions = [extension(ALT_NAMES, Uint8Array.of(0x30, 2, 1, 0))];
+    const texts = await refusals(theirs.issue({ extensions }));
+    expect(texts).toEqual(both(/ \((a malformed certificate|CN=holder)/));
+  });
+
+  it.each([
+    ['another authority', theirs, /\(CN=A, .*signed by CN=theirs/],
+    ['their own', ours, 'expected a certificate in DER whose names are text'],
+  ])('whose name is no text, if signed by %s', async (_, signer, text) => {
+    expect(await refusals(signer.issue({ subject: NO_TEXT }))).toEqual(both(text));
+  });
+
+  it('whose name is wrong, without reading what it has added to its chain', async () => {
+    const own = ours.issue();
+    const subject = nameOf(der(0x0c, 'ours'));
+    const added = theirs.issue({ subject, issuer: NO_TEXT, extensions: [IS_AUTHORITY] });
+    const options = { serverName: 'raft.internal', readerCA: theirs.pem };
+    const texts = await refusals({ ...own, cert: own.cert + added.cert }, options);
+    expect(texts).toEqual(both('Host: raft.internal'));
+  });
+
+  it('and quote little of its name', async () => {
+    const subject = nameOf(der(0x0c, `\u202e${'x'.repeat(20_000)}`));
+    expect(await refusals(theirs.issue({ subject }))).toEqual(both(/^[ -~]{400,600}$/));
+  });
+
+  it.each([
+    ['a promise', async () => true],
+    ['a promise', () => Promise.reject(new Error('later'))],
+    ['string', () => 'no'],
+    ['undefined', () => {}],
+  ])('if allowedNames returns %s', async (got, allowedNames) => {
+    const texts = await refusals(ours.issue(), { allowedNames });
+    expect(texts).toEqual(both(`expected allowedNames to return true or false, got ${got}`));
+  });
+
+  it('if allowedNames throws', async () => {
+    const allowedNames = () => JSON.parse('no');
+    expect(await refusals(ours.issue(), { allowedNames })).toEqual(both('JSON'));
+  });
+});
+
+async function overMessages(): Promise<StreamLayer[]> {
+  const layers = ['a', 'b'].map((address) => newMessageStreamLayer({ address }));
+  const { port1, port2 } = new MessageChannel();
+  await Promise.all(layers.map((layer, i) => layer.connect(i === 0 ? port1 : port2).opened));
+  return layers;
+}
+
+const overTCP = () => Promise.all([1, 2].map(() => newTCPStreamLayer('127.0.0.1:0', null)));
+const overMux = async () => (await overTCP()).map((port) => newMux(port).layer(9));
+
+describe.each([
+  ['TCP', overTCP],
+  ['a mux', overMux],
+  ['messages', overMessages],
+])('over %s', (_, open) => {
+  it.each(['received', 'ended'])('what %s throws ends only its connection', async (method) => {
+    const [from = expect.fail(), to = expect.fail()] = await open();
+    onTestFinished(async () => void (await Promise.all([from.close(), to.close()])));
+    const connect = async () => {
+      const calling = await from.dial(to.addr(), GENEROUS_MS);
+      calling.write(Buffer.from('text'));
+      return { calling, called: await to.accept() };
+    };
+    const [bad, good] = [await connect(), await connect()];
+    const error = new Error('of the handler');
+    const fail = (): void => {
+      throw error;
+    };
+    const failed = vi.fn(fail);
+    bad.called.start({ received() {}, ended() {}, drained() {}, failed, [method]: fail });
+    bad.calling.end();
+    await bad.called.closed;
+    expect(failed.mock.calls).toEqual([[error]]);
+    good.calling.end();
+    expect(await new Receiver(good.called).text).toBe('text');
+    good.called.destroy();
+  });
+});
+
+describe('the log counts what strangers repeat', () => {
+  async function send(address: string, times: number, ...bytes: number[]): Promise<void> {
+    for (let i = 0; i < times; i += 1) {
+      await closing(net.connect(splitHostPort(address)).end(Uint8Array.of(...bytes, 100 + i)));
+    }
+  }
+
+  it('in place of a handshake', async () => {
+    const logger = new KeptLog();
+    const layer = await newTLSStreamLayer('127.0.0.1:0', null, { ...ours.issue(), logger });
+    onTestFinished(() => layer.close());
+    await send(layer.addr(), 30, 9, 9, 9, 9, 9);
+    expect(logger.of('refused connection')).toHaveLength(20);
+  });
+
+  it.each([
+    ['failed to decode incoming command', 99],
+    ['closed a connection that is not of a replica', PROTOCOL_HEADER],
+  ])('on the port of a node: %s', async (message, firstByte) => {
+    const [logger, store] = [new KeptLog(), newInmemStore()];
+    let nowMs = 0;
+    const clock = { ...systemClock, monotonicMs: () => nowMs };
+    const settings = { maxPool: 1, timeout: 0, clock, logger };
+    const transport = await newTCPTransportWithConfig('127.0.0.1:0', null, settings);
+    const config = { ...defaultConfig(), localID: 'a', logger, clock };
+    const snapshots = newInmemSnapshotStore();
+    const raft = await newRaft(config, new ListFSM(), store, store, snapshots, transport);
+    onTestFinished(() => raft.shutdown({ transferLeadership: false }));
+    await send(transport.localAddr(), 30, firstByte);
+    nowMs = 60_000;
+    await send(transport.localAddr(), 1, firstByte);
+    const counts = logger.of(message).map(({ fields }) => fields['suppressed']);
+    expect(counts).toEqual([...Array.from({ length: 20 }), 10]);
+  });
+});

@@ -1,0 +1,235 @@
+// What Node throws at a malformed certificate differs between its releases: run this on each.
+// An exception that nothing catches fails the run.
+import { once } from 'node:events';
+import net from 'node:net';
+import tls from 'node:tls';
+import { expect, it, onTestFinished } from 'vitest';
+import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
+import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
+import { SEED } from '../../dev/fixtures/tier.ts';
+import {
+  ALT_NAMES,
+  CarelessAuthority,
+  type CertificateParts,
+  der,
+  extension,
+  IS_AUTHORITY,
+  LOOPBACK,
+  nameOf,
+  oid,
+} from '../../dev/fixtures/transport/odd-certificates.ts';
+import { Receiver } from '../../dev/fixtures/transport/stream.ts';
+import { randomInteger, seededRandom } from '../../internal/random.ts';
+import { joinHostPort, splitHostPort } from './socket-address.ts';
+import { newTLSStreamLayer, type TLSOptions } from './tls-stream-layer.ts';
+
+const ROUNDS = 300;
+const random = seededRandom(SEED);
+const upTo = (most: number): number => randomInteger(random, 0, most);
+const oneOf = <T>(...values: T[]): T => values[upTo(values.length - 1)] ?? expect.fail('none');
+const some = <T>(most: number, make: () => T): T[] => Array.from({ length: upTo(most) }, make);
+const noise = (most: number): Buffer => Buffer.from(some(most, () => upTo(255)));
+
+function oddText(): Buffer {
+  const texts = ['', '*', '*.*.a', 'a"b', 'a, DNS:b', '\\', 'a\0b', '\n\x1b[2J', '\u202e', 'xn--'];
+  const more = ['__proto__', 'http://[', 'raft.internal', 'x'.repeat(3000)];
+  return oneOf(noise(40), Buffer.from(oneOf(...texts, ...more)));
+}
+
+function damaged(bytes: Uint8Array): Buffer {
+  const copy = Buffer.from(bytes);
+  for (let left = 1 + upTo(2); left > 0; left -= 1) copy[upTo(copy.length)] = upTo(255);
+  return oneOf(copy, copy, copy.subarray(0, upTo(copy.length)));
+}
+
+const oddString = () => der(oneOf(0x0c, 0x0c, 0x13, 0x14, 0x14, 0x16, 0x1e, 0x03), oddText());
+const oddName = () => nameOf(...some(3, oddString));
+
+function oddAltName(): Buffer {
+  const otherName = der(0xa0, oid(oneOf('2b06010505070805', '2a03')), der(0xa0, oddString()));
+  const text = der(oneOf(0x81, 0x82, 0x82, 0x86, 0x87, 0x88), oddText());
+  return oneOf(text, text, otherName, der(0xa4, oddName()));
+}
+
+function oddExtension(): Buffer {
+  const access = () => der(0x30, oid('2b06010505073002'), oddAltName());
+  const [id, value] = oneOf<[string, Buffer]>(
+    [ALT_NAMES, der(0x30, ...some(3, oddAltName))],
+    [ALT_NAMES, der(0x30, LOOPBACK, der(0x82, 'raft.internal'), ...some(3, oddAltName))],
+    ['2b06010505070101', der(0x30, ...some(3, access))],
+    ['551d25', der(0x30, ...some(3, () => der(0x06, noise(200))))],
+    [oneOf('551d0e', '551d0f', '551d13', '551d1e', '551d23'), der(0x30, noise(9))],
+  );
+  return extension(id, oneOf(value, value, damaged(value)));
+}
+
+function oddParts(): CertificateParts {
+  const time = () => der(oneOf(0x17, 0x18), oneOf(oddText(), Buffer.from('991399999999Z')));
+  const rare = { serial: der(0x02, noise(300)), issuer: oddName() };
+  return {
+    ...oneOf<CertificateParts>({}, {}, {}, {}, rare, { validity: der(0x30, time(), time()) }),
+    ...oneOf({}, { subject: oddName() }),
+    ...oneOf({}, { extensions: [oddExtension(), ...some(1, oddExtension)] }),
+  };
+}
+
+const ours = new CarelessAuthority('ours');
+const readers = new CarelessAuthority('readers');
+// It has the name of ours, so that Node puts their certificates into one chain.
+const forger = new CarelessAuthority('ours');
+const names = [extension(ALT_NAMES, der(0x30, LOOPBACK, der(0x82, 'raft.internal')))];
+const member = ours.issue({ extensions: names });
+
+/** A certificate above the peer's own. Its key, too, can be malformed: it signs nothing. */
+function oddIssuer(): string {
+  const kind = oneOf('2b6570', '2a864886f70d010101', '2a8648ce3d0201', '2a03');
+  const publicKey = der(0x30, der(0x30, oid(kind)), der(0x03, Uint8Array.of(0), noise(40)));
+  const extensions = [IS_AUTHORITY, ...some(2, oddExtension)];
+  const subject = nameOf(der(0x0c, oneOf('ours', 'readers')));
+  return forger.issue({ ...oddParts(), subject, extensions, ...oneOf({}, { publicKey }) }).cert;
+}
+
+/** Draws until OpenSSL is willing to send the certificates. */
+function oddCredentials(signer: CarelessAuthority): tls.SecureContextOptions {
+  for (;;) {
+    const { cert, key } = signer.issue(oddParts());
+    const maxVersion = oneOf<tls.SecureVersion>('TLSv1.2', 'TLSv1.3');
+    const options = { cert: cert + some(2, oddIssuer).join(''), key, maxVersion };
+    try {
+      tls.createSecureContext(options);
+      return options;
+    } catch {
+      // The next one.
+    }
+  }
+}
+
+function closing(socket: net.Socket): Promise<unknown> {
+  return new Promise((end) => socket.on('error', end).on('close', end).resume());
+}
+
+async function listening(server: net.Server): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return joinHostPort('127.0.0.1', Object(server.address()).port);
+}
+
+function expectShort(text: unknown): void {
+  expect(String(text)).toMatch(/^\P{Cc}{0,1100}$/u);
+}
+
+/** A layer that closes what it accepts, and a connection of a member that must outlast the test. */
+async function newTarget(options: Partial<TLSOptions>) {
+  const log = new KeptLog();
+  const settings = { ...member, minVersion: 'TLSv1.2', logger: log, ...options } as const;
+  const layer = await newTLSStreamLayer('127.0.0.1:0', null, settings);
+  onTestFinished(() => layer.close());
+  const calling = await layer.dial(layer.addr(), GENEROUS_MS);
+  const called = await layer.accept();
+  const heard = new Receiver(called);
+  const admitted: (string | undefined)[] = [];
+  const admit = async (): Promise<void> => {
+    for (;;) {
+      const connection = await layer.accept(true);
+      admitted.push(connection.origin?.kind);
+      connection.destroy();
+    }
+  };
+  admit().catch(() => {});
+  // OpenSSL keeps the errors of all connections in one queue, so a member writes between strangers.
+  const write = () => void calling.write(Buffer.from('.'));
+  const finish = async (): Promise<void> => {
+    calling.end();
+    expect(await heard.text).toBe('.'.repeat(ROUNDS));
+    called.destroy();
+    (await layer.dial(layer.addr(), GENEROUS_MS)).destroy();
+    for (const { fields } of log.lines) expectShort(Object(fields['error']).message);
+    expect(log.lines.length).toBeLessThan(ROUNDS / 2);
+  };
+  return { layer, admitted, write, finish };
+}
+
+const SETTINGS: [string, Partial<TLSOptions>][] = [
+  ['an authority', {}],
+  ['a name and readers', { serverName: 'raft.internal', readerCA: readers.pem }],
+  ['a list of names', { allowedNames: ['a.internal', 'raft.internal'] }],
+  ['a function', { allowedNames: ({ subject }) => String(subject.CN).startsWith('h') }],
+];
+
+it.each(SETTINGS)('a server with %s outlasts odd clients', async (_, options) => {
+  const { layer, admitted, write, finish } = await newTarget(options);
+  let admissions = 0;
+  for (let round = 0; round < ROUNDS; round += 1) {
+    const signer = oneOf(ours, readers, forger);
+    const socket = tls.connect({
+      ...splitHostPort(layer.addr()),
+      ...oddCredentials(signer),
+      servername: `a${oddText().toString('latin1', 0, 100)}`,
+      ALPNProtocols: some(3, () => `a${oddText().toString('latin1', 0, 100)}`),
+      rejectUnauthorized: false,
+    });
+    await closing(socket);
+    socket.destroy();
+    for (const kind of admitted.splice(0)) {
+      admissions += 1;
+      if (kind === 'member') expect(signer).toBe(ours);
+      else expect(signer).not.toBe(forger);
+    }
+    write();
+  }
+  await finish();
+  // Some odd certificates must be valid, or the checks of their names would not be reached.
+  if (options.allowedNames === undefined) expect(admissions).toBeGreaterThan(0);
+});
+
+it.each(SETTINGS)('a client with %s outlasts odd servers', async (_, options) => {
+  const { layer, write, finish } = await newTarget(options);
+  for (let round = 0; round < ROUNDS; round += 1) {
+    const signer = oneOf(ours, ours, forger);
+    const server = tls.createServer(oddCredentials(signer), (socket) => void closing(socket));
+    const address = await listening(server);
+    const connection = await layer.dial(address, GENEROUS_MS).catch((error) => {
+      expect(error.code).toBe('ERR_DIAL');
+      expect(error.message).not.toContain('i/o timeout');
+    });
+    if (connection !== undefined) expect(signer).toBe(ours);
+    connection?.destroy();
+    server.close();
+    write();
+  }
+  await finish();
+});
+
+it('both ends outlast handshakes that are damaged or cut off on their way', async () => {
+  const { layer, write, finish } = await newTarget({});
+  const proxy = net.createServer((near) => {
+    const far = net.connect(splitHostPort(layer.addr()));
+    let wholeChunks = upTo(3);
+    const pass = (from: net.Socket, to: net.Socket): void => {
+      void closing(from).then(() => to.destroy());
+      from.on('data', (chunk: Buffer) => {
+        if (to.writableEnded) return;
+        wholeChunks -= 1;
+        if (wholeChunks >= 0) to.write(chunk);
+        else if (upTo(4) === 0) to.resetAndDestroy();
+        else to.end(oneOf(damaged(chunk), Buffer.concat([chunk, noise(50)])), () => from.destroy());
+      });
+    };
+    pass(near, far);
+    pass(far, near);
+  });
+  onTestFinished(() => void proxy.close());
+  const address = await listening(proxy);
+  const old = { ...member, ...splitHostPort(address), maxVersion: 'TLSv1.2' } as const;
+  for (let round = 0; round < ROUNDS; round += 1) {
+    const connection = await layer.dial(address, GENEROUS_MS).catch((error) => {
+      expect(error.code).toBe('ERR_DIAL');
+    });
+    connection?.destroy();
+    // TLS 1.2 sends the certificates in plain text, so the damage reaches their parser.
+    const socket: tls.TLSSocket = tls.connect(old, () => socket.end());
+    await closing(socket);
+    socket.destroy();
+    write();
+  }
+  await finish();
+});
