@@ -268,7 +268,11 @@ export class ReplicaRunner {
   }
 
   #newFSM(machines: Readonly<Record<string, AnyMachine>>): ReplicatedFSM {
-    const fail = (error: unknown): void => void this.#stop(asError(error));
+    const writeFailed = (error: unknown): void => {
+      void this.#stop(asError(error));
+      // If `close()` came first, it would let the node go on with a store that has failed.
+      void this.#raft?.shutdown({ transferLeadership: false }).error();
+    };
     return new ReplicatedFSM({
       server: this.id,
       machines,
@@ -283,8 +287,8 @@ export class ReplicaRunner {
         this.events.restored();
         this.locks.tell({ kind: 'restored' });
       },
-      versionsChanged: (inForce) => this.#record.save(inForce).catch(fail),
-      outdated: fail,
+      versionsChanged: (inForce) => this.#record.save(inForce).catch(writeFailed),
+      outdated: (error) => void this.#stop(error),
     });
   }
 

@@ -1,12 +1,14 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type SimulatedReplica,
   SimulatedReplicas,
 } from '../../dev/sim/replica/simulated-replicas.ts';
+import { newDeferred } from '../../internal/deferred.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { encodeEntry } from './entry.ts';
 import type { StateMachine } from './state-machine.ts';
+import { VersionRecord } from './version-record.ts';
 
 /** Notes each command with the version in force. A command "only N" is valid in version N. */
 class Journal implements StateMachine {
@@ -187,4 +189,21 @@ it('a new machine can be rolled back until its first command, also after a snaps
   await apply(a, 'now', 'flags');
   await deploy(a, 1);
   expect(a.failure).toMatchObject({ code: 'ERR_UNKNOWN_MACHINE' });
+});
+
+it('a replica that closes stops its node at once if it cannot record a version', async () => {
+  const { replicas, a, b, c, deploy } = await running(1);
+  const write = newDeferred<void>();
+  const save = vi.spyOn(VersionRecord.prototype, 'save').mockReturnValue(write.promise);
+  onTestFinished(() => save.mockRestore());
+  for (const replica of [a, b, c]) await deploy(replica, 2);
+  replicas.isolate(a);
+  // `close()` waits for this command.
+  await replicas.call(a, async (node) => {
+    void Promise.allSettled([node.apply('', 'last', 0), node.close()]);
+  });
+  const raft = a.node?.raft;
+  await replicas.call(a, async () => write.reject(new Error('the disk is full')));
+  await replicas.run(10);
+  expect(raft?.stats().state).toBe('Shutdown');
 });
