@@ -205,5 +205,5 @@ it('a replica that closes stops its node at once if it cannot record a version',
   const raft = a.node?.raft;
   await replicas.call(a, async () => write.reject(new Error('the disk is full')));
   await replicas.run(10);
-  expect(raft?.stats().state).toBe('Shutdown');
+  expect(raft?.stats()).toMatchObject({ state: 'Shutdown' });
 });
