@@ -30,7 +30,7 @@ it.each<[Kind, Kind]>([
   await made.ask('n1', 'applyMany', { cmds });
   await made.ask('n1', 'apply', { cmd: { op: 'bulk', bytes: 3_000_000 } });
   // A leader of ours keeps the log for a follower that was heard within the election timeout.
-  await sleep(2 * STEADY.electionTimeout);
+  if (from === 'ts') await sleep(2 * STEADY.electionTimeout);
   await made.ask('n1', 'snapshot');
   await made.start('n3');
   expect(await made.agreement()).toMatchObject({ size: 200 });

@@ -32,7 +32,7 @@ async function withOneBehind(leader: Kind, follower: Kind): Promise<ProcessClust
   await made.agreement();
   await made.stop('x');
   // A leader of ours keeps the log for a follower that was heard within the election timeout.
-  await sleep(2 * STEADY.electionTimeout);
+  if (leader === 'ts') await sleep(2 * STEADY.electionTimeout);
   return made;
 }
 
@@ -209,7 +209,7 @@ it('a durable state machine gets a snapshot from Go, and sends one to Go', async
     await made.makeLead(from);
     await made.agreement();
     await made.stop(to);
-    await sleep(STEADY.electionTimeout + 500);
+    if (made.peer(from).kind === 'ts') await sleep(STEADY.electionTimeout + 500);
     await fill(made, from, keys);
     await made.ask(from, 'apply', { cmd: { op: 'bulk', bytes: MIB + keys } });
     await made.ask(from, 'snapshot');
