@@ -1,8 +1,8 @@
-// Reads the certificate of a peer without Node's two methods for that. `getPeerCertificate` aborts
-// Node 24 if a name in the certificate is no text, which no `catch` prevents.
+// Node's two methods for the certificate of a peer are unsafe with a stranger's.
+// `getPeerCertificate` aborts Node 24.16 if a name in it is no text, which no `catch` prevents.
 // `getPeerX509Certificate` never frees the chain that the peer has sent.
 import { X509Certificate } from 'node:crypto';
-import type tls from 'node:tls';
+import tls from 'node:tls';
 import { shownText } from '../../internal/log/shown-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { describeCertificate } from './certificates.ts';
@@ -10,6 +10,7 @@ import { describeCertificate } from './certificates.ts';
 /** How much an error quotes of a peer's certificate, in characters. */
 export const MAX_QUOTED_LENGTH = 400;
 
+const SEQUENCE_TAG = 0x30;
 /** The tag of the peer's certificate in a session of OpenSSL. */
 const PEER_TAG = 0xa3;
 /** The tag of a certificate's version, which may be missing. */
@@ -42,16 +43,30 @@ function valuesIn({ content }: Pick<Value, 'content'>): Value[] {
   return values;
 }
 
-/** The certificate that the peer has shown, valid or not. Throws if it cannot be read. */
-export function peerCertificateOf(socket: tls.TLSSocket): X509Certificate {
-  const session = valuesIn({ content: socket.getSession() ?? Buffer.of() }).flatMap(valuesIn);
-  const peer = session.find(({ tag }) => tag === PEER_TAG);
-  if (peer === undefined) throw new RaftError('ERR_TLS', 'tls: peer did not return a certificate');
-  return new X509Certificate(peer.content);
+/**
+ * The certificate that the peer has shown, valid or not, if the session has it in the known place.
+ * Node does not promise that, so no member may depend on it.
+ */
+function certificateInSession(socket: tls.TLSSocket): X509Certificate | undefined {
+  const bytes = socket.getSession() ?? Buffer.of();
+  // Some releases put a header of their own before the sequence of OpenSSL.
+  const start = bytes.findIndex((byte, at) => {
+    const sizeBytes = (bytes[at + 1] ?? 0) - 0x80;
+    const restBytes = bytes.length - at - 2 - sizeBytes;
+    if (byte !== SEQUENCE_TAG || sizeBytes < 1 || sizeBytes > 3 || restBytes < 0) return false;
+    return bytes.readUIntBE(at + 2, sizeBytes) === restBytes;
+  });
+  try {
+    const session = valuesIn({ content: bytes.subarray(start) }).flatMap(valuesIn);
+    const peer = session.find(({ tag }) => tag === PEER_TAG);
+    return peer && new X509Certificate(peer.content);
+  } catch {
+    return undefined;
+  }
 }
 
-/** A certificate as Node's checks of names take it. Throws if making that would abort Node. */
-export function legacyObjectOf(certificate: X509Certificate): tls.PeerCertificate {
+/** Throws unless the names of the owner and the issuer are text. */
+function checkNames(certificate: X509Certificate): void {
   const [signed] = valuesIn({ content: certificate.raw }).flatMap(valuesIn);
   const fields = signed === undefined ? [] : valuesIn(signed);
   const [, , issuer, , subject] = fields.filter(({ tag }) => tag !== VERSION_TAG);
@@ -59,13 +74,20 @@ export function legacyObjectOf(certificate: X509Certificate): tls.PeerCertificat
   // A name is a list of sets of attributes, and an attribute is a type and a value.
   const attributes = [issuer, subject].flatMap(valuesIn).flatMap(valuesIn).map(valuesIn);
   if (!attributes.every(([, value]) => TEXT_TAGS.has(value?.tag ?? 0))) throw malformed();
-  return certificate.toLegacyObject();
 }
 
-/** Whose a peer's certificate is, in one short line. Never throws. */
-export function describePeer(socket: tls.TLSSocket): string {
+/** A certificate that OpenSSL has accepted, without its chain. Throws if it is malformed. */
+export function validCertificateOf(socket: tls.TLSSocket): tls.PeerCertificate {
+  const shown = certificateInSession(socket);
+  if (shown !== undefined) checkNames(shown);
+  return tls.TLSSocket.prototype.getPeerCertificate.call(socket);
+}
+
+/** Whose a peer's certificate is, in one short line; `null` if none is found. Never throws. */
+export function describePeer(socket: tls.TLSSocket): string | null {
+  const shown = certificateInSession(socket);
   try {
-    return shownText(describeCertificate(peerCertificateOf(socket)), MAX_QUOTED_LENGTH);
+    return shown === undefined ? null : shownText(describeCertificate(shown), MAX_QUOTED_LENGTH);
   } catch {
     return 'a malformed certificate';
   }

@@ -84,6 +84,14 @@ describe('both ends of TLS refuse a peer', () => {
     expect(texts).toEqual(both('Host: raft.internal'));
   });
 
+  it('and only that peer, if Node changes the format of its sessions', async () => {
+    const session = vi.spyOn(tls.TLSSocket.prototype, 'getSession');
+    onTestFinished(() => session.mockRestore());
+    session.mockReturnValue(Buffer.from('opaque'));
+    expect(await refusals(ours.issue())).toEqual(['undefined', 'undefined']);
+    expect(await refusals(theirs.issue({ subject: NO_TEXT }))).toEqual(both('RaftError'));
+  });
+
   it('and quote little of its name', async () => {
     const subject = nameOf(der(0x0c, `\u202e${'x'.repeat(20_000)}`));
     expect(await refusals(theirs.issue({ subject }))).toEqual(both(/^[ -~]{400,600}$/));

@@ -13,7 +13,6 @@ import {
   readChain,
   validateChain,
 } from './certificates.ts';
-import { legacyObjectOf } from './peer-certificate.ts';
 import { readableError } from './socket-connection.ts';
 
 /** Default time limit for a handshake. */
@@ -181,7 +180,7 @@ export function renewed(old: CheckedOptions, options: TLSOptions): CheckedOption
   const { chain } = next;
   const problem = validateChain(chain, Date.now());
   if (problem !== null) throw invalid(problem);
-  if (serverName !== undefined && tls.checkServerIdentity(serverName, legacyObjectOf(chain.own))) {
+  if (serverName !== undefined && tls.checkServerIdentity(serverName, chain.own.toLegacyObject())) {
     const got = describeCertificate(chain.own);
     throw invalid(`expected a certificate for ${serverName}, got that of ${got}`);
   }

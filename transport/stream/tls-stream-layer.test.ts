@@ -137,7 +137,8 @@ describe('members of one authority', () => {
     expect(new Set(noDelay.mock.contexts).size).toBe(2);
     expect(new Set(noDelay.mock.calls.flat())).toEqual(new Set([true]));
     expect(new Set(keepAlive.mock.contexts).size).toBe(2);
-    expect(new Set(keepAlive.mock.calls.flat())).toEqual(new Set([true, 15]));
+    const settings = keepAlive.mock.calls.flatMap(([on, seconds]) => [on, seconds]);
+    expect(new Set(settings)).toEqual(new Set([true, 15]));
     vi.restoreAllMocks();
   });
 

@@ -26,12 +26,7 @@ import {
   watchCertificate,
 } from './certificates.ts';
 import { hostLookup } from './host-lookup.ts';
-import {
-  describePeer,
-  legacyObjectOf,
-  MAX_QUOTED_LENGTH,
-  peerCertificateOf,
-} from './peer-certificate.ts';
+import { describePeer, MAX_QUOTED_LENGTH, validCertificateOf } from './peer-certificate.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import { openSocket, readableError, SocketConnection, socketOptions } from './socket-connection.ts';
 import type { Origin, StreamConnection, StreamLayer } from './stream-layer.ts';
@@ -64,7 +59,12 @@ function remoteAddressOf(socket: net.Socket): ServerAddress {
 /** Why OpenSSL rejects the certificate of a client, and whose it is. */
 function rejectionOf(socket: tls.TLSSocket): Error {
   // Declared as an error, but it is the code of OpenSSL.
-  const problem = `${String(socket.authorizationError)} (${describePeer(socket)})`;
+  const code = String(socket.authorizationError);
+  const shown = describePeer(socket);
+  if (shown === null && code === 'UNABLE_TO_GET_ISSUER_CERT') {
+    return new RaftError('ERR_TLS', 'tls: peer did not return a certificate');
+  }
+  const problem = shown === null ? code : `${code} (${shown})`;
   return new RaftError('ERR_TLS', `expected a valid certificate of the peer: ${problem}`);
 }
 
@@ -77,9 +77,10 @@ function chainOf(socket: tls.TLSSocket): X509Certificate[] {
 }
 
 /** True if a valid certificate is signed for a member, and false if for a reader. */
-function isMember(socket: tls.TLSSocket, shown: X509Certificate, known: Authorities): boolean {
+function isMember(socket: tls.TLSSocket, raw: Buffer, known: Authorities): boolean {
   if (known.readers.length === 0) return true;
-  // Reading the chain can abort Node 24, so it is read only to find an intermediate authority.
+  const shown = new X509Certificate(raw);
+  // Reading the chain can abort Node 24.16, so it is read only to find an intermediate authority.
   const isDirect = isSignedBy([shown], [...known.members, ...known.readers]);
   return isMemberChain(isDirect ? [shown] : chainOf(socket), known);
 }
@@ -89,12 +90,12 @@ function connect(options: tls.ConnectionOptions): tls.TLSSocket {
   const socket = tls.connect(options);
   catchListeners(socket, (error) => socket.destroy(error));
   // Node calls it for `checkServerIdentity`, and its own would read all that the server has sent.
-  Object.assign(socket, { getPeerCertificate: () => legacyObjectOf(peerCertificateOf(socket)) });
+  Object.assign(socket, { getPeerCertificate: () => validCertificateOf(socket) });
   // Before Node's own listener, which destroys the socket and with it the certificate.
   return socket.prependOnceListener('secure', () => {
     const shown = describePeer(socket);
     socket.prependOnceListener('error', (error) => {
-      if (!socket.authorized) error.message += ` (${shown})`;
+      if (!socket.authorized && shown !== null) error.message += ` (${shown})`;
     });
   });
 }
@@ -248,12 +249,12 @@ export class TLSStreamLayer implements StreamLayer {
 
   /** Who has connected. Throws if it is neither a member nor a reader. */
   #originOf(socket: tls.TLSSocket): Origin {
-    const shown = peerCertificateOf(socket);
     if (!socket.authorized) throw rejectionOf(socket);
-    const certificate = legacyObjectOf(shown);
+    const certificate = validCertificateOf(socket);
+    if (certificate.raw === undefined) throw rejectionOf(socket);
     const { serverName: name, authorities } = this.#options;
     const owner = String(certificate.subject?.CN ?? certificate.subjectaltname ?? '');
-    if (!isMember(socket, shown, authorities)) return { kind: 'reader', name: owner };
+    if (!isMember(socket, certificate.raw, authorities)) return { kind: 'reader', name: owner };
     const wrongName = name === undefined ? undefined : tls.checkServerIdentity(name, certificate);
     const rejection = wrongName ?? this.#checkMember(certificate);
     if (rejection !== undefined) throw rejection;
