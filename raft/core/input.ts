@@ -82,15 +82,7 @@ export interface VoteAnswer<Reply> {
 /** Inputs of the main lane: everything that can change term, vote, role or log. */
 export type MainInput =
   | { readonly kind: 'start' }
-  | {
-      readonly kind: 'timer';
-      readonly timer: TimerName;
-      /**
-       * How many milliseconds late the timer fired: the process was suspended for that time.
-       * Default 0.
-       */
-      readonly lateMs?: number;
-    }
+  | { readonly kind: 'timer'; readonly timer: Exclude<TimerName, 'lease'> }
   | ({ readonly kind: 'appendEntries' } & Received<AppendEntriesRequest>)
   | ({ readonly kind: 'requestVote' } & Received<RequestVoteRequest>)
   | ({ readonly kind: 'requestPreVote' } & Received<RequestPreVoteRequest>)
@@ -155,6 +147,13 @@ interface Replied<Reply> extends OfPeer {
 /** Inputs of a peer's lane: they change only progress, contact times and match indexes. */
 export type PeerInput =
   | { readonly kind: 'appended'; readonly leadership: Leadership; readonly index: number }
+  | {
+      readonly kind: 'leaseTimer';
+      readonly leadership: Leadership;
+      readonly nowMs: number;
+      /** How late the timer fired: the process was suspended for that time. */
+      readonly lateMs: number;
+    }
   /** A call of a store has waited for the thread pool for as long as a disk may take. */
   | { readonly kind: 'storesBlocked'; readonly leadership: Leadership }
   | ({ readonly kind: 'appendSent'; readonly epoch: number; readonly count: number } & OfPeer)

@@ -78,7 +78,7 @@ export class Leadership {
   readonly partlyFilled = new Map<ServerID, number>();
   /** A follower may lack something of the former members, so a no-op has to list them. */
   mustAnnounce = false;
-  /** The leader steps down at its next step; until then the peers' lane does nothing. */
+  /** The leader has given up, and the main lane will step down. The peers' lane does nothing. */
   isResigning = false;
   readonly reads = new PendingReads();
   /** Numbers all requests to peers, to tell which replies came after a read began. */

@@ -138,20 +138,13 @@ function followRule<K extends MainInput['kind']>(
   mainRules[kind](node, input, now, out);
 }
 
-function onTimer(
-  node: NodeState,
-  { timer, lateMs = 0 }: InputOf<'timer'>,
-  now: Now,
-  out: Effects,
-): void {
+function onTimer(node: NodeState, { timer }: InputOf<'timer'>, now: Now, out: Effects): void {
   switch (timer) {
     case 'heartbeat':
       if (node.role === RaftState.Follower) onHeartbeatTimeout(node, now, out);
       return;
     case 'election':
       return onElectionTimeout(node, now, out);
-    case 'lease':
-      return onLeaseTimeout(node, lateMs, now, out);
     case 'transfer':
       return onTransferTimeout(node, out);
     case 'deadLeader':
@@ -240,6 +233,7 @@ const peerRules: { readonly [K in PeerInput['kind']]: PeerRule<K> } = {
     if (!leadership.commitment.match(node.self.id, index)) return;
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   },
+  leaseTimer: onLeaseTimeout,
   storesBlocked: onStoresBlocked,
   appendSent: onAppendSent,
   senderReady: onSenderReady,

@@ -5,7 +5,8 @@ import type { Random } from '../../internal/random.ts';
  * each:
  * - `heartbeat`: a follower checks whether its leader is silent (`enterFollower`)
  * - `election`: a candidate's election has taken too long (`limitCandidacy`)
- * - `lease`: a leader checks whether it still reaches a quorum (`startLeadership`)
+ * - `lease`: a leader checks whether it still reaches a quorum, in the peers' lane
+ *   (`startLeadership`)
  * - `transfer`: a leadership transfer has taken too long (`onTransfer`)
  * - `deadLeader`: a follower whose leader has ended takes its next step (`onDisconnected`)
  */

@@ -17,14 +17,22 @@ export class LeadershipNotifier {
   readonly #context: NodeContext;
   readonly #backlog = new RingBuffer<boolean>();
   #isSending = false;
+  #isLeader = false;
   #logStoreMetrics: TimerHandle | null = null;
 
   constructor(context: NodeContext) {
     this.#context = context;
   }
 
-  /** Sends a notification. `notifyCh` gets all of them, and the node never waits for its reader. */
+  /** The last notification. */
+  get isLeader(): boolean {
+    return this.#isLeader;
+  }
+
+  /** Tells of a change, once. `notifyCh` gets each, and the node never waits for its reader. */
   changed(isLeader: boolean): void {
+    if (isLeader === this.#isLeader) return;
+    this.#isLeader = isLeader;
     overrideNotify(this.leaderCh, isLeader);
     this.#stopMetrics();
     if (isLeader) this.#logStoreMetrics = emitLogStoreMetrics(this.#context);

@@ -9,6 +9,7 @@ import type { MainInput, PeerInput } from '../core/input.ts';
 import type { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown } from '../errors.ts';
+import type { ObservationData } from '../observation.ts';
 import { supportsClose } from '../ports/transport.ts';
 import { RaftState } from '../state.ts';
 import { failureOf } from '../status/failure.ts';
@@ -120,8 +121,11 @@ export class NodeRunner implements NodeContext {
       timers: this.#timers,
       publish: (isDone) =>
         this.#publish(isDone ? published(node) : steppedDown(node, this.#published)),
-      answerHeartbeats: () => this.#inbound.answerHeartbeats(),
-      observe: (data) => this.observers.notify({ raft: this.#owner(), data }),
+      beforeWait: () => {
+        this.#inbound.answerHeartbeats();
+        this.#tellOfStepDown();
+      },
+      observe: (data) => this.#observe(data),
       leadershipChanged: (isLeader) => this.#leadershipNotifier.changed(isLeader),
       shutdownSelf: () => this.#stopWhenApplied(),
     });
@@ -241,6 +245,7 @@ export class NodeRunner implements NodeContext {
         () => `only the main lane may change term, vote and log, ${input.kind} did`,
       );
       this.#effectRunner.performNow(out);
+      this.#tellOfStepDown();
     } catch (error) {
       this.fail(asError(error));
     }
@@ -283,6 +288,22 @@ export class NodeRunner implements NodeContext {
     this.#published = state;
     if (this.#publishWaiters.length === 0) return;
     for (const wake of this.#publishWaiters.splice(0)) wake();
+  }
+
+  #observe(data: ObservationData): Promise<void> | undefined {
+    return this.observers.notify({ raft: this.#owner(), data });
+  }
+
+  /** Tells users now if the leader has given up: the main lane may wait for long before it does. */
+  #tellOfStepDown(): void {
+    if (this.node.leadership?.isResigning === false) return;
+    if (this.#published.role === RaftState.Leader) {
+      this.#publish(steppedDown(this.node, this.#published));
+    }
+    if (!this.#leadershipNotifier.isLeader) return;
+    this.#leadershipNotifier.changed(false);
+    void this.#observe({ kind: 'LeaderObservation', leader: '', leaderAddr: '', leaderID: '' });
+    if (!this.#isStopped) void this.#observe({ kind: 'RaftState', state: RaftState.Follower });
   }
 
   #stopSoon(): void {

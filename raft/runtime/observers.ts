@@ -1,6 +1,6 @@
 import { throwInvalid } from '../../internal/checks.ts';
 import { hasMethod } from '../../internal/has-method.ts';
-import type { Observation, ObservationSink } from '../observation.ts';
+import type { Observation, ObservationData, ObservationSink } from '../observation.ts';
 
 function tell(sink: ObservationSink, observation: Observation): Promise<void> | undefined {
   try {
@@ -13,6 +13,8 @@ function tell(sink: ObservationSink, observation: Observation): Promise<void> | 
 /** The observers of one node. */
 export class Observers {
   readonly #sinks = new Set<ObservationSink>();
+  /** The last role and the last leader that were observed, by kind. */
+  readonly #last = new Map<ObservationData['kind'], string>();
 
   /** Adds an observer; adding it again changes nothing. Throws `ERR_INVALID_ARGUMENT`. */
   register(observer: ObservationSink): void {
@@ -32,11 +34,20 @@ export class Observers {
    * of observers are ignored: they must not affect the node.
    */
   notify(observation: Observation): Promise<void> | undefined {
+    if (this.#repeats(observation.data)) return undefined;
     const waiting: Promise<void>[] = [];
     for (const sink of this.#sinks) {
       const delivery = tell(sink, observation);
       if (delivery !== undefined) waiting.push(delivery);
     }
     return waiting.length === 0 ? undefined : Promise.all(waiting).then(() => undefined);
+  }
+
+  /** A leader says that it has given up before the main lane steps down and says so, too. */
+  #repeats(data: ObservationData): boolean {
+    if (data.kind !== 'RaftState' && data.kind !== 'LeaderObservation') return false;
+    const [last, text] = [this.#last.get(data.kind), JSON.stringify(data)];
+    this.#last.set(data.kind, text);
+    return text === last;
   }
 }

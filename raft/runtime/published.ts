@@ -18,11 +18,12 @@ export interface Published {
 
 /** The state of `node`, to publish when its effects are done. */
 export function published(node: NodeState): Published {
+  const isResigning = node.leadership?.isResigning === true;
   return {
     term: node.currentTerm,
-    role: node.role,
-    leaderAddress: node.leaderAddress,
-    leaderID: node.leaderID,
+    role: isResigning ? RaftState.Follower : node.role,
+    leaderAddress: isResigning ? '' : node.leaderAddress,
+    leaderID: isResigning ? '' : node.leaderID,
     lastIndex: lastIndexOf(node),
     commitIndex: node.commitIndex,
     lastApplied: node.lastApplied,
@@ -35,7 +36,8 @@ export function published(node: NodeState): Published {
  */
 export function steppedDown(node: NodeState, seen: Published): Published {
   const wasMore = seen.role === RaftState.Leader || seen.role === RaftState.Candidate;
-  if (!wasMore || node.role !== RaftState.Follower) return seen;
+  const follows = node.role === RaftState.Follower || node.leadership?.isResigning === true;
+  if (!wasMore || !follows) return seen;
   const { term, lastIndex, commitIndex, lastApplied } = seen;
   const role = RaftState.Follower;
   return { term, role, leaderAddress: '', leaderID: '', lastIndex, commitIndex, lastApplied };

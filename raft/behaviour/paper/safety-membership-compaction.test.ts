@@ -5,6 +5,7 @@ import {
   appended,
   appendReplied,
   campaign,
+  checkLease,
   commitWith,
   configurationEntry,
   elect,
@@ -316,7 +317,7 @@ describe('the thesis', () => {
 
   it('thesis §6.2 a leader that cannot reach a majority steps down', () => {
     const { node } = newLeader();
-    step(node, { kind: 'timer', timer: 'lease' }, 501);
+    checkLease(node, 501);
     expect(node.role).toBe(RaftState.Follower);
   });
 

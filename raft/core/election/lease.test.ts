@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
+  checkLease,
   elect,
   heartbeatReplied,
   newLeader,
@@ -8,24 +9,18 @@ import {
   peerOf,
   recordingLogger,
   server,
-  step,
   timersOf,
   voters,
 } from '../../../dev/fixtures/core.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
 import { RaftState } from '../../state.ts';
-import type { NodeState } from '../node-state.ts';
-
-function fire(node: NodeState, ms: number, lateMs = 0) {
-  return step(node, { kind: 'timer', timer: 'lease', lateMs }, ms);
-}
 
 describe('the lease of a leader', () => {
   it('is checked again when the oldest contact of the quorum expires (S51)', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd', 'e') });
     peerOf(node, 'b').lastContactMs = 900;
     peerOf(node, 'c').lastContactMs = 700;
-    const out = fire(node, 1000);
+    const out = checkLease(node, 1000);
     expect(out.list).toEqual([]);
     expect(timersOf(out)).toEqual(['lease=200']);
     expect(node.role).toBe(RaftState.Leader);
@@ -34,7 +29,7 @@ describe('the lease of a leader', () => {
   it('is checked at most every 10 ms (S51)', () => {
     const { node } = newLeader();
     peerOf(node, 'b').lastContactMs = 501;
-    expect(timersOf(fire(node, 1000))).toEqual(['lease=10']);
+    expect(timersOf(checkLease(node, 1000))).toEqual(['lease=10']);
   });
 
   it('expires when too few voters have answered (S51)', () => {
@@ -42,7 +37,7 @@ describe('the lease of a leader', () => {
     const { node } = newLeader({ logger: log });
     peerOf(node, 'b').lastContactMs = 499;
     peerOf(node, 'c').lastContactMs = 499;
-    const out = fire(node, 1000);
+    const out = checkLease(node, 1000);
     expect(node.role).toBe(RaftState.Follower);
     expect(timersOf(out)).toEqual(['lease=off', 'heartbeat=1000']);
     expect(lines).toContain('warn: failed to contact quorum of nodes, stepping down');
@@ -52,7 +47,7 @@ describe('the lease of a leader', () => {
   it('lasts exactly as long as configured', () => {
     const { node } = newLeader();
     peerOf(node, 'b').lastContactMs = 500;
-    fire(node, 1000);
+    checkLease(node, 1000);
     expect(node.role).toBe(RaftState.Leader);
   });
 
@@ -60,7 +55,7 @@ describe('the lease of a leader', () => {
     const servers = [server('a'), server('b'), server('c'), server('n', ServerSuffrage.Nonvoter)];
     const { node } = newLeader({ servers: new Configuration(servers) });
     peerOf(node, 'n').lastContactMs = 1000;
-    fire(node, 1000);
+    checkLease(node, 1000);
     expect(node.role).toBe(RaftState.Follower);
   });
 
@@ -68,13 +63,13 @@ describe('the lease of a leader', () => {
     const { node } = newLeader({ servers: voters('a', 'b', 'c', 'd') });
     node.configurations.latest = voters('b', 'c', 'd');
     peerOf(node, 'b').lastContactMs = 1000;
-    fire(node, 1000);
+    checkLease(node, 1000);
     expect(node.role).toBe(RaftState.Follower);
   });
 
   it('of a single server never expires', () => {
     const { node } = newLeader({ servers: voters('a') });
-    expect(timersOf(fire(node, 100_000))).toEqual(['lease=500']);
+    expect(timersOf(checkLease(node, 100_000))).toEqual(['lease=500']);
     expect(node.role).toBe(RaftState.Leader);
   });
 
@@ -86,20 +81,15 @@ describe('the lease of a leader', () => {
     peerOf(node, 'c').lastContactMs = 2000;
     peerOf(node, 'd').lastContactMs = 500;
     peerOf(node, 'e').lastContactMs = 499;
-    fire(node, 2000);
+    checkLease(node, 2000);
     expect(lines).toEqual(['warn: failed to contact', 'debug: failed to contact']);
-  });
-
-  it('is ignored by a node that is not the leader', () => {
-    const out = fire(newNode(), 1000);
-    expect([out.list, out.timers]).toEqual([[], []]);
   });
 
   it('counts a voter without replication as silent', () => {
     const { node, leadership } = newLeader();
     peerOf(node, 'c').lastContactMs = 0;
     leadership.peers.delete('b');
-    fire(node, 1000);
+    checkLease(node, 1000);
     expect(node.role).toBe(RaftState.Follower);
   });
 });
@@ -110,7 +100,7 @@ describe('a leader whose process was suspended (S54)', () => {
     const [b, c] = [peerOf(node, 'b'), peerOf(node, 'c')];
     Object.assign(b, { lastContactMs: 100, heartbeatInFlight: false });
     Object.assign(c, { lastContactMs: 200, heartbeatInFlight: true });
-    const out = fire(node, 1300, 700);
+    const out = checkLease(node, 1300, 700);
     expect(out.list.map(({ kind }) => kind)).toEqual(['sendHeartbeat']);
     expect([b.heartbeatInFlight, c.heartbeatPending]).toEqual([true, true]);
     expect(timersOf(out)).toEqual(['lease=200']);
@@ -119,17 +109,17 @@ describe('a leader whose process was suspended (S54)', () => {
 
   it('stays leader when a quorum answers', () => {
     const { node } = newLeader();
-    fire(node, 1300, 800);
+    checkLease(node, 1300, 800);
     peerOf(node, 'b').lastContactMs = 1300;
-    expect(timersOf(fire(node, 1500))).toEqual(['lease=300']);
+    expect(timersOf(checkLease(node, 1500))).toEqual(['lease=300']);
     expect(node.role).toBe(RaftState.Leader);
   });
 
   it('steps down when too few answer, even if it was suspended again', () => {
     for (const lateMs of [0, 700]) {
       const { node } = newLeader();
-      fire(node, 1300, 800);
-      fire(node, 1500 + lateMs, lateMs);
+      checkLease(node, 1300, 800);
+      checkLease(node, 1500 + lateMs, lateMs);
       expect(node.role).toBe(RaftState.Follower);
     }
   });
@@ -138,21 +128,21 @@ describe('a leader whose process was suspended (S54)', () => {
     const node = newNode();
     const { out } = elect(node);
     for (const sent of only(out, 'sendHeartbeat')) heartbeatReplied(node, sent, {}, 400);
-    fire(node, 1300, 800);
+    checkLease(node, 1300, 800);
     expect(node.role).toBe(RaftState.Leader);
-    fire(node, 1500);
+    checkLease(node, 1500);
     expect(node.role).toBe(RaftState.Follower);
   });
 
   it('steps down at once if the voters were silent for longer than it was suspended', () => {
     const { node } = newLeader();
-    fire(node, 1300, 799);
+    checkLease(node, 1300, 799);
     expect(node.role).toBe(RaftState.Follower);
   });
 
   it('is not assumed when a timer is only a little late', () => {
     const { node } = newLeader();
-    fire(node, 509, 9);
+    checkLease(node, 509, 9);
     expect(node.role).toBe(RaftState.Follower);
   });
 
@@ -162,14 +152,14 @@ describe('a leader whose process was suspended (S54)', () => {
       [40, 10],
     ] as const) {
       const { node } = newLeader({ config: { heartbeatTimeoutMs, leaderLeaseTimeoutMs: 500 } });
-      expect(timersOf(fire(node, 1000, 500))).toEqual([`lease=${waitMs}`]);
+      expect(timersOf(checkLease(node, 1000, 500))).toEqual([`lease=${waitMs}`]);
     }
   });
 
   it('sends no extra heartbeats when a quorum has answered in time', () => {
     const { node } = newLeader();
     peerOf(node, 'b').lastContactMs = 900;
-    const out = fire(node, 1000, 400);
+    const out = checkLease(node, 1000, 400);
     expect([out.list, timersOf(out)]).toEqual([[], ['lease=400']]);
   });
 });

@@ -1,13 +1,13 @@
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
-import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { quorumSize } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
-import { becomeFollower } from '../role.ts';
+import type { PeerRule } from '../rule.ts';
 import type { Leadership } from '../state-parts.ts';
 import { heartbeatIntervalMs, MIN_LEASE_CHECK_MS } from '../timers.ts';
+import { resign } from './resign.ts';
 
 /** A timer that fires later than this means the process was suspended. */
 const STOP_MS = 10;
@@ -18,12 +18,11 @@ const STOP_MS = 10;
  * not receive replies: the leader sends heartbeats and checks again before it steps down. Go:
  * `checkLeaderLease`.
  */
-export function onLeaseTimeout(node: NodeState, lateMs: number, now: Now, out: Effects): void {
-  const { leadership, config } = node;
-  if (leadership === null) return;
+export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
+  const { leadership, nowMs, lateMs } = timer;
   const { removal } = leadership;
   if (removal !== null) out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
-  const leaseMs = config.leaderLeaseTimeoutMs;
+  const leaseMs = node.config.leaderLeaseTimeoutMs;
   let contacted = 0;
   let unasked = 0;
   let longestSilenceMs = 0;
@@ -34,7 +33,7 @@ export function onLeaseTimeout(node: NodeState, lateMs: number, now: Now, out: E
     }
     const peer = leadership.peers.get(id);
     if (peer === undefined) continue;
-    const silenceMs = now.ms - peer.lastContactMs;
+    const silenceMs = nowMs - peer.lastContactMs;
     out.note('raft.leader.lastContact', silenceMs);
     if (silenceMs <= leaseMs) {
       contacted += 1;
@@ -56,9 +55,9 @@ export function onLeaseTimeout(node: NodeState, lateMs: number, now: Now, out: E
     // Fault: most voters are silent
     node.log.warn({}, 'failed to contact quorum of nodes, stepping down');
     out.note('raft.transition.leader_lease_timeout', 1);
-    becomeFollower(node, now, out);
+    resign({ kind: 'resign', leadership }, out);
   }
-}
+};
 
 /** Sends heartbeats now, and checks again after the longest heartbeat interval. */
 function askAgain(node: NodeState, leadership: Leadership, out: Effects): void {

@@ -1,21 +1,31 @@
 import { votersOf } from '../../configuration.ts';
+import type { Effects } from '../effect.ts';
+import type { NodeState } from '../node-state.ts';
 import { becomeFollower } from '../role.ts';
-import type { PeerRule, Rule } from '../rule.ts';
+import type { InputOf, PeerRule, Rule } from '../rule.ts';
 
 /**
- * The stores of a leader cannot work for now: it gives up its leadership, unless no other server
- * could lead. The main lane may be waiting for those stores, so the peers' lane stops first. Then
- * the followers hear no heartbeat, and elect another leader.
+ * Gives up a leadership in the peers' lane, as the main lane may be waiting for the disk or the
+ * FSM. From now on users see a follower, and the followers hear no heartbeat. The main lane ends
+ * the leadership when it gets `input`.
  */
-export const onStoresBlocked: PeerRule<'storesBlocked'> = (node, { leadership }, out) => {
-  if (votersOf(node.configurations.latest).every(({ id }) => id === node.self.id)) return;
-  leadership.isResigning = true;
-  out.push({ kind: 'post', input: { kind: 'resign', leadership } });
-};
+export function resign(input: InputOf<'resign' | 'newerTerm'>, out: Effects): void {
+  input.leadership.isResigning = true;
+  out.push({ kind: 'post', input });
+}
 
 /** Steps down, unless the leadership has ended meanwhile. */
 export const onResign: Rule<'resign'> = (node, { leadership }, now, out) => {
-  if (node.leadership !== leadership) return;
-  node.log.warn({}, 'stores wait for the thread pool, stepping down');
-  becomeFollower(node, now, out);
+  if (node.leadership === leadership) becomeFollower(node, now, out);
 };
+
+/** The stores of a leader cannot work for now: it resigns, unless no other server could lead. */
+export const onStoresBlocked: PeerRule<'storesBlocked'> = (node, { leadership }, out) => {
+  if (!hasOtherVoter(node)) return;
+  node.log.warn({}, 'stores wait for the thread pool, stepping down');
+  resign({ kind: 'resign', leadership }, out);
+};
+
+function hasOtherVoter({ configurations, self }: NodeState): boolean {
+  return votersOf(configurations.latest).some(({ id }) => id !== self.id);
+}

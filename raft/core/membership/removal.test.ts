@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import {
+  checkLease,
   commitWith,
   elect,
   heartbeatReplied,
@@ -41,7 +42,7 @@ describe.each([Command.RemoveServer, Command.DemoteVoter])('taking a vote by %i'
   it('is refused when a voter that answered before the call dies before it answers again', () => {
     const node = leader();
     ask(node, 'c');
-    const check = step(node, { kind: 'timer', timer: 'lease', lateMs: 0 });
+    const check = checkLease(node, 0);
     const { electionTimeoutMs } = node.config;
     expect(posted(node, check, electionTimeoutMs - 1).list).toEqual([]);
     expect(JSON.stringify(posted(node, check, electionTimeoutMs).list)).toContain('NO_MAJORITY');

@@ -6,6 +6,7 @@ import { detectLostDisk } from '../admit/lost-disk.ts';
 import { isOfThisCluster, outcomeFrom } from '../admit/sender-identity.ts';
 import type { Effects } from '../effect.ts';
 import { onPeerAnswered } from '../election/leadership-transfer.ts';
+import { resign } from '../election/resign.ts';
 import type { RPCOutcome } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { confirmRound } from '../read/verify-leader.ts';
@@ -224,6 +225,6 @@ function endsLeadership(node: NodeState, peer: Progress, term: number, out: Effe
   if (term <= leadership.term) return false;
   // Fault: a follower has a newer term
   node.log.error({ peer: formatPeer(peer.server) }, 'peer has newer term, stopping replication');
-  out.push({ kind: 'post', input: { kind: 'newerTerm', leadership, term } });
+  resign({ kind: 'newerTerm', leadership, term }, out);
   return true;
 }

@@ -147,13 +147,12 @@ describe('a peer that refuses', () => {
 
 describe('a peer that knows of a newer term', () => {
   it('ends the leadership on the main lane, even by an answer that is stale (S74)', () => {
-    const { node, leadership, first } = leader();
-    const input = { kind: 'newerTerm', leadership, term: 7 };
-    const newer = { success: false, term: 7 };
-    expect(appendReplied(node, first, newer).list).toEqual([{ kind: 'post', input }]);
-    expect(appendReplied(node, { ...first, epoch: -1 }, newer).list).toEqual([
-      { kind: 'post', input },
-    ]);
+    for (const stale of [{}, { epoch: -1 }]) {
+      const { node, leadership, first } = leader();
+      const input = { kind: 'newerTerm', leadership, term: 7 };
+      const out = appendReplied(node, { ...first, ...stale }, { success: false, term: 7 });
+      expect(out.list).toEqual([{ kind: 'post', input }]);
+    }
   });
 });
 

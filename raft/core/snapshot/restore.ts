@@ -2,6 +2,7 @@ import { assert } from '../../../internal/assert.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import {
   ErrAbortedByRestore,
+  ErrLeadershipLost,
   ErrLeadershipTransferInProgress,
   ErrNotLeader,
 } from '../../errors.ts';
@@ -81,6 +82,7 @@ export const onRestoreWritten: Rule<'restoreWritten'> = (node, { requestID, erro
   const { leadership } = node;
   if (leadership?.restore?.requestID !== requestID) return;
   if (error !== null) return abandonRestore(leadership, error, out);
+  if (leadership.isResigning) return abandonRestore(leadership, ErrLeadershipLost, out);
   if (leadership.transfer !== null) {
     return abandonRestore(leadership, ErrLeadershipTransferInProgress, out);
   }

@@ -42,8 +42,8 @@ export interface Performers {
    * Publishes the state of the node. Before the disk is done, publishes only that it steps down.
    */
   readonly publish: (isDone: boolean) => void;
-  /** Answers heartbeats that are queued behind a wait, if the state of the node allows it. */
-  readonly answerHeartbeats: () => void;
+  /** The main lane begins to wait: does what must not wait with it. */
+  readonly beforeWait: () => void;
   readonly observe: (data: ObservationData) => Promise<void> | undefined;
   readonly leadershipChanged: (isLeader: boolean) => void;
   readonly shutdownSelf: () => void;
@@ -119,7 +119,7 @@ export class EffectRunner {
         ? this.#await(list, at, effect)
         : this.#start(effect.kind, effect);
       if (pending !== undefined) {
-        this.#performers.answerHeartbeats();
+        this.#performers.beforeWait();
         return pending.then(() => this.#performFrom(list, at + 1, settled));
       }
     }

@@ -21,7 +21,7 @@ describe('a timer that fired', () => {
     timers.request({ timer: 'election', delayMs: 50 });
     expect(timers.consumeFired('election')).toBe(false);
     await time.pass(60);
-    expect(posted).toEqual([{ kind: 'timer', timer: 'election', lateMs: 0 }]);
+    expect(posted).toEqual([{ kind: 'timer', timer: 'election' }]);
     expect([timers.consumeFired('election'), timers.consumeFired('election')]).toEqual([
       true,
       false,
@@ -40,19 +40,22 @@ describe('a timer that fired', () => {
 
   it('is ignored if it was cancelled meanwhile', async () => {
     const { time, timers, posted } = setUp();
-    timers.request({ timer: 'lease', delayMs: 50 });
+    timers.request({ timer: 'deadLeader', delayMs: 50 });
     await time.pass(60);
-    timers.request({ timer: 'lease', delayMs: null });
+    timers.request({ timer: 'deadLeader', delayMs: null });
     await time.pass(60);
-    expect([posted.length, timers.consumeFired('lease')]).toEqual([1, false]);
+    expect([posted.length, timers.consumeFired('deadLeader')]).toEqual([1, false]);
   });
 
   it('does not affect another timer', async () => {
     const { time, timers } = setUp();
     timers.request({ timer: 'transfer', delayMs: 50 });
-    timers.request({ timer: 'lease', delayMs: 500 });
+    timers.request({ timer: 'deadLeader', delayMs: 500 });
     await time.pass(60);
-    expect([timers.consumeFired('lease'), timers.consumeFired('transfer')]).toEqual([false, true]);
+    expect([timers.consumeFired('deadLeader'), timers.consumeFired('transfer')]).toEqual([
+      false,
+      true,
+    ]);
   });
 });
 
@@ -90,7 +93,7 @@ describe('a timer of a peer', () => {
     timers.request({ timer: 'election', delayMs: 50 });
     time.clock.setTimer(50, () => timers.close());
     await time.pass(50);
-    timers.request({ timer: 'lease', delayMs: 10 });
+    timers.request({ timer: 'deadLeader', delayMs: 10 });
     await time.pass(100);
     expect(posted).toEqual([]);
   });

@@ -64,10 +64,13 @@ export class NodeTimers {
     if ('peer' in request) {
       const { peer, timer } = request;
       this.#context.stepPeer({ kind: 'peerTimer', peer, timer });
+    } else if (request.timer === 'lease') {
+      const { leadership } = this.#context.node;
+      const nowMs = this.#context.clock.monotonicMs();
+      if (leadership) this.#context.stepPeer({ kind: 'leaseTimer', leadership, nowMs, lateMs });
     } else {
-      const { timer } = request;
-      this.#fired.add(timer);
-      this.#context.post({ kind: 'timer', timer, lateMs });
+      this.#fired.add(request.timer);
+      this.#context.post({ kind: 'timer', timer: request.timer });
     }
   }
 }

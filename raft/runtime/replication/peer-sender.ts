@@ -302,9 +302,8 @@ export function isCurrent(
   { isStopped, node }: NodeContext,
   { peer, epoch }: { readonly peer: Progress; readonly epoch: number },
 ): boolean {
-  return (
-    !isStopped && !peer.hasEnded && node.leadership === peer.leadership && peer.epoch === epoch
-  );
+  const leads = !isStopped && node.leadership === peer.leadership && !peer.leadership.isResigning;
+  return leads && !peer.hasEnded && peer.epoch === epoch;
 }
 
 /** Closes a pipeline. Its requests fail by themselves, so errors of closing are ignored. */

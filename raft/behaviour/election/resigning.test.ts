@@ -1,0 +1,114 @@
+import { describe, expect, it } from 'vitest';
+import { firstOf, type Led, led } from '../../../dev/fixtures/behaviour.ts';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { Gate, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import { Channel } from '../../../internal/channel.ts';
+import { AppendEntriesResponse } from '../../ports/messages.ts';
+import { RaftState } from '../../state.ts';
+
+/** More than the queue of the FSM takes, in batches of one. */
+const COMMANDS = 140;
+const config = { maxAppendEntries: 1, shutdownOnRemove: false };
+
+function fillQueue({ leader, raft, time }: Led, gate: Gate): Promise<void> {
+  leader.fsm.apply = gate.pass;
+  for (let i = 0; i < COMMANDS; i += 1) raft.apply(utf8('x'));
+  return time.until(() => raft.commitIndex() > 130, 'the queue is full');
+}
+
+function beginRestore({ leader, raft, time }: Led, gate: Gate): Promise<void> {
+  leader.fsm.restore = gate.pass;
+  const members = { peers: null, configuration: voters('x'), configurationIndex: 1 };
+  async function* read(): AsyncIterable<Uint8Array> {
+    yield utf8('[]');
+  }
+  raft.restore({ version: 1, id: 'backup', index: 9, term: 1, size: 2, ...members }, read());
+  return time.until(() => gate.waiting > 0, 'it restores');
+}
+
+function loseLease({ nodes, leader }: Led): void {
+  nodes.isolate(leader);
+}
+
+/** The other follower still answers, so the lease lasts. */
+function hearNewerTerm({ leader, others }: Led): void {
+  const [{ id }] = firstOf(others, 1);
+  const { transport } = leader;
+  const send = transport.appendEntries.bind(transport);
+  transport.appendEntries = async (to, ...rest) => {
+    const reply = await send(to, ...rest);
+    return to === id ? new AppendEntriesResponse({ ...reply, term: reply.term + 1 }) : reply;
+  };
+}
+
+/** Records what a node tells of its role and its leader from now on. */
+function listenTo({ raft, config }: TestNode): () => unknown {
+  const observed: unknown[] = [];
+  raft.leaderCh().tryReceive();
+  config.notifyCh?.tryReceive();
+  raft.registerObserver({
+    observe({ data }) {
+      if (data.kind === 'RaftState') observed.push(data.state);
+      if (data.kind === 'LeaderObservation') observed.push(data.leaderID);
+      return undefined;
+    },
+  });
+  return () => ({
+    state: raft.state(),
+    leader: raft.leaderWithID().id,
+    leaderCh: raft.leaderCh().tryReceive()?.value,
+    notifyCh: config.notifyCh?.tryReceive()?.value,
+    observed: observed.splice(0),
+  });
+}
+
+const FOLLOWS = { state: RaftState.Follower, leader: '' };
+const TOLD = { ...FOLLOWS, leaderCh: false, notifyCh: false, observed: ['', RaftState.Follower] };
+
+function start(): Promise<Led> {
+  return led(3, () => ({ config: { ...config, notifyCh: new Channel<boolean>(8) } }));
+}
+
+describe.each([
+  ['has a full queue', fillQueue],
+  ['restores a backup', beginRestore],
+])('a leader whose state machine %s', (_, holdUp) => {
+  it.each([
+    ['loses its lease', loseLease],
+    ['hears of a newer term', hearNewerTerm],
+  ])('says at once that it no longer leads when it %s, and only once', async (_, depose) => {
+    const cluster = await start();
+    const { nodes, time, leader } = cluster;
+    const gate = new Gate();
+    await holdUp(cluster, gate);
+    await time.pass(200);
+    expect(leader.isLeader).toBe(true);
+    const told = listenTo(leader);
+    depose(cluster);
+    await time.pass(leader.config.leaderLeaseTimeout + 15);
+    expect(told()).toEqual(TOLD);
+
+    nodes.isolate(leader);
+    gate.open();
+    await time.pass(20);
+    expect(told()).toEqual({ ...FOLLOWS, observed: [] });
+    await nodes.close();
+  });
+});
+
+it('a leader says at once that it is removed, though that entry fills the queue', async () => {
+  const { nodes, time, leader, raft } = await start();
+  const gate = new Gate();
+  await time.result(raft.barrier());
+  leader.fsm.apply = gate.pass;
+  const fullIndex = raft.lastIndex() + 128;
+  for (let i = 0; i < 128; i += 1) raft.apply(utf8('x'));
+  await time.until(() => raft.commitIndex() === fullIndex, 'the queue has no more room');
+  const told = listenTo(leader);
+  raft.removeServer(leader.id);
+  await time.until(() => !leader.isLeader, 'it is removed');
+  expect(told()).toEqual(TOLD);
+  gate.open();
+  await nodes.close();
+});
