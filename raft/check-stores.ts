@@ -4,7 +4,7 @@ import { silentLogger } from '../internal/log/logger.ts';
 import type { RaftErrorCode } from '../internal/raft-error.ts';
 import type { Config } from './config.ts';
 import type { Configuration } from './configuration.ts';
-import { asError, codeOf } from './errors.ts';
+import { asError, codeOf, hasCode, wrapError } from './errors.ts';
 import type { FSM } from './ports/fsm.ts';
 import { isRangeReading, type LogStore } from './ports/log.ts';
 import { newestSnapshot, type SnapshotMeta, type SnapshotStore } from './ports/snapshot.ts';
@@ -54,6 +54,9 @@ export async function findDamage(
       try {
         return await snapshots.open(id);
       } catch (error) {
+        // No node runs that could have removed it since it was listed.
+        if (hasCode(error, 'ENOENT'))
+          throw wrapError('ERR_SNAPSHOT_CORRUPT', `snapshot ${id}`, error);
         // The start skips such a snapshot, and then takes the gap before the log for damage.
         isUnreadable ||= !saysDamaged(error);
         throw error;

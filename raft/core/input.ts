@@ -160,6 +160,8 @@ export type PeerInput =
   | ({ readonly kind: 'senderReady'; readonly epoch: number } & OfPeer)
   | ({ readonly kind: 'entriesUnavailable'; readonly epoch: number } & OfPeer)
   | ({ readonly kind: 'sendFailed'; readonly epoch: number; readonly error: Error } & OfPeer)
+  /** The leader could not read the entries or the snapshot for a peer that answers. */
+  | ({ readonly kind: 'readFailed' } & OfPeer)
   | ({ readonly kind: 'pipelineUnsupported' } & OfPeer)
   | ({
       readonly kind: 'appendReply';

@@ -126,6 +126,8 @@ export class Progress {
   epoch = 0;
   /** Consecutive failures of log requests. */
   failures = 0;
+  /** Reads of this leader that have failed since the follower last got further. */
+  readFailures = 0;
   /** True during the pause after a failure. */
   backingOff = false;
   /** Send a request even if it contains no entries. */

@@ -22,7 +22,7 @@ import {
 import { onLeaseTimeout } from './election/lease.ts';
 import { onRequestPreVote } from './election/pre-vote.ts';
 import { onRequestVote } from './election/request-vote.ts';
-import { onResign, onStoresBlocked } from './election/resign.ts';
+import { onReadFailed, onResign, onStoresBlocked } from './election/resign.ts';
 import { onTimeoutNow } from './election/timeout-now.ts';
 import { onHeartbeatTimeout } from './follower.ts';
 import type { MainInput, Now, PeerInput } from './input.ts';
@@ -239,6 +239,7 @@ const peerRules: { readonly [K in PeerInput['kind']]: PeerRule<K> } = {
   senderReady: onSenderReady,
   entriesUnavailable: onEntriesUnavailable,
   sendFailed: onSendFailed,
+  readFailed: onReadFailed,
   pipelineUnsupported: (_, { peer }) => {
     peer.canPipeline = false;
   },

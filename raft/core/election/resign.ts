@@ -1,8 +1,9 @@
-import { votersOf } from '../../configuration.ts';
+import { formatPeer, votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { becomeFollower } from '../role.ts';
 import type { InputOf, PeerRule, Rule } from '../rule.ts';
+import { MAX_FAILURE_SCALE } from '../timers.ts';
 
 /**
  * Gives up a leadership in the peers' lane, as the main lane may be waiting for the disk or the
@@ -24,6 +25,18 @@ export const onStoresBlocked: PeerRule<'storesBlocked'> = (node, { leadership },
   if (!hasOtherVoter(node)) return;
   node.log.warn({}, 'stores wait for the thread pool, stepping down');
   resign({ kind: 'resign', leadership }, out);
+};
+
+/**
+ * The leader could not read what a follower needs next. If that goes on until the pauses no longer
+ * grow, about ten seconds, it resigns: another voter has data of its own.
+ */
+export const onReadFailed: PeerRule<'readFailed'> = (node, { peer }, out) => {
+  peer.readFailures += 1;
+  if (peer.readFailures < MAX_FAILURE_SCALE || !hasOtherVoter(node)) return;
+  const fields = { peer: formatPeer(peer.server) };
+  node.log.error(fields, 'failed to read what a follower needs, stepping down');
+  resign({ kind: 'resign', leadership: peer.leadership }, out);
 };
 
 function hasOtherVoter({ configurations, self }: NodeState): boolean {

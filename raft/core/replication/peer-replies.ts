@@ -143,6 +143,7 @@ function advance(peer: Progress, index: number, out: Effects): void {
   if (index > peer.matchIndex) {
     peer.matchIndex = index;
     peer.matchRound = leadership.round;
+    peer.readFailures = 0;
   }
   peer.nextIndex = Math.max(peer.nextIndex, index + 1);
   peer.sendIndex = Math.max(peer.sendIndex, peer.nextIndex);

@@ -233,7 +233,10 @@ describe('an entry that cannot be read', () => {
       store.onRead = fault;
       senders.append(effect());
       await turn();
-      expect(inputs).toMatchObject([{ kind: 'sendFailed', error: { message: 'slow disk' } }]);
+      expect(inputs).toMatchObject([
+        { kind: 'readFailed' },
+        { kind: 'sendFailed', error: { message: 'slow disk' } },
+      ]);
       expect(fatal).toEqual([]);
     }
   });

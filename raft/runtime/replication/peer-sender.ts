@@ -20,6 +20,9 @@ import { ReadAhead } from '../log/read-ahead.ts';
 import { outcomeOf } from './outcome.ts';
 import { Pace } from './pace.ts';
 
+/** Election timeouts without an answer, after which a follower counts as away. */
+const SILENT_TIMEOUTS = 3;
+
 type SendAppend = EffectOf<'sendAppend'>;
 
 /** Handles the reply to one request. */
@@ -145,6 +148,7 @@ export class PeerSenders {
       this.#context.fail(error);
     } else if (error !== ErrLogNotFound) {
       node.log.error({ index: first, error }, 'failed to get log');
+      if (isWanted(this.#context, effect)) this.#context.stepPeer({ kind: 'readFailed', peer });
       this.#context.stepPeer({ kind: 'sendFailed', peer, epoch, error });
     } else if (node.terms.termAt(first) !== undefined && first > node.snapshotIndex) {
       this.#context.fail(
@@ -304,6 +308,16 @@ export function isCurrent(
 ): boolean {
   const leads = !isStopped && node.leadership === peer.leadership && !peer.leadership.isResigning;
   return leads && !peer.hasEnded && peer.epoch === epoch;
+}
+
+/** True while a request may still be sent, and its follower answers. */
+export function isWanted(
+  context: NodeContext,
+  request: EffectOf<'sendAppend' | 'sendSnapshot'>,
+): boolean {
+  const silenceMs = context.clock.monotonicMs() - request.peer.lastContactMs;
+  const limitMs = SILENT_TIMEOUTS * context.node.config.electionTimeoutMs;
+  return isCurrent(context, request) && silenceMs <= limitMs;
 }
 
 /** Closes a pipeline. Its requests fail by themselves, so errors of closing are ignored. */

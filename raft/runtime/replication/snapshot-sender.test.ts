@@ -109,7 +109,7 @@ describe('a snapshot for a follower', () => {
     ['or a later one of its log, if the store has only that', [2], ['2']],
     ['or none, if the store has only a restore', [9], []],
   ])('is the one that the core has named, %s', async (_what, indexes, expected) => {
-    const { node, sender, snaps, peer } = setUp(readerOf().reader);
+    const { node, sender, snaps, peer, fatal } = setUp(readerOf().reader);
     const { meta } = await snaps.open('snap');
     const term = node.terms.termAt(2) ?? 0;
     snaps.list = () =>
@@ -120,18 +120,10 @@ describe('a snapshot for a follower', () => {
       return { meta, reader: readerOf().reader };
     };
     await sender.send(effectFor(peer, 1));
-    expect(opened).toEqual(expected);
+    expect([opened, fatal]).toEqual([expected, []]);
   });
 
-  it('that is not there, or cannot be sent, is reported as a failure (S79)', async () => {
-    const none = setUp();
-    const { peer } = none;
-    none.sender.send(effectFor(peer));
-    await turn();
-    expect(none.inputs).toMatchObject([
-      { kind: 'snapshotReply', outcome: { error: { message: 'no snapshots found' } } },
-    ]);
-
+  it('that cannot be sent is reported as a failure (S79)', async () => {
     const { state, reader } = readerOf();
     const failing = setUp(reader);
     failing.trans.installSnapshot = () => {

@@ -1,19 +1,17 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
-import { RaftError } from '../../../internal/raft-error.ts';
+import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RPCOutcome } from '../../core/input.ts';
 import { termOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
-import { asError, DAMAGE_ADVICE, isDamage } from '../../errors.ts';
+import { asError, DAMAGE_ADVICE, hasCode, isDamage } from '../../errors.ts';
 import { InstallSnapshotRequest, type InstallSnapshotResponse } from '../../ports/messages.ts';
 import { newestSnapshot, type OpenSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
+import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import type { FullSnapshots } from '../durable/full-snapshots.ts';
-import { isCurrent } from './peer-sender.ts';
-
-/** Election timeouts without an answer, after which a follower gets no full snapshot. */
-const SILENT_TIMEOUTS = 3;
+import { isCurrent, isWanted } from './peer-sender.ts';
 
 /** Sends snapshots to followers that need deleted entries (§7). Go: `sendLatestSnapshot`. */
 export class SnapshotSender {
@@ -51,9 +49,15 @@ export class SnapshotSender {
         outcome,
       });
     let reader: HeldReader | null = null;
+    let hasReadFailed = false;
     try {
       const opened = await (this.#full ? this.#make(this.#full, effect) : this.#open(effect));
-      reader = new HeldReader(opened.reader);
+      reader = new HeldReader(
+        watched(opened.reader, (error) => {
+          // A full snapshot ends with this code when the follower does not take it in time.
+          hasReadFailed = !hasCode(error, 'ERR_SNAPSHOT');
+        }),
+      );
       const { meta } = opened;
       index = meta.index;
       this.#sentBytes = meta.size;
@@ -73,7 +77,9 @@ export class SnapshotSender {
       });
       answered({ reply: await this.#install(peer, meta, request, reader) });
     } catch (error) {
+      const isOurs = (reader === null || hasReadFailed) && isWanted(this.#context, effect);
       answered({ error: asError(error) });
+      if (isOurs) this.#context.stepPeer({ kind: 'readFailed', peer });
     } finally {
       void reader?.release();
     }
@@ -81,14 +87,9 @@ export class SnapshotSender {
 
   /** Counting reads the whole database, so it is done only while the follower answers. */
   async #make(full: FullSnapshots, effect: EffectOf<'sendSnapshot'>): Promise<OpenSnapshot> {
-    const { node, clock } = this.#context;
-    const { peer } = effect;
-    const isWanted = (): boolean =>
-      isCurrent(this.#context, effect) &&
-      clock.monotonicMs() - peer.lastContactMs <= SILENT_TIMEOUTS * node.config.electionTimeoutMs;
     this.#counting += 1;
     try {
-      const opened = await full.open({ isWanted });
+      const opened = await full.open({ isWanted: () => isWanted(this.#context, effect) });
       this.#sentBytes = opened.meta.size;
       return opened;
     } finally {
@@ -113,19 +114,38 @@ export class SnapshotSender {
     return found.id;
   }
 
-  /** Opens a snapshot. A damaged one is never sent: the node stops and names it. */
+  /** Opens a snapshot. If it is damaged or gone, the node stops and names it. */
   async #open(named: EffectOf<'sendSnapshot'>): Promise<OpenSnapshot> {
-    const id = await this.#find(named);
-    this.#context.node.log.info({ id }, 'opening snapshot');
+    let id: string | null = null;
     try {
+      id = await this.#find(named);
+      this.#context.node.log.info({ id }, 'opening snapshot');
       return await this.#context.parts.snaps.open(id);
     } catch (error) {
-      if (!isDamage(error)) throw error;
-      const text = `snapshot ${id} is damaged on disk: ${error.message}; ${DAMAGE_ADVICE}`;
-      const fatal = new RaftError(error.code, text, { cause: error });
-      this.#context.fail(fatal);
-      throw fatal;
+      if (isDamage(error)) throw this.#stop(error.code, `snapshot ${id} is damaged on disk`, error);
+      if (!isNotFound(error) || (await this.#isReplaced(named, id))) throw error;
+      const text = `the snapshot up to entry ${named.index} is gone from its store`;
+      throw this.#stop('ERR_SNAPSHOT_NOT_FOUND', text, asError(error));
     }
+  }
+
+  /**
+   * True if the store has another snapshot than `missing` that is no older than the named one. A
+   * store keeps the new snapshot before it removes the old one, so this is asked after the failure.
+   */
+  async #isReplaced(named: SnapshotEnd, missing: string | null): Promise<boolean> {
+    const newest = await newestSnapshot(this.#context.parts.snaps).catch((error: unknown) => {
+      if (isNotFound(error)) return null;
+      throw error;
+    });
+    if (newest === null || newest.id === missing) return false;
+    return (newest.term - named.term || newest.index - named.index) >= 0;
+  }
+
+  #stop(code: RaftErrorCode, text: string, cause: Error): RaftError {
+    const fatal = new RaftError(code, `${text}: ${cause.message}; ${DAMAGE_ADVICE}`, { cause });
+    this.#context.fail(fatal);
+    return fatal;
   }
 
   /** Sends a snapshot and logs the result with its id. */
@@ -152,4 +172,29 @@ export class SnapshotSender {
       throw error;
     }
   }
+}
+
+function isNotFound(error: unknown): boolean {
+  const codes = ['ERR_NO_SNAPSHOT', 'ERR_SNAPSHOT_NOT_FOUND', 'ENOENT'] as const;
+  return codes.some((code) => hasCode(error, code));
+}
+
+/** The same stream, which reports a read that fails: the transport's error does not tell. */
+function watched(
+  source: AsyncIterable<Uint8Array>,
+  failed: (error: unknown) => void,
+): AsyncIterable<Uint8Array> {
+  const held = new HeldReader(source);
+  const iterator: AsyncIterator<Uint8Array> = {
+    async next() {
+      try {
+        return await held[Symbol.asyncIterator]().next();
+      } catch (error) {
+        failed(error);
+        throw error;
+      }
+    },
+    return: () => held.release().then(() => ({ done: true, value: undefined })),
+  };
+  return { [Symbol.asyncIterator]: () => iterator };
 }

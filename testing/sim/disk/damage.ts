@@ -35,6 +35,21 @@ export function damageSnapshot(disk: SimDisk): boolean {
   return true;
 }
 
+/** Deletes the state of a snapshot, as a job that cleans up may; false when there is none. */
+export function deleteSnapshotState(disk: SimDisk): boolean {
+  const names = [...(snapshotDirectory(disk.files)?.visible ?? [])];
+  const [, snapshot] =
+    oneOf(
+      disk.random,
+      names.filter(([name]) => !name.endsWith('.tmp')),
+    ) ?? [];
+  if (!(snapshot instanceof SimDirectory)) return false;
+  snapshot.change(['state.bin', null]);
+  snapshot.sync()();
+  disk.isDamaged = true;
+  return true;
+}
+
 /** Changes a bit of an entry; false when there is none, or it is being deleted. */
 export function damageEntry(disk: SimDisk): boolean {
   const files = logDirectory(disk.files);

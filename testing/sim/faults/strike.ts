@@ -1,6 +1,6 @@
 import { utf8 } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { cutSegment, damageEntry, damageSnapshot } from '../disk/damage.ts';
+import { cutSegment, damageEntry, damageSnapshot, deleteSnapshotState } from '../disk/damage.ts';
 import type { DiskFault, SimDisk } from '../disk/disk.ts';
 import type { FileFault } from '../disk/file-faults.ts';
 import { CALM, type NetworkWeather, type SimNetwork } from '../network/network.ts';
@@ -293,7 +293,8 @@ const faults: Readonly<Record<FaultKind, Fault>> = {
     return true;
   }),
   'rot-snapshot': rot(({ cluster, node, random, whileMs }) => {
-    if (!damageSnapshot(node.disk)) return false;
+    const damage = random.next() < 0.3 ? deleteSnapshotState : damageSnapshot;
+    if (!damage(node.disk)) return false;
     // A process reads its snapshots when it starts.
     if (random.next() < 0.5) cluster.crash(node, 'kill', whileMs);
     return true;

@@ -1,0 +1,106 @@
+import { describe, expect, it, vi } from 'vitest';
+import { applyMany, firstOf, led } from '../../../dev/fixtures/behaviour.ts';
+import { HookedStore } from '../../../dev/fixtures/hooked-store.ts';
+import type { TestNode } from '../../../dev/fixtures/runtime.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { FileError } from '../../../testing/sim/disk/file-tree.ts';
+
+const STEPS_DOWN = 'error: failed to read what a follower needs, stepping down';
+/** Few heartbeats, as the pauses between the tries add up to ten seconds. */
+const config = { heartbeatTimeout: 1000, electionTimeout: 1000, leaderLeaseTimeout: 1000 };
+
+/** A follower is cut off, and needs a snapshot. Both other servers have one. */
+async function withFollowerBehind() {
+  const cluster = await led(3, { config: { ...config, commitTimeout: 500, trailingLogs: 0 } });
+  const { nodes, time, leader, others } = cluster;
+  const [follower, other] = firstOf(others, 2);
+  nodes.isolate(follower);
+  await applyMany(nodes, leader, 5);
+  await time.pass(2000);
+  for (const { raft } of [leader, other]) await time.result(raft.snapshot());
+  return { ...cluster, follower };
+}
+
+function failWith(error: Error): () => never {
+  return () => {
+    throw error;
+  };
+}
+
+const noFile = failWith(new FileError('ENOENT', 'snapshots'));
+const ioError = failWith(new Error('EIO'));
+
+describe('a leader whose follower needs a snapshot', () => {
+  it.each<[string, Partial<TestNode['snaps']>]>([
+    ['its store is empty', { list: () => [] }],
+    ['the directory of its store is gone', { list: noFile }],
+    ['a file of the snapshot is gone', { open: noFile }],
+  ])('stops if %s', async (_, broken) => {
+    const { nodes, leader, raft, others } = await withFollowerBehind();
+    Object.assign(leader.snaps, broken);
+    nodes.connect();
+    await nodes.agree(5, others);
+    expect(raft.fatal).toMatchObject({
+      code: 'ERR_SNAPSHOT_NOT_FOUND',
+      message: expect.stringMatching(/up to entry 7 is gone from its store: .*quorate verify/),
+    });
+    await nodes.close();
+  });
+
+  it('goes on if a newer snapshot replaces the one that it is about to open', async () => {
+    const { nodes, leader, raft } = await withFollowerBehind();
+    vi.spyOn(leader.snaps, 'open').mockImplementationOnce(async () => {
+      await raft.snapshot();
+      throw new RaftError('ERR_SNAPSHOT_NOT_FOUND', 'reaped');
+    });
+    nodes.connect();
+    await nodes.agree(5);
+    expect([raft.fatal, leader.isLeader]).toEqual([null, true]);
+    await nodes.close();
+  });
+
+  it.each(['list', 'open', 'read'] as const)('steps down if each %s fails', async (call) => {
+    const { nodes, time, leader, raft } = await withFollowerBehind();
+    const { snaps } = leader;
+    const [meta] = firstOf(await snaps.list(), 1);
+    const reader = { [Symbol.asyncIterator]: () => ({ next: ioError }) };
+    if (call === 'read') snaps.open = () => ({ meta, reader });
+    else snaps[call] = ioError;
+    nodes.connect();
+    await time.until(() => !leader.isLeader, 'it steps down', 60_000);
+    expect(leader.lines).toContain(STEPS_DOWN);
+    expect(raft.fatal).toBeNull();
+    await nodes.close();
+  });
+
+  it('goes on leading if it is the follower that fails', async () => {
+    const { nodes, time, leader, follower } = await withFollowerBehind();
+    follower.fsm.checkRestore = ioError;
+    nodes.connect();
+    await time.pass(150_000);
+    expect(leader.lines).not.toContain(STEPS_DOWN);
+    await nodes.close();
+  });
+});
+
+it('a leader steps down if each read of the entries that a follower needs fails', async () => {
+  const { nodes, time, leader, others } = await led(3, () => ({
+    store: new HookedStore(),
+    config: { ...config, commitTimeout: 500 },
+  }));
+  const [follower] = firstOf(others, 1);
+  nodes.isolate(follower);
+  await applyMany(nodes, leader, 5);
+  // After a restart, the entries are only in the store.
+  await time.result(leader.stop());
+  leader.renew();
+  leader.config = { ...leader.config, heartbeatTimeout: 500, leaderLeaseTimeout: 500 };
+  nodes.connect(nodes.nodes.filter((node) => node !== follower));
+  await time.result(leader.start());
+  await time.until(() => leader.isLeader && leader.applied.length === 5, 'it leads again');
+  Object.assign(leader.store, { onRead: ioError });
+  nodes.connect();
+  await time.until(() => leader.lines.includes(STEPS_DOWN), 'it steps down');
+  expect([leader.isLeader, leader.raft.fatal]).toEqual([false, null]);
+  await nodes.close();
+});
