@@ -86,8 +86,7 @@ export interface Config {
   logger?: Logger;
   /**
    * Does not restore the FSM from the newest snapshot at start: for an FSM that is durable itself.
-   * If the last run ended during a restore, the FSM is restored all the same; without a snapshot
-   * the start then fails with `ERR_STATE_DAMAGED`.
+   * If the last run ended during a restore, the FSM is restored all the same.
    */
   noSnapshotRestoreOnStart: boolean;
   /**

@@ -66,11 +66,20 @@ export const KEY_CAMPAIGN_INDEX = encoder.encode('CatchUpIndex');
 /** Key of the list of the servers that were removed. Beyond Go. */
 export const KEY_FORMER_MEMBERS = encoder.encode('FormerMembers');
 
-/**
- * Key that is 1 from before a running node calls `FSM.restore` until the snapshot is stored: the
- * state of the FSM may then fit no snapshot and no log. Beyond Go.
- */
+/** Key of the {@link RestoreMark}. Beyond Go. */
 export const KEY_RESTORING = encoder.encode('Restoring');
+
+/** How far a running node is in replacing the state of its FSM by a snapshot. */
+export const RestoreMark = {
+  None: 0,
+  /** The state of the FSM may fit no snapshot and no log. */
+  Restoring: 1,
+  /** The store may have the snapshot already, and the FSM has not changed. */
+  Storing: 2,
+} as const;
+
+/** A value of {@link RestoreMark}. */
+export type RestoreMark = (typeof RestoreMark)[keyof typeof RestoreMark];
 
 /** Key that is above 0 once a durable state machine has used these stores. Beyond Go. */
 export const KEY_DATABASES = encoder.encode('Databases');

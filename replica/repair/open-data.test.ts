@@ -25,6 +25,7 @@ it('a store of another version is not damaged', async () => {
 it.each([
   [false, new Error('EACCES')],
   [true, new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch')],
+  [true, Object.assign(new Error('no state.bin'), { code: 'ENOENT' })],
 ])('is damaged: %s, if the newer of two snapshots fails with %s', async (isDamaged, error) => {
   const snapshots = newInmemSnapshotStore();
   const configuration = new Configuration();

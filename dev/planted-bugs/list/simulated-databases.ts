@@ -35,7 +35,7 @@ export const simulatedDatabaseBugs: readonly PlantedBug[] = [
     name: 'swap-before-snapshot-is-kept',
     title: 'a database is replaced before its snapshot is in the store',
     file: 'raft/runtime/fsm/replace-state.ts',
-    find: 'if (isReadableSnapshotSink(sink)) await close();',
+    find: 'if (pending !== null) await close();',
     replace:
       'if (durable) return durable.swap({ id: sink.id(), index, term }).then(close); await close();',
     search: 'raft',

@@ -23,6 +23,7 @@ import { cannotRestoreAgain, restoreAgain } from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
 import { NeedlessWorkCounter } from './needless-work.ts';
 import { Neighbours } from './neighbours.ts';
+import { withOwnState } from './own-state.ts';
 import type { SimulationOptions, SimulationResult } from './run-options.ts';
 import { isOpen, narrowed } from './scripts/narrow-runs.ts';
 import { safetyRules, timingRules } from './timing-rules.ts';
@@ -96,7 +97,9 @@ class Simulation {
     this.#checker.watch(this.#needless.watcher);
     this.#neighbours = profile.neighbours > 0 ? new Neighbours(world) : null;
     this.#durable = new DurableNodes(world, options.durableShare ?? 0);
-    this.#cluster = plainCluster(world, undefined, this.#durable.prepare);
+    this.#cluster = plainCluster(world, undefined, (node, process, parts) =>
+      this.#durable.prepare(node, process, withOwnState(node, parts)),
+    );
     this.#cluster.neighbours = this.#neighbours?.cluster.nodes ?? [];
     if (profile.sharedName) network.shareName(this.#cluster.nodes.map(({ address }) => address));
     this.#workload = new Workload(this.#cluster, randomFor('workload'));

@@ -6,6 +6,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { codeOf } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
+import type { RestoreMark } from '../../ports/stable.ts';
 import { FsmLoop } from './fsm-loop.ts';
 import { SnapshotReceiver } from './snapshot-receiver.ts';
 
@@ -22,7 +23,8 @@ async function setUp(failing = '') {
   });
   const context = newContext({ fsm, fail: (error) => void steps.push(`stop ${codeOf(error)}`) });
   const loop = new FsmLoop(context, () => {});
-  const persistRestoring = (isRestoring: boolean) => step(isRestoring ? 'mark' : 'unmark');
+  const persistRestoring = (mark: RestoreMark) =>
+    step((['unmark', 'mark', 'storing'] as const)[mark]);
   const receiver = new SnapshotReceiver(context, loop, { persistRestoring });
   const { snaps, trans } = context.parts;
   const sink = await snaps.create(1, 9, 1, voters('a'), 1, trans);
@@ -61,7 +63,7 @@ describe('a snapshot that replaces the state', () => {
     const { steps, restore, sink } = await setUp();
     const { write, close, cancel } = sink;
     expect(await restore({ write, close, cancel, id: () => sink.id() })).toBeNull();
-    expect(steps).toEqual(['mark', 'close', 'restore', 'unmark']);
+    expect(steps).toEqual(['storing', 'close', 'mark', 'restore', 'unmark']);
   });
 
   it('is not visible to reads before it is stored', async () => {

@@ -5,7 +5,7 @@ import {
   type ReadableSnapshotSink,
   type SnapshotSink,
 } from '../../ports/snapshot.ts';
-import type { SnapshotEnd } from '../../ports/stable.ts';
+import { RestoreMark, type SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { FsmLoop } from './fsm-loop.ts';
@@ -40,6 +40,9 @@ export async function validateReplacement(
  * start must not find an unreadable snapshot in place of the last good one. If this rejects, the
  * node must stop. Its next start finds the mark in the stable store, and restores the FSM again.
  * Databases need no mark, as they are swapped only when the snapshot is in the store.
+ *
+ * An FSM that keeps its own state can be put in order only from a snapshot. So its first one is
+ * stored before it is restored.
  */
 export function replaceState(
   { context, fsm, writer }: Replacers,
@@ -53,23 +56,26 @@ export function replaceState(
       context.watchdog.whileSnapshot('close of a snapshot', sink.close()),
     );
   const failure = 'failed to open snapshot';
-  const openClosed = async (): Promise<OpenSnapshot> => {
-    await close();
-    return step(failure, () => context.parts.snaps.open(sink.id()));
-  };
-  const { durable } = context;
+  const openStored = (): Promise<OpenSnapshot> =>
+    step(failure, () => context.parts.snaps.open(sink.id()));
+  const { durable, node, parts } = context;
+  const isFirst =
+    durable === null && parts.config.noSnapshotRestoreOnStart && node.snapshotIndex === 0;
+  /** The sink, if it is closed only after the restore. */
+  const pending = isReadableSnapshotSink(sink) && !isFirst ? sink : null;
   const open = async (): Promise<Opened> => {
     if (durable === null) {
-      await writer.persistRestoring(true);
-      return isReadableSnapshotSink(sink) ? step(failure, () => read(context, sink)) : openClosed();
+      if (pending === null) await writer.persistRestoring(RestoreMark.Storing).then(close);
+      await writer.persistRestoring(RestoreMark.Restoring);
+      return pending === null ? openStored() : step(failure, () => read(context, pending));
     }
-    if (!isReadableSnapshotSink(sink)) await check(context, await openClosed());
+    if (pending === null) await check(context, await close().then(openStored));
     const meta = { id: sink.id(), index, term, size: durable.stagedBytes };
     return { meta, reader: durable.staged() };
   };
   const keep = async (): Promise<void> => {
-    if (isReadableSnapshotSink(sink)) await close();
-    if (durable === null) await writer.persistRestoring(false);
+    if (pending !== null) await close();
+    if (durable === null) await writer.persistRestoring(RestoreMark.None);
     else await durable.swap({ id: sink.id(), index, term });
   };
   return fsm.restore({ index, term, open, keep });

@@ -1,6 +1,6 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import type { SnapshotMeta } from '../../ports/snapshot.ts';
-import { KEY_RESTORING, readUint64, type StableStore } from '../../ports/stable.ts';
+import { newestSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
+import { KEY_RESTORING, RestoreMark, readUint64, type StableStore } from '../../ports/stable.ts';
 import { type RestoreSources, restoreNewestSnapshot } from './restore-fsm.ts';
 
 /**
@@ -14,7 +14,13 @@ export async function startFsm(
   keepsOwnState: boolean,
 ): Promise<readonly SnapshotMeta[]> {
   const { snaps, stable } = sources;
-  const wasRestoring = (await readUint64(stable, KEY_RESTORING)) > 0;
+  let mark = await readUint64(stable, KEY_RESTORING);
+  if (mark === RestoreMark.Storing) {
+    // If no snapshot has reached the store, nothing has changed.
+    mark = (await newestSnapshot(snaps)) === null ? RestoreMark.None : RestoreMark.Restoring;
+    await stable.setUint64(KEY_RESTORING, mark);
+  }
+  const wasRestoring = mark !== RestoreMark.None;
   if (keepsOwnState && !wasRestoring) return snaps.list();
   const failures: Error[] = [];
   const snapshots = await restoreNewestSnapshot(sources, (error) => failures.push(error));
@@ -26,11 +32,11 @@ export async function startFsm(
   if (keepsOwnState && snapshots.length === 0) {
     throw new RaftError(
       'ERR_STATE_DAMAGED',
-      'the last run ended while the state machine restored a snapshot, and this server has no ' +
-        'snapshot of its own: delete the data of the state machine, and start once without ' +
+      'the last run ended while the state machine restored a snapshot, and the store has none: ' +
+        'put it back, or delete the data of the state machine and start once without ' +
         'noSnapshotRestoreOnStart',
     );
   }
-  if (wasRestoring) await stable.setUint64(KEY_RESTORING, 0);
+  if (wasRestoring) await stable.setUint64(KEY_RESTORING, RestoreMark.None);
   return snapshots;
 }

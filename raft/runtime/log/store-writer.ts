@@ -14,6 +14,7 @@ import {
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
   KEY_RESTORING,
+  type RestoreMark,
   type SnapshotEnd,
   writeIdentity,
   writeNeededSnapshot,
@@ -166,12 +167,10 @@ export class StoreWriter {
     return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CAMPAIGN_INDEX, index));
   }
 
-  /** Saves whether the state of the FSM is being replaced. */
-  persistRestoring(isRestoring: boolean): Promise<void> {
+  /** Saves how far the state of the FSM is replaced. */
+  persistRestoring(mark: RestoreMark): Promise<void> {
     const { stable } = this.#context.parts;
-    return this.#run('persistRestoring', () =>
-      stable.setUint64(KEY_RESTORING, Number(isRestoring)),
-    );
+    return this.#run('persistRestoring', () => stable.setUint64(KEY_RESTORING, mark));
   }
 
   /** Saves which snapshot replaces the entries to be deleted, so that a start notices its loss. */

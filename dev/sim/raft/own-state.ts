@@ -1,0 +1,14 @@
+import type { NodeParts } from '../../../testing/sim/world/plain-node.ts';
+import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
+
+/**
+ * Starts n2, n4 and so on with `noSnapshotRestoreOnStart` whenever the empty state machine of a new
+ * process can stand for one that keeps its state: before the first snapshot, and after a kill in a
+ * restore.
+ */
+export function withOwnState({ id, disk, stableDisk }: SimNode, parts: NodeParts): NodeParts {
+  if (!/[02468]$/.test(id)) return parts;
+  const hasNoSnapshot = disk.visible.snapshotIndex === 0 && !disk.isDamaged;
+  const noSnapshotRestoreOnStart = hasNoSnapshot || stableDisk.visible.number('Restoring') > 0;
+  return { ...parts, config: { ...parts.config, noSnapshotRestoreOnStart } };
+}

@@ -1,0 +1,102 @@
+import { describe, expect, it } from 'vitest';
+import { applyMany, led } from '../../../dev/fixtures/behaviour.ts';
+import { voters } from '../../../dev/fixtures/core.ts';
+import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../../internal/bytes.ts';
+import type { SnapshotSink } from '../../ports/snapshot.ts';
+
+const config = { noSnapshotRestoreOnStart: true, trailingLogs: 0 };
+const HALF = 'half of a snapshot';
+
+/** The steps of a restore. A kill comes before or after one of them, and nothing follows it. */
+class Steps {
+  #left: number;
+  isKilled = false;
+
+  constructor(untilKill: number) {
+    this.#left = untilKill;
+  }
+
+  async take<T>(step: () => T | Promise<T>): Promise<T> {
+    this.#mayDie();
+    const result = await step();
+    this.#mayDie();
+    return result;
+  }
+
+  #mayDie(): void {
+    this.#left -= 1;
+    this.isKilled ||= this.#left === -1;
+    if (this.#left === -1) throw new Error('killed');
+  }
+}
+
+/** Counts the steps of the stores and the FSM of a node. Returns the state that the FSM keeps. */
+function watch(node: TestNode, steps: Steps, isReadable: boolean): ListFSM {
+  const { store, snaps } = node;
+  const onDisk = new ListFSM();
+  const restore = onDisk.restore.bind(onDisk);
+  onDisk.restore = async (reader) => {
+    await steps.take(() => onDisk.applied.push(HALF));
+    await restore(reader);
+  };
+  Object.assign(node.fsm, { restore: onDisk.restore });
+  const [setUint64, create] = [store.setUint64.bind(store), snaps.create.bind(snaps)];
+  store.setUint64 = (key, value) => steps.take(() => setUint64(key, value));
+  snaps.create = async (...args): Promise<SnapshotSink> => {
+    const sink = await create(...args);
+    const close = sink.close.bind(sink);
+    return Object.assign(sink, { close: () => steps.take(close) }, isReadable || { read: null });
+  };
+  return onDisk;
+}
+
+/** Starts a killed node again; its FSM has what it had. */
+async function restart(node: TestNode, onDisk: ListFSM): Promise<void> {
+  await node.stop();
+  node.renew(onDisk);
+  await node.start();
+  expect(onDisk.applied).not.toContain(HALF);
+}
+
+describe.each([
+  ['can', true],
+  ['cannot', false],
+])('with noSnapshotRestoreOnStart, and a sink that %s be read', (_, isReadable) => {
+  // Three writes of the mark, the close of the sink and the restore.
+  const kills = Array.from({ length: 10 }, (_, untilKill) => untilKill);
+
+  it.each(kills)('a new server gets the state after a kill at point %i', async (untilKill) => {
+    const { nodes, time, leader, raft } = await led(1, { config });
+    await applyMany(nodes, leader, 3);
+    await time.result(raft.snapshot());
+    const joiner = nodes.add({ config });
+    await joiner.start();
+    nodes.connect();
+    // The first step is the write of the leader's term.
+    const steps = new Steps(untilKill + 2);
+    const onDisk = watch(joiner, steps, isReadable);
+    raft.addNonvoter(joiner.id, joiner.address);
+    await time.until(() => steps.isKilled && joiner.raft.fatal !== null, 'it is killed');
+    await time.result(restart(joiner, onDisk));
+    nodes.connect();
+    await nodes.agree(3);
+    await nodes.close();
+  });
+
+  it.each(kills)('a first restore of a user is whole or undone at point %i', async (untilKill) => {
+    const { nodes, time, leader, raft } = await led(1, { config });
+    await time.result(raft.barrier());
+    const onDisk = watch(leader, new Steps(untilKill), isReadable);
+    const members = { peers: null, configuration: voters('x'), configurationIndex: 1 };
+    async function* read(): AsyncIterable<Uint8Array> {
+      yield utf8('["x"]');
+    }
+    raft.restore({ version: 1, id: 'backup', index: 9, term: 1, size: 5, ...members }, read());
+    await time.result(raft.stopped);
+    await time.result(restart(leader, onDisk));
+    expect(onDisk.applied).toEqual((await leader.snaps.list()).length > 0 ? ['x'] : []);
+    await nodes.leader();
+    await nodes.close();
+  });
+});
