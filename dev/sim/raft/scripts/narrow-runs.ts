@@ -50,7 +50,13 @@ import {
   restoreOnSlowDisk,
   restoreTwiceAlone,
 } from './restores.ts';
-import { delayAnswers, loseSnapshotNames, returnBriefly, returnToLargeState } from './snapshots.ts';
+import {
+  delayAnswers,
+  killInFirstRestore,
+  loseSnapshotNames,
+  returnBriefly,
+  returnToLargeState,
+} from './snapshots.ts';
 import {
   crashAtHighIndexes,
   crashWithinWrites,
@@ -102,6 +108,11 @@ const lonelyRestore: NarrowRun = {
 const lostSnapshotNames: NarrowRun = {
   ...scripted({ ...SNAPSHOTS, realTransport: false, workEveryMs: 10 }, loseSnapshotNames),
   faults: ['isolate', 'pause'],
+};
+const firstRestore: NarrowRun = {
+  ...away,
+  profile: { ...away.profile, restoreMs: 20 },
+  script: killInFirstRestore,
 };
 const orphanedChanges = scripted({ ...ORPHANS, nodes: 5, proposalsPerSecond: 0 }, orphanChanges);
 const slowNonvoter = scripted(
@@ -189,7 +200,8 @@ const weightedRuns: readonly (readonly [number, NarrowRun])[] = [
   [2, scripted(LONG_LEASES, replaceLeaderUnnoticed)],
   [2, scripted(LONG_LEASES, replacePausedLeader)],
   [2, { faults: DIVIDED, profile: CHANGES }],
-  [4, away],
+  [3, away],
+  [1, firstRestore],
   [2, { durationMs: 6000, faults: FAILING_FILES, profile: SMALL_BUFFERS }],
   [4, lonelyRestore],
   [3, siblings],

@@ -21,6 +21,19 @@ export function returnBriefly(cluster: SupervisedCluster): void {
   });
 }
 
+/** The second server comes so late that it needs a snapshot, and is killed while it restores that. */
+export function killInFirstRestore(cluster: SupervisedCluster): void {
+  const { scheduler } = cluster.world;
+  const [, late] = cluster.nodes;
+  if (late === undefined) return;
+  const watch = (): void => {
+    if (late.isRestoring) cluster.crash(late, 'kill', 20);
+    else if (scheduler.nowMs < 1500) scheduler.schedule(0.5, watch);
+  };
+  scheduler.schedule(1, () => cluster.crash(late, 'kill', 700));
+  scheduler.schedule(700, watch);
+}
+
 /** The state grows to many times the buffers of a transport while a follower is down. */
 export function returnToLargeState(cluster: SupervisedCluster): void {
   cluster.world.scheduler.schedule(600, () => {
