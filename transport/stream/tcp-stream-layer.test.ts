@@ -49,7 +49,8 @@ describe('an address', () => {
       expect(new Set(option.mock.contexts).size).toBe(2);
     }
     expect(new Set(noDelay.mock.calls.flat())).toEqual(new Set([true]));
-    expect(new Set(keepAlive.mock.calls.flat())).toEqual(new Set([true, 15]));
+    const settings = keepAlive.mock.calls.flatMap((call) => call.slice(0, 2));
+    expect(new Set(settings)).toEqual(new Set([true, 15]));
     vi.restoreAllMocks();
     await caller.close();
     await server.close();

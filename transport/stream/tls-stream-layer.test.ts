@@ -137,7 +137,7 @@ describe('members of one authority', () => {
     expect(new Set(noDelay.mock.contexts).size).toBe(2);
     expect(new Set(noDelay.mock.calls.flat())).toEqual(new Set([true]));
     expect(new Set(keepAlive.mock.contexts).size).toBe(2);
-    const settings = keepAlive.mock.calls.flatMap(([on, seconds]) => [on, seconds]);
+    const settings = keepAlive.mock.calls.flatMap((call) => call.slice(0, 2));
     expect(new Set(settings)).toEqual(new Set([true, 15]));
     vi.restoreAllMocks();
   });
