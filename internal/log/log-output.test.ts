@@ -97,7 +97,7 @@ describe('a stream for log lines', () => {
     const stream = new Writable({ write() {} });
     const output = harmlessOutput(stream);
     for (let i = 0; i < 5000; i += 1) output.write(`${'.'.repeat(1000)}\n`);
-    expect(stream.writableLength).toBeLessThan(20_000);
+    expect(stream.writableLength).toBeLessThan(stream.writableHighWaterMark + 4000);
   });
 
   it('that is drained has all lines in order', async () => {

@@ -37,7 +37,8 @@ export interface SnapshotWorkersInit {
   readonly maxThreads?: number;
   /**
    * Heap of a thread in MiB, 16 or more; one that needs more is ended, and its snapshot fails with
-   * `ERR_SNAPSHOT_WORKER`. Default: what Node gives to a thread.
+   * `ERR_SNAPSHOT_WORKER`. If Node cannot interrupt the thread, as in one huge allocation, it ends
+   * the process. Default: what Node gives to a thread.
    */
   readonly maxHeapMiB?: number;
 }

@@ -142,7 +142,7 @@ describe.each([
   it.each([
     ['exits', 'process.exit(7)'],
     ['throws where nobody catches', 'setImmediate(() => { throw 1 }); return new Uint8Array(1);'],
-    ['runs out of memory', 'const a = []; for (;;) a.push(new Array(1000).fill({}));'],
+    ['runs out of memory', 'const a = []; for (;;) a.push(JSON.parse("[{}, {}, {}]"));'],
     ['cannot encode', 'throw new Error("no")'],
   ])('fails with a code when the worker %s, and the next one succeeds', async (what, encode) => {
     const store = await open();
