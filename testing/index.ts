@@ -1,7 +1,7 @@
 /**
- * For tests of your own, with any test runner: whole clusters in memory or on simulated networks
- * and disks, a node without a cluster (`FakeRaft`), a virtual clock, a check whether the answers to
- * clients were correct, and test cases for your own stores, transports and durable machines.
+ * For tests of your own, with any test runner: whole clusters in memory, a node without a cluster
+ * (`FakeRaft`), a virtual clock, a check whether the answers to clients were correct, and test cases
+ * for your own stores, transports and durable machines. The simulator is in `quorate/testing/sim`.
  *
  * @example
  * ```ts
@@ -83,16 +83,3 @@ export {
 } from './kit/mock-fsm.ts';
 export { MockMonotonicLogStore } from './kit/mock-monotonic-log-store.ts';
 export { newVirtualClock, VirtualClock } from './kit/virtual-clock.ts';
-export type { Violation } from './sim/checker/invariant-checker.ts';
-export { type FaultKind, faultKinds } from './sim/faults/fault-kinds.ts';
-export {
-  type CommandOf,
-  type HuntOptions,
-  huntClusters,
-  type Replay,
-} from './sim/hunt.ts';
-export {
-  newSimulatedCluster,
-  SimulatedCluster,
-  type SimulatedClusterOptions,
-} from './sim/simulated-cluster.ts';

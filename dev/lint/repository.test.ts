@@ -50,7 +50,7 @@ describe('every folder', () => {
   });
 
   it('of testing/ has only what users import', () => {
-    const imported = reachFrom(graph, ['testing/index.ts']);
+    const imported = reachFrom(graph, ['testing/index.ts', 'testing/sim/index.ts']);
     const own = paths.filter((path) => path.startsWith('testing/') && !isTest(path));
     expect(own.filter((path) => !imported.has(path))).toEqual([]);
   });

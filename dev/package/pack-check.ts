@@ -91,7 +91,7 @@ async function checkTypes(folder: string, specifiers: readonly string[]): Promis
  * with no settings but where it is.
  */
 async function checkBundle(folder: string, specifiers: readonly string[]): Promise<void> {
-  const names = specifiers.filter((specifier) => specifier !== 'quorate/testing');
+  const names = specifiers.filter((specifier) => !specifier.startsWith('quorate/testing'));
   const lines = names.map((name, i) => `export * as m${i} from '${name}';`);
   await writeFile(join(folder, 'page.js'), lines.join('\n'));
   await esbuild({ entryPoints: [join(folder, 'page.js')], bundle: true, write: false });

@@ -85,9 +85,11 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Fakes and mocks': 'Fake* *Mock* WrappingFSM',
     'Check what you implement': `*Conformance Conformance* *Factory TransportPair *Traits
       fileSnapTest FileSnapTestOptions`,
-    Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation CommandOf',
     Linearizability: `checkLinearizable CheckOptions Linearizability* SequentialModel Operation Step
       Answer keyValueModel KeyValue*`,
+  },
+  'quorate/testing/sim': {
+    Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation CommandOf',
   },
 };
 

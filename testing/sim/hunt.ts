@@ -224,7 +224,8 @@ async function shrinkRun<F extends FSM>(scenario: Scenario<F>, first: Failure): 
  *
  * @example
  * ```ts
- * import { huntClusters, MockFSM } from 'quorate/testing';
+ * import { MockFSM } from 'quorate/testing';
+ * import { huntClusters } from 'quorate/testing/sim';
  *
  * const text = new TextEncoder();
  * await huntClusters({

@@ -350,7 +350,8 @@ export class SimulatedCluster<F extends FSM> {
  *
  * @example
  * ```ts
- * import { MockFSM, newSimulatedCluster } from 'quorate/testing';
+ * import { MockFSM } from 'quorate/testing';
+ * import { newSimulatedCluster } from 'quorate/testing/sim';
  *
  * const cluster = newSimulatedCluster({ seed: 7, fsm: () => new MockFSM(), faults: ['kill'] });
  * for (let i = 0; i < 20; i += 1) {
