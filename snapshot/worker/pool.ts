@@ -11,6 +11,11 @@ import { ThreadScheduler } from './thread-scheduler.ts';
 
 /** Enough for one snapshot being written and one being read, for two nodes in a process. */
 const MAX_THREADS = 4;
+/**
+ * A thread at its limit gets 16 MiB more while Node ends it. If one collection moves more than that
+ * out of the young heap, the process ends instead. A third of this size can be moved at once.
+ */
+const YOUNG_MIB = 24;
 
 function startThread({ maxHeapMiB }: SnapshotWorkersInit): Piscina {
   const isProgramText = process.execArgv.some((flag) => flag.startsWith('--input-type'));
@@ -24,7 +29,9 @@ function startThread({ maxHeapMiB }: SnapshotWorkersInit): Piscina {
     atomics: 'disabled',
     // A thread inherits the flags of the process; with `--input-type` it cannot load a file.
     ...(isProgramText && { execArgv: [] }),
-    ...(maxHeapMiB !== undefined && { resourceLimits: { maxOldGenerationSizeMb: maxHeapMiB } }),
+    ...(maxHeapMiB !== undefined && {
+      resourceLimits: { maxOldGenerationSizeMb: maxHeapMiB, maxYoungGenerationSizeMb: YOUNG_MIB },
+    }),
   });
 }
 
