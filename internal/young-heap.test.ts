@@ -13,8 +13,8 @@ it('has the young heap collected long before the bytes of buffers count', async 
   });
   onTestFinished(() => observer.disconnect());
   observer.observe({ entryTypes: ['gc'] });
-  for (let i = 0; i < 4096; i += 1) fillYoungHeap(65_536);
+  for (let i = 0; i < 16_384; i += 1) fillYoungHeap(65_536);
   endMs = performance.now();
-  // 128 MiB of nothing, and the young heap has 16 at most. The observer is told a little later.
+  // 512 MiB of nothing, and the young heap of Node 24 has up to 64. The observer is told later.
   await expect.poll(() => collections).toBeGreaterThanOrEqual(7);
 });

@@ -52,6 +52,12 @@ class User {
     return `${this.#base}/${path}`;
   }
 
+  /** Call it before a name changes: a machine refuses to edit a file that has lost its path. */
+  stopEditing(): EditableFileSystem {
+    this.read.push(...this.edited.splice(0));
+    return this.files;
+  }
+
   async see(act: Act): Promise<unknown> {
     try {
       return (await act(this)) ?? 'done';
@@ -118,8 +124,8 @@ function drawAct(random: Random): readonly [name: string, act: Act] {
       await file?.write(bytes, position);
       return file === undefined ? 'none' : contentOf(file);
     },
-    rename: (user) => user.files.rename(user.path(path), user.path(to)),
-    remove: (user) => user.files.remove(user.path(path)),
+    rename: (user) => user.stopEditing().rename(user.path(path), user.path(to)),
+    remove: (user) => user.stopEditing().remove(user.path(path)),
     syncDirectory: async (user) => {
       await user.names(path);
       await user.files.syncDirectory(user.path(path));
