@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import type { Reporter } from 'vitest/node';
+import { builtModules } from './dev/scripts/built-modules.ts';
 
 /** No test measures seconds; the limits only end a test that hangs. */
 const MINUTE_MS = 60_000;
@@ -41,7 +42,7 @@ const skipReasons: Reporter = {
   },
 };
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   test: {
     environment: 'node',
     reporters: [skipReasons, 'default'],
@@ -64,6 +65,6 @@ export default defineConfig({
       project('lint', LINT, [], 3),
       project('slow', SLOW, [], 5),
       project('long', LONG, [], 15),
-    ],
+    ].map((one) => ({ ...one, plugins: mode === 'built' ? [builtModules] : [] })),
   },
-});
+}));
