@@ -8,6 +8,8 @@ scratch=$(mktemp -d)
 export scratch
 touch "$scratch/counts" "$scratch/failures"
 trap 'rm -rf "$scratch"' EXIT
+# The tests start about a thousand processes. With this, Node 22 and later compile a module once.
+export NODE_COMPILE_CACHE=$scratch/compiled
 trap 'trap - INT TERM; kill $(cat "$scratch"/pid.* 2>/dev/null) $(jobs -p) 2>/dev/null; exit 130' INT TERM
 
 # No step takes this long; the limit only ends one that hangs.
@@ -48,7 +50,8 @@ step() {
   printf -- '--- FAILED with %d: %s (%d s)\n' "$code" "$1" $((SECONDS - start))
   # A CI system may show only the end of a run, so `close` repeats this.
   {
-    printf '\n=== the end of %s: exit code %d after %d s\n' "$1" "$code" $((SECONDS - start))
+    printf '\n=== the end of %s (Node.js %s): exit code %d after %d s\n' \
+      "$1" "$(node --version)" "$code" $((SECONDS - start))
     tail --lines=40 "$output" | cut --characters=-300
   } >>"$scratch/failures"
   return 1
@@ -60,10 +63,12 @@ skip() {
   printf '\n--- skipped: %s (%s)\n' "$1" "$2"
 }
 
-# in_background FUNCTION: its steps run beside the following ones; `close` prints their output.
+# in_background FUNCTION: its steps take the processor time that the following ones leave idle;
+# `close` prints their output.
 in_background() {
   (
     trap - EXIT
+    renice -n 19 -p "$BASHPID" >/dev/null
     "$1"
     touch "$scratch/background.ended"
   ) >"$scratch/background.log" 2>&1 &
@@ -83,6 +88,18 @@ install() {
   local get="${sudo}apt-get -qq -y$option"
   step "$get update && $get install ${missing[*]} >/dev/null"
   [[ -z $forbids ]] || ${sudo}rm -f $policy
+}
+
+# use_node VERSION: the following steps run on conda-forge's Node.js of that version.
+use_node() {
+  local prefix=$scratch/node-$1
+  if [[ ! -d $prefix ]]; then
+    step "micromamba create --yes --quiet --prefix '$prefix' -c conda-forge nodejs=$1" || close
+    # Its bin/ also has an openssl and other programs, which must not hide those of the system.
+    mkdir "$prefix/path" && ln -s "$prefix"/bin/{node,npm,npx} "$prefix/path"
+  fi
+  PATH=$prefix/path:$PATH
+  printf '\n=== on Node.js %s\n' "$(node --version)"
 }
 
 close() {

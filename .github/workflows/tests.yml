@@ -19,8 +19,9 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 24
           cache: npm
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/setup-go@v5
         with:
           go-version: stable
@@ -35,8 +36,9 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 24
           cache: npm
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/setup-go@v5
         with:
           go-version: stable
