@@ -13,7 +13,8 @@ export const preVoteIsNoContact: Invariant = {
   source: "Ongaro's thesis, §9.6 (a pre-vote changes nothing at the servers that are asked)",
   watch(facts, violated) {
     const heardAtMs = new Map<string, number>();
-    const leading = new Set<string>();
+    /** The last contact of each leader from before its leadership. */
+    const leading = new Map<string, number>();
     return {
       started({ id }) {
         heardAtMs.delete(id);
@@ -23,13 +24,14 @@ export const preVoteIsNoContact: Invariant = {
       writeSynced: ({ id }) => void heardAtMs.delete(id),
       stepped(node) {
         const { id, raft } = node;
-        if (raft?.state() === RaftState.Leader) leading.add(id);
-        else {
-          leading.delete(id);
-          // Non-members may have contacted it, too: a pre-vote is judged by what it changes within
-          // its own event.
-          if (raft !== null) heardAtMs.set(id, node.heardAtMs ?? 0);
-        }
+        if (raft === null) return;
+        const heardMs = node.heardAtMs ?? 0;
+        if (raft.state() === RaftState.Leader) leading.set(id, heardMs);
+        // A leader says at once that it has given up. The contact comes when it steps down.
+        else if (heardMs > (leading.get(id) ?? 0) + 2 * ROUNDING_MS) leading.delete(id);
+        // Non-members may have contacted it, too: a pre-vote is judged by what it changes within
+        // its own event.
+        heardAtMs.set(id, heardMs);
       },
       replySent(node, _request, { kind }) {
         const { id, raft } = node;

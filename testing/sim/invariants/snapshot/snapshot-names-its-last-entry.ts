@@ -1,4 +1,3 @@
-import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import { IN_SNAPSHOT } from '../../checker/log-facts.ts';
 
@@ -17,8 +16,9 @@ export const snapshotNamesItsLastEntry: Invariant = {
       writeSynced({ id, raft, disk }, write) {
         if (write.kind !== 'snapshot') return;
         const { index, term } = write.snapshot.meta;
-        const leads = raft?.state() === RaftState.Leader && raft.currentTerm() === term;
-        if (leads && disk.issued.lastIndex < index) restored.add(index);
+        // A leader ends a restore that it has begun, also after it has given up.
+        const hasLed = facts.leaderOf(term) === id && raft?.currentTerm() === term;
+        if (hasLed && disk.issued.lastIndex < index) restored.add(index);
         const entry = facts.committedAt(index);
         if (entry === undefined || entry.hash === IN_SNAPSHOT || restored.has(index)) return;
         if (entry.term === term) return;
