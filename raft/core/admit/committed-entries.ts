@@ -68,6 +68,14 @@ function committedConflict(node: NodeState, request: AppendEntriesRequest): Raft
 
 function snapshotConflict(node: NodeState, request: InstallSnapshotRequest): RaftError | null {
   const { lastLogIndex: index, lastLogTerm: term } = request;
+  if (index > node.snapshotIndex && term < node.snapshotTerm) {
+    // After two interrupted restores. The store would keep ours as the newest, as its term is higher.
+    return new RaftError(
+      'ERR_COMMITTED_CONFLICT',
+      `the leader of term ${request.term} has a snapshot up to entry ${index} of term ${term}, ` +
+        `and the one here ends at ${node.snapshotIndex} of the later term ${node.snapshotTerm}`,
+    );
+  }
   // Up to our own snapshot, `onInstallSnapshot` decides: ours may be an interrupted restore.
   if (index > node.commitIndex || index <= node.snapshotIndex) return null;
   const ours = termOf(node, index);
