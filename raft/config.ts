@@ -86,7 +86,8 @@ export interface Config {
   logger?: Logger;
   /**
    * Does not restore the FSM from the newest snapshot at start: for an FSM that is durable itself.
-   * If the last run ended during a restore, the FSM is restored all the same.
+   * If the last run ended during a restore, the FSM is restored all the same. For that, a leader
+   * without a snapshot takes one before `restore()`.
    */
   noSnapshotRestoreOnStart: boolean;
   /**

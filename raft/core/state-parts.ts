@@ -229,4 +229,6 @@ export interface UserRestore {
   readonly requestID: RequestID;
   /** The index it skips: no log will ever have an entry there. */
   readonly index: number;
+  /** The FSM is being restored, which cannot be undone. */
+  isStoring: boolean;
 }

@@ -106,7 +106,7 @@ export class NodeRunner implements NodeContext {
     this.entries = new Entries(this.parts.logs, this.watchdog, given.limits);
     this.fsm = new FsmLoop(this, () => this.#main.wake());
     this.#receiver = new SnapshotReceiver(this, this.fsm, this.#writer);
-    this.#restores = new UserRestores(this, this.#receiver);
+    this.#restores = new UserRestores(this, this.#receiver, () => this.snapshots.take());
     this.#peers = new PeerSenders(this);
     this.fullSnapshots = durable && new FullSnapshots(this, this.fsm, durable);
     const snapshotSender = new SnapshotSender(this, this.fullSnapshots);

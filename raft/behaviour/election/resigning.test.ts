@@ -70,14 +70,12 @@ function start(): Promise<Led> {
   return led(3, () => ({ config: { ...config, notifyCh: new Channel<boolean>(8) } }));
 }
 
-describe.each([
-  ['has a full queue', fillQueue],
-  ['restores a backup', beginRestore],
-])('a leader whose state machine %s', (_, holdUp) => {
+describe('a leader says at once, and only once, that it no longer leads', () => {
   it.each([
-    ['loses its lease', loseLease],
-    ['hears of a newer term', hearNewerTerm],
-  ])('says at once that it no longer leads when it %s, and only once', async (_, depose) => {
+    ['has a full queue', 'loses its lease', fillQueue, loseLease],
+    ['has a full queue', 'hears of a newer term', fillQueue, hearNewerTerm],
+    ['restores a backup', 'hears of a newer term', beginRestore, hearNewerTerm],
+  ])('if its state machine %s when it %s', async (_waits, _happens, holdUp, depose) => {
     const cluster = await start();
     const { nodes, time, leader } = cluster;
     const gate = new Gate();
@@ -95,6 +93,27 @@ describe.each([
     expect(told()).toEqual({ ...FOLLOWS, observed: [] });
     await nodes.close();
   });
+});
+
+it('a leader finishes a restore, though it was cut off for longer than its lease', async () => {
+  const cluster = await start();
+  const { nodes, time, leader, raft } = cluster;
+  const gate = new Gate();
+  await beginRestore(cluster, gate);
+  const term = raft.currentTerm();
+  nodes.isolate(leader);
+  await time.pass(leader.config.leaderLeaseTimeout + 15);
+  expect(leader.isLeader).toBe(true);
+  nodes.connect();
+  await time.pass(leader.config.leaderLeaseTimeout);
+  gate.open();
+  await time.result(raft.barrier());
+  expect(raft.currentTerm()).toBe(term);
+
+  nodes.isolate(leader);
+  await time.pass(leader.config.leaderLeaseTimeout + 15);
+  expect(leader.isLeader).toBe(false);
+  await nodes.close();
 });
 
 it('a leader says at once that it is removed, though that entry fills the queue', async () => {

@@ -7,6 +7,7 @@ import type { SnapshotSink } from '../../ports/snapshot.ts';
 
 const config = { noSnapshotRestoreOnStart: true, trailingLogs: 0 };
 const HALF = 'half of a snapshot';
+const BACKUP_INDEX = 9;
 
 /** The steps of a restore. A kill comes before or after one of them, and nothing follows it. */
 class Steps {
@@ -51,6 +52,15 @@ function watch(node: TestNode, steps: Steps, isReadable: boolean): ListFSM {
   return onDisk;
 }
 
+function restoreBackup({ raft }: TestNode, text: string): void {
+  const members = { peers: null, configuration: voters('x'), configurationIndex: 1 };
+  async function* read(): AsyncIterable<Uint8Array> {
+    yield utf8(text);
+  }
+  const meta = { version: 1, id: 'backup', index: BACKUP_INDEX, term: 1, size: text.length };
+  raft.restore({ ...meta, ...members }, read());
+}
+
 /** Starts a killed node again; its FSM has what it had. */
 async function restart(node: TestNode, onDisk: ListFSM): Promise<void> {
   await node.stop();
@@ -87,16 +97,27 @@ describe.each([
   it.each(kills)('a first restore of a user is whole or undone at point %i', async (untilKill) => {
     const { nodes, time, leader, raft } = await led(1, { config });
     await time.result(raft.barrier());
-    const onDisk = watch(leader, new Steps(untilKill), isReadable);
-    const members = { peers: null, configuration: voters('x'), configurationIndex: 1 };
-    async function* read(): AsyncIterable<Uint8Array> {
-      yield utf8('["x"]');
-    }
-    raft.restore({ version: 1, id: 'backup', index: 9, term: 1, size: 5, ...members }, read());
-    await time.result(raft.stopped);
+    // The first step is the close of the leader's own snapshot.
+    const steps = new Steps(untilKill);
+    const onDisk = watch(leader, steps, isReadable);
+    restoreBackup(leader, '["x"]');
+    await time.until(() => steps.isKilled, 'it is killed');
     await time.result(restart(leader, onDisk));
-    expect(onDisk.applied).toEqual((await leader.snaps.list()).length > 0 ? ['x'] : []);
+    const [newest] = await leader.snaps.list();
+    expect(onDisk.applied).toEqual((newest?.index ?? 0) > BACKUP_INDEX ? ['x'] : []);
     await nodes.leader();
     await nodes.close();
   });
+});
+
+it('a leader that keeps its own state goes back to it if its first restore fails', async () => {
+  const { nodes, time, leader, raft } = await led(3, { config });
+  await applyMany(nodes, leader, 3);
+  const before = [...leader.applied];
+  const onDisk = watch(leader, new Steps(Number.POSITIVE_INFINITY), true);
+  restoreBackup(leader, 'no JSON');
+  await time.result(raft.stopped);
+  await time.result(restart(leader, onDisk));
+  expect(onDisk.applied).toEqual(before);
+  await nodes.close();
 });

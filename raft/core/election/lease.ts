@@ -23,6 +23,8 @@ export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
   const { removal } = leadership;
   if (removal !== null) out.push({ kind: 'post', input: { kind: 'decideRemoval', removal } });
   const leaseMs = node.config.leaderLeaseTimeoutMs;
+  // If it gave up now, the next leader would fill the index that this one's snapshot skips.
+  if (leadership.restore?.isStoring) return out.setTimer('lease', leaseMs);
   let contacted = 0;
   let unasked = 0;
   let longestSilenceMs = 0;

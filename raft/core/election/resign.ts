@@ -34,6 +34,7 @@ export const onStoresBlocked: PeerRule<'storesBlocked'> = (node, { leadership },
 export const onReadFailed: PeerRule<'readFailed'> = (node, { peer }, out) => {
   peer.readFailures += 1;
   if (peer.readFailures < MAX_FAILURE_SCALE || !hasOtherVoter(node)) return;
+  if (peer.leadership.restore?.isStoring) return; // the follower will get that snapshot
   const fields = { peer: formatPeer(peer.server) };
   node.log.error(fields, 'failed to read what a follower needs, stepping down');
   resign({ kind: 'resign', leadership: peer.leadership }, out);

@@ -46,7 +46,7 @@ export const onRestore: Rule<'restore'> = (node, { meta, requestID }, _now, out)
   const { leadership, configurations } = node;
   if (leadership === null || error !== null) return out.fail(requestID, error ?? ErrNotLeader);
   const index = Math.max(meta.index, lastIndexOf(node)) + 1;
-  leadership.restore = { requestID, index };
+  leadership.restore = { requestID, index, isStoring: false };
   out.push({
     kind: 'writeRestore',
     requestID,
@@ -91,6 +91,7 @@ export const onRestoreWritten: Rule<'restoreWritten'> = (node, { requestID, erro
     index > lastIndexOf(node),
     `a restore burns an index behind the log: ${index} is not behind ${lastIndexOf(node)}`,
   );
+  leadership.restore.isStoring = true;
   out.push({ kind: 'storeRestore', requestID, index, term: leadership.term });
 };
 

@@ -36,13 +36,20 @@ export async function validateReplacement(
 }
 
 /**
+ * True if no start could put the FSM in order after an interrupted restore: it keeps its own state,
+ * and the store has no snapshot.
+ */
+export function lacksFallback({ durable, node, parts }: NodeContext): boolean {
+  return durable === null && parts.config.noSnapshotRestoreOnStart && node.snapshotIndex === 0;
+}
+
+/**
  * Restores the FSM from the snapshot in `sink`, and then makes that the newest one in the store: a
  * start must not find an unreadable snapshot in place of the last good one. If this rejects, the
  * node must stop. Its next start finds the mark in the stable store, and restores the FSM again.
  * Databases need no mark, as they are swapped only when the snapshot is in the store.
  *
- * An FSM that keeps its own state can be put in order only from a snapshot. So its first one is
- * stored before it is restored.
+ * If the FSM {@link lacksFallback}, the snapshot is stored before it is restored.
  */
 export function replaceState(
   { context, fsm, writer }: Replacers,
@@ -58,11 +65,9 @@ export function replaceState(
   const failure = 'failed to open snapshot';
   const openStored = (): Promise<OpenSnapshot> =>
     step(failure, () => context.parts.snaps.open(sink.id()));
-  const { durable, node, parts } = context;
-  const isFirst =
-    durable === null && parts.config.noSnapshotRestoreOnStart && node.snapshotIndex === 0;
+  const { durable } = context;
   /** The sink, if it is closed only after the restore. */
-  const pending = isReadableSnapshotSink(sink) && !isFirst ? sink : null;
+  const pending = isReadableSnapshotSink(sink) && !lacksFallback(context) ? sink : null;
   const open = async (): Promise<Opened> => {
     if (durable === null) {
       if (pending === null) await writer.persistRestoring(RestoreMark.Storing).then(close);

@@ -7,15 +7,17 @@ import {
   asError,
   ErrEnqueueTimeout,
   ErrLeadershipLost,
+  ErrNothingNewToSnapshot,
   ErrRaftShutdown,
   hasCode,
   wrapError,
 } from '../../errors.ts';
-import type { EntryFuture } from '../../future.ts';
+import type { EntryFuture, SnapshotFuture } from '../../future.ts';
 import { isReadableSnapshotSink, type SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { EntryWaiter } from '../main-lane/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
+import { lacksFallback } from './replace-state.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
 
 /** A requested restore: the stream it reads, and the copy it writes. */
@@ -35,10 +37,16 @@ interface RestoreRequest {
 export class UserRestores {
   readonly #context: NodeContext;
   readonly #receiver: Pick<SnapshotReceiver, 'restore'>;
+  readonly #takeSnapshot: () => SnapshotFuture;
   readonly #requested = new Map<RequestID, RestoreRequest>();
 
-  constructor(context: NodeContext, receiver: Pick<SnapshotReceiver, 'restore'>) {
+  constructor(
+    context: NodeContext,
+    receiver: Pick<SnapshotReceiver, 'restore'>,
+    takeSnapshot: () => SnapshotFuture,
+  ) {
     this.#context = context;
+    this.#takeSnapshot = takeSnapshot;
     this.#receiver = receiver;
   }
 
@@ -69,6 +77,7 @@ export class UserRestores {
     let error: Error | null = null;
     try {
       await this.#copy(effect);
+      if (lacksFallback(this.#context)) await this.#takeFallback();
       await this.#verifyLeader();
     } catch (thrown) {
       error = asError(thrown);
@@ -129,6 +138,12 @@ export class UserRestores {
       if (hasCode(error, 'ERR_SNAPSHOT_SIZE')) throw error;
       throw wrapError('ERR_SNAPSHOT', 'failed to write snapshot', error);
     }
+  }
+
+  /** A user's snapshot may be unreadable, and is not committed: a start must be able to go back. */
+  async #takeFallback(): Promise<void> {
+    const error = await this.#takeSnapshot().error();
+    if (error !== null && error !== ErrNothingNewToSnapshot) throw error;
   }
 
   /** Resolves when a quorum has answered requests that are sent from now on. */
