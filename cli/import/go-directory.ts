@@ -115,13 +115,13 @@ export class GoDirectory {
    */
   async snapshots(): Promise<string> {
     const found = await findSnapshotStores(this.#path, GO_DEPTH);
-    const used: string[] = [];
+    const ofGo: string[] = [];
     for (const path of found) {
       const names = await readdir(path);
-      if (names.some((name) => ageOf(name) !== null)) used.push(path);
+      if (names.length === 0 || names.some((name) => ageOf(name) !== null)) ofGo.push(path);
     }
-    if (used.length > 1) throw severalNodes(this.#path, used);
-    const path = used[0] ?? found[0];
+    if (ofGo.length > 1) throw severalNodes(this.#path, ofGo);
+    const path = ofGo[0] ?? found[0];
     if (path !== undefined) return path;
     throw snapshotsNotFound(
       `expected a directory "${SNAPSHOTS}" in ${this.#path} or below it`,

@@ -42,13 +42,18 @@ it.each([
 it('passes over a directory "snapshots" that has other things', async () => {
   const { from, convert } = await layOut();
   await mkdir(join(from, 'backups/snapshots/monday'), { recursive: true });
-  await mkdir(join(from, 'snapshots'));
   expect(await convert()).toEqual([SNAPSHOT]);
 });
 
 it('does not choose between two directories with snapshots', async () => {
   const { from, snapshot, convert } = await layOut();
   await cp(snapshot, join(from, 'snapshots', SNAPSHOT), { recursive: true });
+  await expect(convert()).rejects.toThrow('expected the data directory of one node');
+});
+
+it('does not take the snapshots of another server in place of an empty directory', async () => {
+  const { from, convert } = await layOut('raft/raft.db', 'old/snapshots');
+  await mkdir(join(from, 'raft/snapshots'));
   await expect(convert()).rejects.toThrow('expected the data directory of one node');
 });
 
