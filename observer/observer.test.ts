@@ -39,8 +39,8 @@ it('drops and counts what does not fit when it may not block (S157)', () => {
   const channel = new Channel<Observation>(1);
   const observer = newObserver(channel, false, null);
   const registry = registryWith(observer);
-  for (let i = 0; i < 3; i += 1) {
-    expect(registry.notify(stateChange(RaftState.Candidate))).toBeUndefined();
+  for (const state of [RaftState.Candidate, RaftState.Leader, RaftState.Follower]) {
+    expect(registry.notify(stateChange(state))).toBeUndefined();
   }
   expect([observer.getNumObserved(), observer.getNumDropped()]).toEqual([1, 2]);
 });

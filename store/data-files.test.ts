@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
+import { needs } from '../dev/fixtures/needs.ts';
 
 /** Opens stores as a user for whom permissions count: root may list every directory. */
 const PROGRAM = `
@@ -35,7 +36,8 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-it('opens stores beneath a directory that may be passed through but not listed', async () => {
+it('opens stores beneath a directory that may be passed through but not listed', async (context) => {
+  if (process.getuid?.() === 0) needs(context, 'seteuid');
   const parent = join(directory, 'parent');
   await mkdir(join(parent, 'made'), { recursive: true });
   await chmod(directory, 0o711);
