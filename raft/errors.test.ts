@@ -67,5 +67,6 @@ describe('asError', () => {
     expect(error).toMatchObject({ name: 'RaftError', code: 'ERR_STORE_READ', cause: 'y' });
     expect(asError('text')).toEqual(new Error('text'));
     expect(asError(undefined).message).toBe('undefined');
+    expect(asError(Object.create(null)).message).toBe('an object');
   });
 });

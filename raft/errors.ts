@@ -1,3 +1,4 @@
+import { describe } from '../internal/checks.ts';
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 
 /** The last copy thrown of each constant. An `Error` formats its stack only when it is read. */
@@ -129,7 +130,12 @@ export const DAMAGE_ADVICE = 'stop this node and run "npx quorate verify" on its
 
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown));
+  if (thrown instanceof Error) return thrown;
+  try {
+    return new Error(String(thrown));
+  } catch {
+    return new Error(describe(thrown)); // an object without `toString`
+  }
 }
 
 /** The code of an error, of this library or of Node.js; empty if it has none. */
