@@ -36,7 +36,7 @@ describe('a map on disk whose file is no longer at its path', () => {
   it.each([rm, replace])('fails a second after $name, also after a swap', async (harm) => {
     vi.useFakeTimers({ toFake: ['performance'] });
     onTestFinished(() => void vi.useRealTimers());
-    const { machine, fill, file } = await opened(1);
+    const { log, machine, fill, file } = await opened(1);
     machine.onFailure = vi.fn();
     await machine.stage(nothing());
     await machine.swap(null);
@@ -44,7 +44,9 @@ describe('a map on disk whose file is no longer at its path', () => {
     await fill('b');
     await harm(file);
     vi.advanceTimersByTime(1000);
-    await expect(fill('c')).rejects.toEqual(withCode('ERR_STORE_WRITE'));
+    await expect(async () => log.apply({ set: [0, 'c'] })).rejects.toEqual(
+      withCode('ERR_STORE_WRITE'),
+    );
     expect(machine.onFailure).toHaveBeenCalledWith(withCode('ERR_STORE_WRITE'));
   });
 

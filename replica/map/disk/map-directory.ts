@@ -113,10 +113,12 @@ export class MapDirectory {
   async #openStore(path: string, failed: (error: Error) => void): Promise<DiskStore> {
     const file = await openLMDBFile(path);
     this.#files.set(path, new WatchedFile(path));
-    const checkOwner = (): void => {
-      this.#lock.check();
-      this.#files.get(path)?.check();
-    };
-    return new DiskStore(new Records(file, { path: this.#lock.path, checkOwner, failed }));
+    const records = new Records(file, {
+      path: this.#lock.path,
+      checkOwner: () => this.#lock.check(),
+      checkFile: () => this.#files.get(path)?.check(),
+      failed,
+    });
+    return new DiskStore(records);
   }
 }

@@ -1,6 +1,7 @@
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { onDisk } from '../../../internal/thread-pool.ts';
+import { asError } from '../../../raft/errors.ts';
 import { readError, writeError } from '../../../store/lmdb/lmdb-errors.ts';
 import type { LMDBFile, ReadTransaction } from '../../../store/lmdb/lmdb-file.ts';
 
@@ -41,8 +42,10 @@ export interface RecordsSnapshot {
 export interface RecordsOptions {
   /** The directory, for errors. */
   readonly path: string;
-  /** Throws if another process has taken the directory, or the file is no longer in it. */
+  /** Throws if another process has taken the directory. */
   readonly checkOwner: () => void;
+  /** Throws if the file has not been at its path for a second. */
+  readonly checkFile: () => void;
   /** Is told of damage, and of a read or write that failed. */
   readonly failed: (error: Error) => void;
 }
@@ -122,6 +125,7 @@ export class Records {
 
   /** Commits what `work` puts and removes; nothing if it throws. */
   transact<T>(work: () => T): T {
+    this.#checkFile();
     try {
       const result = work();
       for (const [key, record] of this.#uncommitted) {
@@ -179,6 +183,16 @@ export class Records {
     return error;
   }
 
+  /** A transaction is acknowledged long before it is written, so it looks at the file itself. */
+  #checkFile(): void {
+    try {
+      this.#options.checkFile();
+    } catch (thrown) {
+      this.#options.failed(asError(thrown));
+      throw thrown;
+    }
+  }
+
   async #closeFile(): Promise<void> {
     for (const transaction of this.#snapshots) transaction.done();
     this.#snapshots.clear();
@@ -203,6 +217,7 @@ export class Records {
       this.#options.checkOwner();
       await onDisk(() => file.batch(queue));
       this.#options.checkOwner();
+      this.#options.checkFile();
     } catch (thrown) {
       throw await writeError(thrown, this.#options.path, sizeBytes);
     }
