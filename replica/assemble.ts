@@ -80,7 +80,7 @@ export interface Platform {
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
   ReplicaOptions<AnyMachine>,
-  'cluster' | 'data' | 'restore' | 'listen' | 'tls' | 'logger' | 'peers' | 'join'
+  'cluster' | 'data' | 'restore' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
 >;
 
 const MAX_POOL = 3;

@@ -158,3 +158,23 @@ describe('startReplica', () => {
     );
   });
 });
+
+it('logs a refused connection to logOutput before its cluster is founded', async () => {
+  const peers = await freePeers('a', 'b', 'c');
+  const lines: string[] = [];
+  const replica = await startReplica({
+    id: 'a',
+    peers,
+    data: directory,
+    machine: replicatedMap(),
+    tls: await (await TestAuthority.create('replicas')).member(),
+    config: { logOutput: { write: (line) => lines.push(line) } },
+  });
+  onTestFinished(() => replica.close(1));
+  const stranger = net.connect(Number(peers['a']?.split(':')[1]), '127.0.0.1');
+  stranger
+    .on('error', () => {})
+    .resume()
+    .end('no handshake');
+  await expect.poll(() => lines.join()).toContain('raft-net: refused connection');
+});

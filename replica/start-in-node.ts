@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
+import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { writeArchive } from '../snapshot/archive/archive.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
@@ -38,23 +39,22 @@ const node: Platform = {
   },
   damagedData: ({ data }) =>
     data === undefined ? null : new DamagedDirectory(nodeFileSystem, data),
-  openStream(address, { listen = address, tls, logger, peers = {}, join: members = [] }) {
+  openStream(address, { listen = address, tls, logger, config, peers = {}, join: members = [] }) {
     // A malformed address of another replica would show only as one that never answers.
     for (const other of [...Object.values(peers), ...members]) splitHostPort(other);
-    return tls === undefined
-      ? newTCPStreamLayer(listen, address)
-      : newTLSStreamLayer(
-          listen,
-          address,
-          logger ? { logger: named(logger, 'raft-net'), ...tls } : tls,
-        );
+    if (tls === undefined) return newTCPStreamLayer(listen, address);
+    const log = logger
+      ? named(logger, 'raft-net')
+      : newLineLogger('raft-net', config?.logOutput, config?.logLevel);
+    return newTLSStreamLayer(listen, address, { logger: log, ...tls });
   },
   findBackup: findRestoreRequest,
   writeArchive,
   addressesBeside,
-  openDiscovery(id, address, discover, { cluster: label = '', tls, logger }) {
+  openDiscovery(id, address, discover, { cluster: label = '', tls, logger, config }) {
     if (tls === undefined) checkKeys(discover);
-    return GossipDiscovery.open(id, address, { ...discover, label, ...(logger && { logger }) });
+    const log = logger ?? newLineLogger('memberlist', config?.logOutput);
+    return GossipDiscovery.open(id, address, { ...discover, label, logger: log });
   },
 };
 
