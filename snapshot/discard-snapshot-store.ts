@@ -10,8 +10,8 @@ import type {
 import type { Transport } from '../raft/ports/transport.ts';
 
 /**
- * Takes snapshots and forgets them. A leader stops when a follower needs one: only for tests and
- * for logs that are never compacted. Go: `DiscardSnapshotStore`.
+ * Takes snapshots and forgets them. A follower that needs one cannot get it, and its leader stops:
+ * only for tests and for logs that are never compacted. Go: `DiscardSnapshotStore`.
  */
 export class DiscardSnapshotStore implements SnapshotStore {
   /** A sink that keeps nothing; the arguments do not matter. Go: `DiscardSnapshotStore.Create`. */

@@ -104,3 +104,26 @@ it('a leader steps down if each read of the entries that a follower needs fails'
   expect([leader.isLeader, leader.raft.fatal]).toEqual([false, null]);
   await nodes.close();
 });
+
+it.each([
+  ['is gone from its store', noFile],
+  ['is damaged on disk', failWith(new RaftError('ERR_SNAPSHOT_CORRUPT', 'CRC mismatch'))],
+])('the only voter keeps its state if its snapshot %s', async (text, open) => {
+  const { nodes, time, leader, raft } = await led(1, { config: { ...config, trailingLogs: 0 } });
+  await applyMany(nodes, leader, 5);
+  await time.result(raft.snapshot());
+  const broken = vi.spyOn(leader.snaps, 'open').mockImplementation(open);
+  const logged = vi.spyOn(leader.config.logger ?? console, 'error');
+  const joiner = nodes.add({ config });
+  await joiner.start();
+  nodes.connect();
+  raft.addNonvoter(joiner.id, joiner.address);
+  await time.pass(30_000);
+  expect([leader.isLeader, raft.fatal]).toEqual([true, null]);
+  expect(JSON.stringify(logged.mock.calls)).toMatch(new RegExp(`${text}.*quorate snapshot`));
+  broken.mockRestore();
+  await time.result(raft.barrier());
+  await time.result(raft.snapshot());
+  await nodes.agree(5);
+  await nodes.close();
+});

@@ -40,6 +40,7 @@ export const onReadFailed: PeerRule<'readFailed'> = (node, { peer }, out) => {
   resign({ kind: 'resign', leadership: peer.leadership }, out);
 };
 
-function hasOtherVoter({ configurations, self }: NodeState): boolean {
+/** True if another server could lead. */
+export function hasOtherVoter({ configurations, self }: NodeState): boolean {
   return votersOf(configurations.latest).some(({ id }) => id !== self.id);
 }

@@ -2,6 +2,7 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
+import { hasOtherVoter } from '../../core/election/resign.ts';
 import type { RPCOutcome } from '../../core/input.ts';
 import { termOf } from '../../core/node-state.ts';
 import type { Progress } from '../../core/state-parts.ts';
@@ -12,6 +13,8 @@ import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import type { FullSnapshots } from '../durable/full-snapshots.ts';
 import { isCurrent, isWanted } from './peer-sender.ts';
+
+const ONLY_VOTER_ADVICE = 'this is the only voter: run "npx quorate snapshot" before you stop it';
 
 /** Sends snapshots to followers that need deleted entries (§7). Go: `sendLatestSnapshot`. */
 export class SnapshotSender {
@@ -114,7 +117,7 @@ export class SnapshotSender {
     return found.id;
   }
 
-  /** Opens a snapshot. If it is damaged or gone, the node stops and names it. */
+  /** Opens a snapshot. If it is damaged or gone, the error names it. */
   async #open(named: EffectOf<'sendSnapshot'>): Promise<OpenSnapshot> {
     let id: string | null = null;
     try {
@@ -122,10 +125,10 @@ export class SnapshotSender {
       this.#context.node.log.info({ id }, 'opening snapshot');
       return await this.#context.parts.snaps.open(id);
     } catch (error) {
-      if (isDamage(error)) throw this.#stop(error.code, `snapshot ${id} is damaged on disk`, error);
+      if (isDamage(error)) throw this.#lost(error.code, `snapshot ${id} is damaged on disk`, error);
       if (!isNotFound(error) || (await this.#isReplaced(named, id))) throw error;
       const text = `the snapshot up to entry ${named.index} is gone from its store`;
-      throw this.#stop('ERR_SNAPSHOT_NOT_FOUND', text, asError(error));
+      throw this.#lost('ERR_SNAPSHOT_NOT_FOUND', text, asError(error));
     }
   }
 
@@ -142,10 +145,13 @@ export class SnapshotSender {
     return (newest.term - named.term || newest.index - named.index) >= 0;
   }
 
-  #stop(code: RaftErrorCode, text: string, cause: Error): RaftError {
-    const fatal = new RaftError(code, `${text}: ${cause.message}; ${DAMAGE_ADVICE}`, { cause });
-    this.#context.fail(fatal);
-    return fatal;
+  /** Stops the node, unless it is the only voter: its FSM may have the last copy of the state. */
+  #lost(code: RaftErrorCode, text: string, cause: Error): RaftError {
+    const mayStop = hasOtherVoter(this.#context.node);
+    const advice = mayStop ? DAMAGE_ADVICE : ONLY_VOTER_ADVICE;
+    const error = new RaftError(code, `${text}: ${cause.message}; ${advice}`, { cause });
+    if (mayStop) this.#context.fail(error);
+    return error;
   }
 
   /** Sends a snapshot and logs the result with its id. */
