@@ -5,7 +5,8 @@ import process from 'node:process';
 const LOWEST = 20_000;
 const SLICES = 8;
 const SLICE_PORTS = 1500;
-const taken = new Set<number>();
+/** The ports that were handed out last: their servers may not listen yet, or be restarting. */
+const taken: number[] = [];
 
 /**
  * Where this process may look. Workers of one run look at the same time, and between seeing that a
@@ -24,12 +25,12 @@ function isFree(port: number): Promise<boolean> {
   });
 }
 
-/** A loopback address that nobody listens on, and that was not handed out before. */
+/** A loopback address that nobody listens on, and that was not handed out lately. */
 export async function freeAddress(): Promise<string> {
   for (;;) {
     const port = firstPort() + Math.floor(Math.random() * SLICE_PORTS);
-    if (taken.has(port) || !(await isFree(port))) continue;
-    taken.add(port);
+    if (taken.includes(port) || !(await isFree(port))) continue;
+    if (taken.push(port) > SLICE_PORTS / 2) taken.shift();
     return `127.0.0.1:${port}`;
   }
 }
