@@ -30,6 +30,8 @@ export class DurableNodes {
   readonly #random: Random;
   /** The node that calls `recoverCluster` at each start, until that has resolved. */
   #recovering: SimNode | null = null;
+  /** What that node has before its first recovery. */
+  #rowsToRecover: Row[] | null = null;
 
   /** @param share of the servers that have one at first, from 0 to 1 */
   constructor(world: World, share: number) {
@@ -46,6 +48,8 @@ export class DurableNodes {
     const open = () => openDurableFSM(database, view, () => this.#world.checker.captured(node));
     const { config, logs, stable, snaps, trans } = parts;
     if (node === this.#recovering) {
+      // Only the opened store tells how much of an unfinished write the power cut has left.
+      this.#rowsToRecover ??= rowsOn(node, database);
       const alone = new Configuration([{ id: node.id, address: node.address }]);
       await recoverCluster(config, await open(), logs, stable, snaps, trans, alone);
       this.#recovering = null;
@@ -71,7 +75,6 @@ export class DurableNodes {
     const { lastIndex, snapshotIndex } = node.disk.visible;
     if (lastIndex === 0 && snapshotIndex === 0) return;
     checker.stopWatching();
-    const expected = JSON.stringify((await fsmOf(rowsOn(node, database))).state);
     this.#recovering = node;
     const hasEnded = (): boolean => node.isLeader || node.hasStopped;
     for (let left = randomInteger(random, 0, MAX_CRASHES); left > 0; left -= 1) {
@@ -88,6 +91,7 @@ export class DurableNodes {
     }
     node.start();
     await cluster.until(hasEnded, RECOVERY_LIMIT_MS);
+    const expected = JSON.stringify((await fsmOf(this.#rowsToRecover ?? [])).state);
     const state = JSON.stringify((await fsmOf(database.items)).state);
     if (!node.isLeader) {
       checker.violated('recovery', `${node.id} does not lead: ${node.stopCause?.message}`);
