@@ -245,6 +245,20 @@ describe('the callbacks of a process start in the order of their grants', () => 
     expect(tokens).toEqual([2, 3, 4, 5, 6]);
   });
 
+  it('and one whose renewal comes too late holds back no other', async () => {
+    const cluster = new LockCluster();
+    const { a } = cluster;
+    a.applies = false;
+    const [first, next] = [a.hold('x', { ttl: 1000 }), a.hold('y')];
+    await cluster.run(700);
+    [a.sends, a.applies] = [false, true];
+    await cluster.run(700);
+    expect(next.lock).toBeUndefined();
+    a.sends = true;
+    await cluster.run();
+    expect([next.lock?.token, first.lock?.token]).toEqual([2, 3]);
+  });
+
   it('and one that was given up holds back no other', async () => {
     const cluster = new LockCluster();
     const { a } = cluster;

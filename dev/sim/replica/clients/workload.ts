@@ -28,6 +28,8 @@ import { writeEither, writeJournal, writeMap, writeWithToken } from './writes.ts
 const ACT_EVERY_MS = 65;
 /** How often the workload looks at the log, and a client at `ready`. */
 const LOOK_EVERY_MS = 20;
+/** A replica that needs longer for a write and a read still catches up on what it has missed. */
+const CAUGHT_UP_MS = 100;
 /** A renewal that was sent during the faults is followed by another one within this time. */
 const RENEWED_MS = 200;
 /** How long clients go on without faults. */
@@ -43,7 +45,7 @@ const BUSY_MS = 30;
 interface Member extends Application {
   readonly listeners: Listeners;
   client: Client | null;
-  /** When it last began a write and a read that both succeeded. */
+  /** When it last began a write and a read that both succeeded in {@link CAUGHT_UP_MS}. */
   servedAt: number;
 }
 
@@ -190,9 +192,8 @@ export class Workload implements ReplicaWorkload {
     while (client.replica.live) {
       const isDue = run.isWindingDown && member.servedAt < run.disturbedAt;
       const probedAt = client.now();
-      if (isDue && (await writeJournal(client)) && (await syncAndRead(client))) {
-        member.servedAt = probedAt;
-      }
+      const hasServed = isDue && (await writeJournal(client)) && (await syncAndRead(client));
+      if (hasServed && client.now() < probedAt + CAUGHT_UP_MS) member.servedAt = probedAt;
       await process.sleep(isDue ? LOOK_EVERY_MS : 150);
     }
   }
@@ -214,14 +215,14 @@ export class Workload implements ReplicaWorkload {
     return disturbedAt < history.calmAt && history.calmAt < NEVER;
   }
 
-  /** Begins the calm once every replica has served since the last disturbance. */
+  /** Begins the calm once every replica has served promptly since the last disturbance. */
   #awaited(nowAt: number): string | null {
     const run = this.#run;
     const { history, world } = run;
     const serving = [...this.#members.values()].filter(({ life, servedAt }) => {
       return isServing(life, nowAt) && servedAt > run.disturbedAt;
     });
-    if (serving.length < world.ids.length) return 'all replicas to serve';
+    if (serving.length < world.ids.length) return 'all replicas to serve promptly';
     if (!this.#isCalm()) history.calmAt = nowAt + RENEWED_MS;
     run.activeUntil = Math.min(run.activeUntil, history.calmAt + CALM_MS);
     if (nowAt < run.activeUntil) return 'the clients';
