@@ -106,6 +106,13 @@ const scenarios: Scenarios = {
       }
     },
   ),
+
+  'a pre-vote at which the same contact is rounded the other way': keeps((fixture) => {
+    fixture.step('b', { heardAtMs: 499.1 });
+    Object.assign(fixture.shown.get('b') ?? {}, { heardAtMs: 500.9 });
+    fixture.checker.replySent('sim:b', 'sim:a', preVoteOf(2, 'a'), new RequestPreVoteResponse({}));
+  }),
+
   'a follower that says yes to a leader that is over': breaks(
     'terms-are-never-taken-back',
     (fixture) => {

@@ -1,8 +1,8 @@
 import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 
-/** The times that a node reports are exact to one millisecond. */
-const ROUNDING_MS = 1;
+/** Two reports of one time differ by up to this: a `Date` rounds down, but up before 1970. */
+const ROUNDING_MS = 2;
 
 /**
  * Silence ends when a leader is heard, when a vote is given, and with an own leadership. A pre-vote
@@ -28,7 +28,7 @@ export const preVoteIsNoContact: Invariant = {
         const heardMs = node.heardAtMs ?? 0;
         if (raft.state() === RaftState.Leader) leading.set(id, heardMs);
         // A leader says at once that it has given up. The contact comes when it steps down.
-        else if (heardMs > (leading.get(id) ?? 0) + 2 * ROUNDING_MS) leading.delete(id);
+        else if (heardMs > (leading.get(id) ?? 0) + ROUNDING_MS) leading.delete(id);
         // Non-members may have contacted it, too: a pre-vote is judged by what it changes within
         // its own event.
         heardAtMs.set(id, heardMs);
@@ -40,7 +40,7 @@ export const preVoteIsNoContact: Invariant = {
         const heardMs = node.heardAtMs ?? 0;
         if (kind !== 'RequestPreVoteResponse') heardAtMs.set(id, heardMs);
         // A contact of some time ago is that of a leader whose request nobody answered.
-        else if (heardMs > heardBeforeMs + ROUNDING_MS && heardMs > facts.nowMs - 2 * ROUNDING_MS) {
+        else if (heardMs > heardBeforeMs + ROUNDING_MS && heardMs > facts.nowMs - ROUNDING_MS) {
           violated(`${id} takes a pre-vote at ${heardMs.toFixed(1)} ms for a word of its leader`);
         }
       },
