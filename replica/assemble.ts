@@ -6,6 +6,7 @@ import { PartLogger } from '../internal/log/part-logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
+import { readRecoveryRequest, type StableStore } from '../raft/ports/stable.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
@@ -122,14 +123,15 @@ function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
   return { ...options, ...platform.addressesBeside?.(discover, listen) };
 }
 
+/** True if its options let a replica found a cluster. */
+function isFounder({ join, discover }: AnyOptions): boolean {
+  return join === undefined && (discover === undefined || (discover.expect ?? 0) !== 0);
+}
+
 /** Whether a replica votes. Throws if one that does not would have to found a cluster. */
-function isVoter(
-  { voter, join, discover }: Pick<ReplicaOptions<AnyMachine>, 'voter' | 'join' | 'discover'>,
-  platform: Platform,
-): boolean {
-  const votes = voter ?? platform.isVoter;
-  const founds = discover === undefined ? join === undefined : discover.expect !== undefined;
-  if (votes || !founds) return votes;
+function isVoter(options: AnyOptions, platform: Platform): boolean {
+  const votes = options.voter ?? platform.isVoter;
+  if (votes || !isFounder(options)) return votes;
   const why = 'only voters can found a cluster';
   throw invalid(`expected join or voter: true, got neither: ${why}`);
 }
@@ -172,6 +174,19 @@ function loggerOf({ logger, config }: AnyOptions): PartLogger {
   return new PartLogger('replica', own ?? newLineLogger('replica', config?.logOutput));
 }
 
+/**
+ * After a recovery all other replicas start empty. If they had all founders among them, they would
+ * found a second cluster without waiting for this replica.
+ */
+async function refuseRecovery(stable: StableStore): Promise<void> {
+  if ((await readRecoveryRequest(stable)) === null) return;
+  throw invalid(
+    'expected peers or discover.expect for a recovery, got a replica that only joins: the empty ' +
+      'ones could found a second cluster. Give all replicas the same peers, or move expect from ' +
+      'a lost replica to this one',
+  );
+}
+
 /** Opens the store, unless one is given, and checks that it belongs to this cluster. */
 function openDataOf(options: AnyOptions, platform: Platform, config: Config, logger: PartLogger) {
   const { store: given, cluster = '', peers = {}, join, discover } = options;
@@ -181,6 +196,7 @@ function openDataOf(options: AnyOptions, platform: Platform, config: Config, log
       const store = given ?? (await platform.openStore(options));
       try {
         await keepClusterName(store, cluster);
+        if (!isFounder(options)) await refuseRecovery(store);
         return store;
       } catch (error) {
         if (store !== given) await store.close?.();

@@ -74,7 +74,7 @@ async function startFrom(operator: Operator, backup: Backup, wrong: Backup | nul
   const ids = IDS.slice(0, lost.length);
   const [misled] = operator.shuffled(ids);
   const start = (id: ServerID): void => {
-    const host = operator.add(id, firstManifest(operator, id, ids.length));
+    const host = operator.add(id, firstManifest(operator, ids.indexOf(id), ids.length));
     if (wrong !== null && id === misled) service.wrongBackups.set(host, wrong.request);
   };
   // A survivor of a recovery would be a majority by itself.
@@ -117,30 +117,29 @@ function heldBy(host: Host, commands: readonly string[]): string[] {
 
 /** All machines but this one are lost, and it becomes a new cluster. Returns the lost ones. */
 async function recoverOn(operator: Operator, survivor: Host): Promise<Host[]> {
-  const { judge, service, discovers } = operator.site;
-  const peers = IDS.slice(0, operator.hosts.length);
+  const { judge, service } = operator.site;
+  const manifest = firstManifest(operator, 0, operator.hosts.length);
   const lost = operator.hosts.filter((host) => host !== survivor);
   operator.hasFirstCluster = false;
   judge.expectNewCluster(heldBy(survivor, judge.acknowledged));
   for (const host of lost) operator.lose(host);
   service.requestRecovery(survivor);
-  operator.start(survivor, discovers ? undefined : { peers });
+  operator.start(survivor, manifest);
   await operator.untilReady();
   return lost;
 }
 
 /** New machines join the survivor, while some of the lost ones may come back. */
 async function recover(operator: Operator): Promise<void> {
-  const { service, discovers } = operator.site;
-  const peers = IDS.slice(0, operator.hosts.length);
+  const size = operator.hosts.length;
   await operator.pause(1500);
   const lost = await recoverOn(operator, operator.anyOf(operator.hosts));
-  const newcomers = lost.map((host) => {
+  const newcomers = lost.map((host, at) => {
     const id = successorID(operator, host);
-    const manifest = discovers ? service.manifestOf(host) : { peers };
+    const manifest = firstManifest(operator, at + 1, size);
     return { id, start: () => void operator.add(id, manifest) };
   });
-  await startBeside(operator, newcomers, drawReturning(operator, lost, peers.length));
+  await startBeside(operator, newcomers, drawReturning(operator, lost, size));
 }
 
 /**

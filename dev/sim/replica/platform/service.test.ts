@@ -33,3 +33,40 @@ it('founders that remember a lost member wait, and found after a restart of all'
   cluster.start();
   expect(await allServe()).toBe(true);
 });
+
+it('a recovery is refused on a replica that only joins, and holds on a founder', async () => {
+  const world = newWorld({ seed: 1, profile: PLAIN_PROFILE, rules: [], traceLines: 0 });
+  const service = new Service('orders', world, REPLICA_LIMITS);
+  const { cluster, sockets } = service;
+  const run = (ms: number) => cluster.until(() => false, ms);
+  const allServe = () => cluster.until(() => service.hosts.every(serves), 60_000);
+  const survivor = cluster.add('d');
+  service.start(survivor, { expect: 0 });
+  for (const id of ['a', 'b', 'c']) service.start(cluster.add(id), { expect: 3 });
+  expect(await allServe()).toBe(true);
+  const oldID = survivor.raft?.clusterID();
+
+  for (const host of service.hosts) if (host !== survivor) cluster.lose(host);
+  service.requestRecovery(survivor);
+  for (const manifest of [{ expect: 0 }, { join: [] }]) {
+    survivor.crash('kill');
+    service.start(survivor, manifest);
+    await cluster.until(() => survivor.hasStopped, 1000);
+    const message = expect.stringMatching(/^expected peers or discover.expect for a recovery/);
+    expect(survivor.stopCause).toMatchObject({ code: 'ERR_INVALID_CONFIG', message });
+  }
+
+  // With the survivor as the third founder, the empty ones wait while they do not hear of it.
+  survivor.crash('kill');
+  sockets.blocked.add(survivor.address);
+  service.start(survivor, { expect: 3 });
+  for (const id of ['a', 'b']) service.start(cluster.add(id), { expect: 3 });
+  service.start(cluster.add('c'), { expect: 0 });
+  await run(5000);
+  expect(service.hosts.filter(serves).map(({ id }) => id)).toEqual(['d']);
+  sockets.blocked.clear();
+  expect(await allServe()).toBe(true);
+  const ids = new Set(service.hosts.map(({ raft }) => raft?.clusterID()));
+  expect(ids.size).toBe(1);
+  expect(ids).not.toContain(oldID);
+});

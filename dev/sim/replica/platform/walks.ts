@@ -21,16 +21,16 @@ export interface Walk {
   readonly take: (operator: Operator) => Promise<void>;
 }
 
-/** The manifest of one of the first replicas of a cluster. */
-export function firstManifest({ site }: Operator, id: ServerID, size: number): Manifest {
+/** The manifest of one of the first replicas of a cluster; `place` counts them from 0. */
+export function firstManifest({ site }: Operator, place: number, size: number): Manifest {
   if (!site.discovers) return { peers: IDS.slice(0, size) };
-  return { expect: IDS.indexOf(id) < EXPECT ? EXPECT : 0 };
+  return { expect: place < EXPECT ? EXPECT : 0 };
 }
 
 /** Starts so many replicas on new machines, each at a time of its own. */
 export async function startAll(operator: Operator, size: number): Promise<void> {
-  for (const id of IDS.slice(0, size)) {
-    operator.add(id, firstManifest(operator, id, size));
+  for (const [place, id] of IDS.slice(0, size).entries()) {
+    operator.add(id, firstManifest(operator, place, size));
     await operator.pause(500);
   }
 }
