@@ -10,6 +10,8 @@ export function collectGarbage(): void {
   setFlagsFromString('--expose-gc');
   collect ??= runInNewContext('gc') as () => void;
   collect();
+  // Another thread frees the bytes of dead buffers, and the next collection waits for it.
+  collect();
 }
 
 /** What is held once all garbage is gone. */
