@@ -25,7 +25,7 @@ export const replicaDatabaseBugs: readonly PlantedBug[] = [
     title: 'a position has the checksum of the command, not of its entry',
     file: 'replica/commands/command-run.ts',
     find: 'database.commit(last.log,',
-    replace: 'database.commit(logForMachine(last),',
+    replace: 'database.commit(this.#logOf(last),',
     search: 'replicas',
     test: 'replica/commands/batches.test.ts',
   },
