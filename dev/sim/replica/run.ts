@@ -37,6 +37,7 @@ class ReplicaRun {
   readonly #workload: ReplicaWorkload;
   readonly #injector: FaultInjector;
   readonly #areFaultsEarly: boolean;
+  #isReplacingDisks = false;
 
   constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
     const random = randomsOf(seed)('setup');
@@ -62,6 +63,7 @@ class ReplicaRun {
       write: (who, text) => write?.(who, text),
       violated: (rule, message) => checker.violated(rule, message),
       committed: () => committed,
+      isReplacingDisks: () => this.#isReplacingDisks,
     });
     const own = faultsOfReplicas(this.#cluster, (running) => this.#close(running));
     this.#areFaultsEarly = random.next() < EARLY_SHARE;
@@ -125,10 +127,12 @@ class ReplicaRun {
 
   /** An operator replaces each disk that has rotted, and all replicas become ready. */
   async #recover(): Promise<void> {
+    this.#isReplacingDisks = true;
     for (const node of this.#cluster.nodes.filter(({ isDamaged }) => isDamaged)) {
       const isReplaced = (): boolean => !node.isDamaged || replaceDisk(this.#cluster, node);
       await this.#expect(() => (isReplaced() ? null : `the others to serve without ${node.id}`));
     }
+    this.#isReplacingDisks = false;
     await this.#allServe();
   }
 

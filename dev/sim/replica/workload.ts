@@ -26,6 +26,8 @@ export interface ReplicaWorld {
   violated(rule: string, message: string): void;
   /** All committed entries in order, up to the end of the event before the present one. */
   committed(): readonly Log[];
+  /** True while the operator waits for a moment in which all sound replicas are ready. */
+  isReplacingDisks(): boolean;
 }
 
 /** A replica for which `startReplica` has resolved. It may not be ready yet. */

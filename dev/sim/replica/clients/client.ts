@@ -136,7 +136,7 @@ export class Client implements Application {
    */
   closeIfFree(): void {
     const { life, run } = this;
-    if (life.closingAt < NEVER) return;
+    if (life.closingAt < NEVER || run.world.isReplacingDisks()) return;
     if (run.isWindingDown) {
       const { calmAt, lives } = run.history;
       const isFirst = lives.every(({ closingAt }) => closingAt < calmAt || closingAt === NEVER);
