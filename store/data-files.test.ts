@@ -30,6 +30,7 @@ const program = await bundleProgram(PROGRAM);
 let directory = '';
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'quorate-parent-'));
+  await mkdir(join(directory, 'parent', 'made'), { recursive: true });
 });
 afterAll(async () => {
   await chmod(join(directory, 'parent'), 0o700);
@@ -39,7 +40,6 @@ afterAll(async () => {
 it('opens stores beneath a directory that may be passed through but not listed', async (context) => {
   if (process.getuid?.() === 0) needs(context, 'seteuid');
   const parent = join(directory, 'parent');
-  await mkdir(join(parent, 'made'), { recursive: true });
   await chmod(directory, 0o711);
   await chmod(parent, 0o300);
   const args = [program, parent, join(parent, 'made')];
