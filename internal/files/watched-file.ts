@@ -1,12 +1,13 @@
-import { type BigIntStats, statSync } from 'node:fs';
+import { type BigIntStats, type Stats, statSync } from 'node:fs';
 import { RaftError } from '../raft-error.ts';
 
 /** How long {@link WatchedFile.check} trusts its last look. */
 const LOOK_INTERVAL_MS = 1000;
-/** The inode numbers of Windows and of some other systems do not fit into a number. */
-const EXACT = { bigint: true, throwIfNoEntry: false } as const;
 
-function isSame(one: BigIntStats | undefined, other: BigIntStats | undefined): boolean {
+/** What is at a path, if anything. */
+type Found = Stats | BigIntStats | undefined;
+
+function isSame(one: Found, other: Found): boolean {
   return one?.ino === other?.ino && one?.dev === other?.dev;
 }
 
@@ -16,20 +17,23 @@ function isSame(one: BigIntStats | undefined, other: BigIntStats | undefined): b
  */
 export class WatchedFile {
   readonly path: string;
+  /** Bigints are slower, so they serve only for inode numbers as large as those of Windows. */
+  readonly #options = { bigint: false, throwIfNoEntry: false };
   /** `null` on file systems on which a file has not the same inode number each time. */
-  readonly #opened: BigIntStats | undefined | null;
+  readonly #opened: Found | null;
   #nextLookMs = 0;
 
   /** Call it as soon as the file is open: from then on, no other file gets its inode number. */
   constructor(path: string) {
     this.path = path;
-    const opened = statSync(path, EXACT);
-    this.#opened = isSame(opened, statSync(path, EXACT)) ? opened : null;
+    this.#options.bigint = !Number.isSafeInteger(this.#look()?.ino);
+    const opened = this.#look();
+    this.#opened = isSame(opened, this.#look()) ? opened : null;
   }
 
   /** True if the file, or a directory above it, was deleted, moved or replaced. Looks each time. */
   isGone(): boolean {
-    const found = statSync(this.path, EXACT);
+    const found = this.#look();
     return found === undefined || (this.#opened !== null && !isSame(found, this.#opened));
   }
 
@@ -49,5 +53,9 @@ export class WatchedFile {
       throw new RaftError('ERR_STORE_WRITE', `${text}, so what is written to it would be lost`);
     }
     this.#nextLookMs = nowMs + LOOK_INTERVAL_MS;
+  }
+
+  #look(): Found {
+    return statSync(this.path, this.#options);
   }
 }
