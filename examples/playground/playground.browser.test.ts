@@ -206,7 +206,7 @@ describe(`the playground in ${BROWSER}`, () => {
     const focused = () => page.evaluate(() => document.activeElement?.getAttribute('data-server'));
     while ((await focused()) !== 'n3') await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
-    expect(await read(page, '.actions legend')).toBe('n3');
+    await expect.poll(() => read(page, '.actions legend'), { timeout: 60_000 }).toBe('n3');
     // The buttons of the server come after the other servers.
     const isOnButton = () =>
       page.evaluate(() => document.activeElement?.closest('.actions') !== null);
@@ -218,7 +218,8 @@ describe(`the playground in ${BROWSER}`, () => {
     await page.keyboard.press('m');
     await page.waitForFunction(() => document.querySelector('.verdict') === null);
     await page.keyboard.press('ArrowLeft');
-    expect(await read(page, '.play')).toBe('Play');
+    // The page shows a change at its next frame.
+    await expect.poll(() => read(page, '.play'), { timeout: 60_000 }).toBe('Play');
   });
 
   it('keeps the focus on the button that goes on', async () => {
