@@ -85,7 +85,7 @@ describe('the log of a node', () => {
     }
   });
 
-  it('limits the lines that requests cause, whoever they name as their sender', async () => {
+  it('limits the lines that requests cause, whichever sender they name', async () => {
     const { leader, follower } = await startCluster();
     take(leader.log);
     for (let i = 0; i < 300; i += 1) {
