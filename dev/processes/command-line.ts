@@ -15,24 +15,28 @@ export function wholeNumber(name: string, given: string): number {
   throw new UsageError(`--${name}: expected a whole number above 0, got "${given}"`);
 }
 
+/** Reads the options of this program, each of which takes a value. @throws UsageError */
+export function optionsOf<Name extends string>(
+  ...names: Name[]
+): (name: Name) => string | undefined {
+  const options = Object.fromEntries(names.map((name) => [name, { type: 'string' as const }]));
+  try {
+    const { values } = parseArgs({ options });
+    return (name) => values[name];
+  } catch (error) {
+    throw new UsageError(`${asError(error).message}; expected --${names.join(', --')}`);
+  }
+}
+
 /** Reads options that are whole numbers. @throws UsageError */
 export function numbersOf<Name extends string>(
   defaults: Readonly<Record<Name, number>>,
 ): Record<Name, number> {
-  const names: Name[] = [];
-  for (const name in defaults) names.push(name);
-  const options = Object.fromEntries(names.map((name) => [name, { type: 'string' as const }]));
-  let given: Record<string, unknown>;
-  try {
-    given = parseArgs({ options, strict: true }).values;
-  } catch (error) {
-    const expected = names.map((name) => `--${name} N`).join(', ');
-    throw new UsageError(`${asError(error).message}; expected ${expected}`);
-  }
+  const option = optionsOf(...Object.keys(defaults));
   const numbers: Record<Name, number> = { ...defaults };
-  for (const name of names) {
-    const text = given[name];
-    if (typeof text === 'string') numbers[name] = wholeNumber(name, text);
+  for (const name in defaults) {
+    const text = option(name);
+    if (text !== undefined) numbers[name] = wholeNumber(name, text);
   }
   return numbers;
 }

@@ -1,5 +1,4 @@
 import { mkdir } from 'node:fs/promises';
-import path from 'node:path';
 import process from 'node:process';
 import { newRaft, type Raft, recoverCluster } from '../../../index.ts';
 import { hasMethod } from '../../../internal/has-method.ts';
@@ -13,9 +12,7 @@ import { newDiscardSnapshotStore } from '../../../snapshot/discard-snapshot-stor
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../../store/inmem-store.ts';
-import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { readConfigJSON, readPeersJSON } from '../../../store/peers-json.ts';
-import { newWALStore } from '../../../store/wal/index.ts';
 import { NetworkTransport } from '../../../transport/network/network-transport.ts';
 import { newTCPStreamLayer } from '../../../transport/stream/tcp-stream-layer.ts';
 import { newTLSStreamLayer } from '../../../transport/stream/tls-stream-layer.ts';
@@ -23,6 +20,7 @@ import { CompressingTransport } from './compressing-transport.ts';
 import { FaultyDisk } from './faulty-disk.ts';
 import { configOf, type PeerOptions } from './options.ts';
 import { asDurable, newState, type State } from './state.ts';
+import { openStore, storeNamed } from './stores.ts';
 
 const SNAPSHOTS_RETAINED = 2;
 const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF'] as const;
@@ -38,13 +36,6 @@ export interface PeerNode {
   /** What `--faulty-disk` gives a test to play with. */
   readonly disk: FaultyDisk;
   close(): Promise<void>;
-}
-
-async function openStore(kind: string, directory: string): Promise<Store> {
-  if (kind === 'inmem') return newInmemStore();
-  if (kind === 'lmdb') return newLMDBStore({ path: directory });
-  if (kind === 'wal') return newWALStore({ path: directory });
-  throw new Error(`--store must be wal, lmdb or inmem, got "${kind}"`);
 }
 
 async function closeStore(store: Store): Promise<void> {
@@ -107,7 +98,10 @@ export async function startNode(options: PeerOptions): Promise<PeerNode> {
   const transport = await openTransport(options, logger);
   await mkdir(options.data, { recursive: true });
   const disk = new FaultyDisk();
-  const opened = await openStore(options.store, path.join(options.data, 'raft'));
+  const opened =
+    options.store === 'inmem'
+      ? newInmemStore()
+      : await openStore(storeNamed(options.store), options.data);
   const store = options.faultyDisk ? disk.under(opened) : opened;
   const snapshots = await openSnapshots(options.snapshots, options.data, logger);
   const parts = { config, store, snapshots, transport };

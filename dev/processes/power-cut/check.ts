@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { verify } from '../../../cli/verify.ts';
 import { newRaft, silentLogger } from '../../../index.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
@@ -11,18 +10,15 @@ import {
   KEY_LAST_VOTE_TERM,
 } from '../../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
-import { newWALStore, type WALStore } from '../../../store/wal/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
+import { check } from '../command-line.ts';
+import { type DiskStore, openStore, type StoreName } from '../peer/stores.ts';
 import type { Acknowledged, AcknowledgedEntry } from './acknowledged.ts';
 
 const NEVER_MS = 600_000;
 
-function check(condition: boolean, text: string): asserts condition {
-  if (!condition) throw new Error(text);
-}
-
 /** True when the store has that very entry, false when it has none or another one. */
-async function has(store: WALStore, { index, term, text }: AcknowledgedEntry): Promise<boolean> {
+async function has(store: DiskStore, { index, term, text }: AcknowledgedEntry): Promise<boolean> {
   try {
     const log = await store.getLog(index);
     return log.term === term && utf8ToString(log.data ?? new Uint8Array()) === text;
@@ -33,7 +29,7 @@ async function has(store: WALStore, { index, term, text }: AcknowledgedEntry): P
 }
 
 async function checkEntries(
-  store: WALStore,
+  store: DiskStore,
   acknowledged: Acknowledged,
   covered: number,
 ): Promise<void> {
@@ -47,7 +43,7 @@ async function checkEntries(
   }
 }
 
-function checkHardState(store: WALStore, { term, vote }: Acknowledged): void {
+function checkHardState(store: DiskStore, { term, vote }: Acknowledged): void {
   const storedTerm = store.getUint64(KEY_CURRENT_TERM);
   check(storedTerm >= term, `term ${term} is lost, the store has ${storedTerm}`);
   if (vote === null) return;
@@ -59,7 +55,7 @@ function checkHardState(store: WALStore, { term, vote }: Acknowledged): void {
 }
 
 /** Lets a real node start on the data, which must not refuse them. */
-async function start(directory: string, store: WALStore, wantedIndex: number): Promise<void> {
+async function start(directory: string, store: DiskStore, wantedIndex: number): Promise<void> {
   const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
   const [, trans] = newInmemTransport('node');
   const fsm: FSM = {
@@ -87,10 +83,14 @@ async function start(directory: string, store: WALStore, wantedIndex: number): P
  *
  * @throws Error that says what is lost
  */
-export async function checkDisk(directory: string, acknowledged: Acknowledged): Promise<void> {
+export async function checkDisk(
+  directory: string,
+  acknowledged: Acknowledged,
+  storeName: StoreName = 'wal',
+): Promise<void> {
   const { isGood, lines } = await verify(directory);
   check(isGood, lines.join('; '));
-  const store = await newWALStore({ path: join(directory, 'raft') });
+  const store = await openStore(storeName, directory);
   try {
     const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
     const newest = (await snaps.list())[0];

@@ -77,7 +77,7 @@ export async function cut(
   scratch: string,
   { points, seed, ignoresSyncs = false }: CutOptions,
 ): Promise<CutResult> {
-  const { role } = recording;
+  const { role, store } = recording;
   const count = [...cutPointsOf(recording, ignoresSyncs)].length;
   const every = Math.max(1, count / points);
   const random = seededRandom(seed);
@@ -94,7 +94,7 @@ export async function cut(
       disks += 1;
       try {
         await disk.leave(target, loss, random);
-        if (!role.endsWith('-map')) await checkDisk(target, acknowledged);
+        if (!role.endsWith('-map')) await checkDisk(target, acknowledged, store);
         else await checkMap(target, acknowledged.writes, role === 'following-map');
       } catch (error) {
         const where = `${role}, moment ${at} of ${count}, ${loss}`;

@@ -20,11 +20,11 @@ import {
   RequestVoteRequest,
 } from '../../../raft/ports/messages.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
-import { newWALStore } from '../../../store/wal/index.ts';
 import { type InmemTransport, newInmemTransportWithTimeout } from '../../../transport/index.ts';
+import { openStore, storeNamed } from '../peer/stores.ts';
 import type { AcknowledgedEntry, Acknowledgement } from './acknowledged.ts';
 
-const [role = '', directory = ''] = process.argv.slice(2);
+const [role = '', directory = '', storeName = ''] = process.argv.slice(2);
 const ROUNDS = 32;
 const NO_LIMIT_MS = 600_000;
 
@@ -156,7 +156,7 @@ class Peer {
   }
 }
 
-const store = await newWALStore({ path: `${directory}/raft` });
+const store = await openStore(storeNamed(storeName), directory);
 const snaps = await newFileSnapshotStoreWithLogger(directory, 2, silentLogger);
 // Under strace on a busy machine, an answer can take longer than any usual timeout.
 const [, trans] = newInmemTransportWithTimeout('node', NO_LIMIT_MS);

@@ -12,6 +12,7 @@ describe('torture', () => {
     [['--only', 'rain'], 'no fault is called "rain"'],
     [['--minutes', '0'], 'expected --minutes above 0'],
     [['--rounds', 'many'], '--rounds: expected a whole number'],
+    [['--store', 'bolt'], '--store: expected wal or lmdb'],
     [['--seed', 'x'], 'a whole number for --seed'],
   ])('refuses %j', async (args, text) => {
     const { code, out } = await torture(...args);

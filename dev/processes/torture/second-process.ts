@@ -17,6 +17,7 @@ async function refusalOn({ cluster }: FaultContext, id: string, directory: strin
   const second = new PeerProcess('ts', [
     ...['--id', id, '--bind', await freeAddress(), '--data', directory],
     ...['--transport', JSON.stringify({ addresses })],
+    ...(cluster.node(id).spec.args ?? []),
   ]);
   const refusal = await second.ready().then(() => null, asError);
   if (refusal === null) await second.kill();

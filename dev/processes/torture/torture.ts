@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import type { NodeSpec } from '../cluster/process-cluster.ts';
+import type { StoreName } from '../peer/stores.ts';
 import type { FaultContext } from './fault-context.ts';
 import { faults } from './faults.ts';
 import { checkRules, FREQUENT_SNAPSHOTS, underLoad } from './under-load.ts';
@@ -14,6 +15,8 @@ export interface TortureOptions {
   readonly minutes: number;
   readonly rounds: number;
   readonly seed: number;
+  /** The log store of our nodes. */
+  readonly store: StoreName;
   /** Names of faults. */
   readonly names: readonly string[];
 }
@@ -26,9 +29,9 @@ export interface TortureReport {
   readonly unknown: number;
 }
 
-function specsOf(withGo: boolean): NodeSpec[] {
+function specsOf(withGo: boolean, store: StoreName): NodeSpec[] {
   const config = FREQUENT_SNAPSHOTS;
-  const args = ['--faulty-disk'];
+  const args = ['--faulty-disk', '--store', store];
   const ours = VOTERS.map((id): NodeSpec => ({ id, kind: 'ts', config, args }));
   if (withGo) ours[4] = { id: 'n5', kind: 'go', config };
   return [...ours, { id: 'spare', kind: 'ts', config, args, isSpare: true }];
@@ -58,9 +61,9 @@ async function play(context: FaultContext, options: TortureOptions): Promise<Tor
 
 /** Tortures five nodes, one of them Go where its peer is built. @throws as `underLoad` */
 export function torture(options: TortureOptions): Promise<TortureReport> {
-  const { seed } = options;
+  const { seed, store } = options;
   const withGo = existsSync('dev/interop/go/bin/peer');
   const nodes = withGo ? 'one node of five Go' : 'no Go';
-  console.log(`torture: seed ${seed}, ${nodes}`);
-  return underLoad({ specs: specsOf(withGo), seed }, (context) => play(context, options));
+  console.log(`torture: seed ${seed}, ${store}, ${nodes}`);
+  return underLoad({ specs: specsOf(withGo, store), seed }, (context) => play(context, options));
 }
