@@ -31,7 +31,8 @@ import { named } from './internal/log/logger.ts';
 import { supportsLogger } from './internal/log/part-logger.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
-import { Signals } from './observer/signals/signals.ts';
+import { supportsAdmin } from './operator/requests/request.ts';
+import { Signals } from './operator/signals/signals.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, clockOf, validateConfig } from './raft/config.ts';
 import { type DurableFSM, isDurable } from './raft/ports/durable-fsm.ts';
@@ -45,7 +46,6 @@ import { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machi
 import type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
 import { msgpackCodec } from './snapshot/msgpack-codec.ts';
-import { supportsAdmin } from './transport/admin/request.ts';
 
 export { Channel, ChannelClosedError } from './internal/channel.ts';
 export type { LineOutput } from './internal/log/line-logger.ts';
@@ -108,6 +108,7 @@ export type {
   RaftNode,
   ShutdownOptions,
 } from './raft/node.ts';
+export type { FollowerStatus, NodeFailure, NodeStatus } from './raft/node-status.ts';
 export type {
   ElectionObservation,
   FailedHeartbeatObservation,
@@ -198,7 +199,6 @@ export { Raft } from './raft/raft.ts';
 export { getConfiguration } from './raft/read-configuration.ts';
 export { recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
-export type { FollowerStatus, NodeFailure, NodeStatus } from './raft/status/node-status.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
 export { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
 export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';

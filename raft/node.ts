@@ -20,11 +20,11 @@ import type {
   IndexFuture,
   SnapshotFuture,
 } from './future.ts';
+import type { NodeStatus } from './node-status.ts';
 import type { ObservationSink } from './observation.ts';
 import type { CheckingFSM } from './ports/fsm.ts';
 import type { SnapshotMeta } from './ports/snapshot.ts';
 import type { RaftState } from './state.ts';
-import type { NodeStatus } from './status/node-status.ts';
 import type { Timeout, TimeoutOptions } from './timeout.ts';
 
 /** The fields of an entry that a caller may set. */

@@ -1,7 +1,7 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkBytes, checkStream } from '../internal/checks.ts';
+import type { Comparer } from '../operator/compare/comparer.ts';
 import { checkedMeta, copyConfiguration, readLogInput, wantsTransfer } from './arguments.ts';
-import type { Comparer } from './compare/comparer.ts';
 import {
   type Config,
   guardTimers,
@@ -27,6 +27,7 @@ import {
   type SnapshotFuture,
 } from './future.ts';
 import type { AddVoterOptions, LeaderInfo, LogInput, RaftNode, ShutdownOptions } from './node.ts';
+import type { NodeStatus } from './node-status.ts';
 import type { ObservationSink } from './observation.ts';
 import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
@@ -42,7 +43,6 @@ import { NODE_LIMITS } from './runtime/node-limits.ts';
 import { NodeRunner } from './runtime/node-runner.ts';
 import type { Parts } from './runtime/parts.ts';
 import type { RaftState } from './state.ts';
-import type { NodeStatus } from './status/node-status.ts';
 import type { Timeout } from './timeout.ts';
 
 /** One node of a cluster. Made by {@link newRaft}; {@link RaftNode} documents it. Go: `Raft`. */

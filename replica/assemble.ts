@@ -4,13 +4,13 @@ import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
+import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import { readRecoveryRequest, type StableStore } from '../raft/ports/stable.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
-import { PROTOCOL_HEADER } from '../transport/requests/frames.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import {

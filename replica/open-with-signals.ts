@@ -1,5 +1,5 @@
-import { Signals } from '../observer/signals/signals.ts';
-import { EMPTY_STATUS } from '../raft/status/node-status.ts';
+import { Signals } from '../operator/signals/signals.ts';
+import { EMPTY_STATUS } from '../raft/node-status.ts';
 import { ReplicaRunner } from './runner.ts';
 import type { RunnerParts } from './runner-parts.ts';
 

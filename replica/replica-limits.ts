@@ -1,4 +1,4 @@
-import type { RequestLimits } from '../transport/requests/request-server.ts';
+import type { RequestLimits } from '../operator/protocol/request-server.ts';
 
 const MIB = 1024 * 1024;
 

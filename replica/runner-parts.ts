@@ -1,4 +1,5 @@
 import type { Logger } from '../internal/log/logger.ts';
+import type { Backup } from '../operator/archive/backup.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import type { LogStore } from '../raft/ports/log.ts';
@@ -6,7 +7,6 @@ import type { SnapshotStore } from '../raft/ports/snapshot.ts';
 import type { StableStore } from '../raft/ports/stable.ts';
 import type { ServerAddressProvider, Transport } from '../raft/ports/transport.ts';
 import type { newRaft } from '../raft/raft.ts';
-import type { Backup } from '../snapshot/archive/backup.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import type { ReplicaListeners } from './events/listeners.ts';

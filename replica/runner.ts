@@ -13,7 +13,7 @@ import {
 import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
-import { failureOf } from '../raft/status/failure.ts';
+import { failureOf } from '../raft/runtime/metrics/failure.ts';
 import type { Timeout } from '../raft/timeout.ts';
 import { newReplicaAdmin } from './admin/admin-server.ts';
 import { takeBackup } from './backup/take-backup.ts';

@@ -3,7 +3,7 @@ import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
-import { writeArchive } from '../snapshot/archive/archive.ts';
+import { writeArchive } from '../operator/archive/archive.ts';
 import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';

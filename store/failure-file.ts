@@ -1,8 +1,8 @@
 import { constants, type FileHandle, open, readFile, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '../internal/bytes.ts';
+import type { NodeFailure } from '../raft/node-status.ts';
 import type { DiskReport } from '../raft/ports/log.ts';
-import type { NodeFailure } from '../raft/status/node-status.ts';
 
 /** Says why the node has stopped, in the directory of the store. */
 export const FAILURE_FILE = 'failure';

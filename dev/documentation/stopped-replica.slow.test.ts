@@ -6,9 +6,9 @@ import { afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vite
 import { replicaPort } from '../../examples/browser/ports.ts';
 import { findPorts } from '../../examples/kv/servers.ts';
 import { systemClock } from '../../internal/time/clock.ts';
+import { PROTOCOL_HEADER } from '../../operator/protocol/frames.ts';
+import { RequestClient } from '../../operator/protocol/request-client.ts';
 import { RequestKind } from '../../replica/peers/replica-protocol.ts';
-import { PROTOCOL_HEADER } from '../../transport/requests/frames.ts';
-import { RequestClient } from '../../transport/requests/request-client.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';

@@ -1,11 +1,8 @@
 /** Surveys of a cluster of a, b and c, for tests of the verdict and for its picture. */
+
+import type { Answer, Survey } from '../../operator/verdict/survey.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
-import {
-  EMPTY_STATUS,
-  type FollowerStatus,
-  type NodeStatus,
-} from '../../raft/status/node-status.ts';
-import type { Answer, Survey } from '../../raft/status/survey.ts';
+import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../../raft/node-status.ts';
 
 export const NOW_MS = Date.UTC(2026, 11, 26, 3, 26);
 export const DAY_MS = 86_400_000;

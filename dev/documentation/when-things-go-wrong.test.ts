@@ -6,7 +6,7 @@ const PAGE = 'docs/when-things-go-wrong.md';
 const page = readText(PAGE);
 const sources = allSources().filter(({ path }) => !isTest(path));
 const product = sources.filter(({ path }) =>
-  /^(browser\.ts|(raft|internal|transport|store|snapshot|observer|cli|replica)\/)/.test(path),
+  /^(browser\.ts|(raft|internal|transport|store|snapshot|observer|operator|replica)\/)/.test(path),
 );
 
 it('every error code has an entry, and every entry is of a code', () => {

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
-import { Connection } from '../../cli/connection.ts';
-import { survey } from '../../cli/survey.ts';
+import { Connection } from '../../operator/command/connection.ts';
+import { survey } from '../../operator/command/survey.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';
 import { plainCluster } from '../processes/cluster/admin-cluster.ts';
 import { closeClusters, makeCluster } from '../processes/cluster/steady-cluster.ts';

@@ -104,7 +104,7 @@ function mayImport(zone: string): readonly string[] {
   if (zone === 'front') return INSIDE;
   // The playground runs the simulator, and is used by nobody.
   if (zone === 'playground') return [...INSIDE, 'testing', 'dev', zone];
-  if (zone === 'dev') return [...INSIDE, ABOVE, 'testing', 'cli', 'examples', zone];
+  if (zone === 'dev') return [...INSIDE, ABOVE, 'testing', 'examples', zone];
   if (zone === 'settings') return ['dev'];
   return [...INSIDE, ABOVE, zone];
 }

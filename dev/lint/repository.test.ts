@@ -84,7 +84,7 @@ describe('every import', () => {
 
   it('of what is shipped is a dependency that is installed with it', () => {
     const dependencies = new Set(Object.keys(manifest.dependencies));
-    const unbundled = new Map(graph).set('cli/libraries.ts', []);
+    const unbundled = new Map(graph).set('operator/command/libraries.ts', []);
     expect(foreignPackages(unbundled, entries, dependencies)).toEqual([]);
   });
 

@@ -14,8 +14,8 @@ const complete = [
   'SECURITY.md',
   'package.json',
   'docs/when-things-go-wrong.md',
-  'dist/cli/dashboard/page.html',
-  'dist/cli/LICENSES.txt',
+  'dist/operator/command/dashboard/page.html',
+  'dist/operator/command/LICENSES.txt',
   'dist/index.js',
   'dist/index.d.ts',
 ];

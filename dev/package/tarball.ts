@@ -4,7 +4,7 @@ import { type Graph, type Import, reachFrom } from '../lint/imports.ts';
 /** What a user has no use for, or what would run by accident in the tests of others. */
 const UNWANTED = /\.(test|config)\.|(^|\/)(dev|examples|node_modules)\//;
 /** What the build makes for the command, and no import leads to. */
-const BUNDLED = ['dist/cli/dashboard/page.html', 'dist/cli/LICENSES.txt'];
+const BUNDLED = ['dist/operator/command/dashboard/page.html', 'dist/operator/command/LICENSES.txt'];
 
 /**
  * The built file that each sub-path of `exports` leads to, without the leading `./`.

@@ -21,8 +21,8 @@ async function licencesOf(root, inputs) {
 async function bundleLibraries(root) {
   const { metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ['cli/libraries.ts'],
-    outfile: 'dist/cli/libraries.js',
+    entryPoints: ['operator/command/libraries.ts'],
+    outfile: 'dist/operator/command/libraries.js',
     bundle: true,
     platform: 'node',
     format: 'esm',
@@ -43,7 +43,10 @@ async function bundleLibraries(root) {
 async function bundlePage(root) {
   const { metafile, outputFiles } = await build({
     absWorkingDir: root,
-    entryPoints: ['cli/dashboard/page/main.tsx', 'cli/dashboard/page/style.css'],
+    entryPoints: [
+      'operator/command/dashboard/page/main.tsx',
+      'operator/command/dashboard/page/style.css',
+    ],
     outdir: 'dist',
     write: false,
     bundle: true,
@@ -52,15 +55,18 @@ async function bundlePage(root) {
   });
   const textOf = (ending) => outputFiles.find((file) => file.path.endsWith(ending)).text;
   const parts = { script: textOf('.js'), style: textOf('.css') };
-  const template = await readFile(path.join(root, 'cli/dashboard/page/index.html'), 'utf8');
+  const template = await readFile(
+    path.join(root, 'operator/command/dashboard/page/index.html'),
+    'utf8',
+  );
   const page = template.replaceAll(/\/\* (script|style) \*\//g, (_, name) => parts[name]);
-  await mkdir(path.join(root, 'dist/cli/dashboard'), { recursive: true });
-  await writeFile(path.join(root, 'dist/cli/dashboard/page.html'), page);
+  await mkdir(path.join(root, 'dist/operator/command/dashboard'), { recursive: true });
+  await writeFile(path.join(root, 'dist/operator/command/dashboard/page.html'), page);
   return Object.keys(metafile.inputs);
 }
 
 export async function bundleCommand(root) {
   const inputs = await Promise.all([bundleLibraries(root), bundlePage(root)]);
   const licences = await licencesOf(root, inputs.flat());
-  await writeFile(path.join(root, 'dist/cli/LICENSES.txt'), licences);
+  await writeFile(path.join(root, 'dist/operator/command/LICENSES.txt'), licences);
 }

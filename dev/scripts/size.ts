@@ -8,7 +8,7 @@ import process from 'node:process';
 import ts from 'typescript';
 
 const FOLDERS =
-  'raft transport store snapshot observer internal replica gossip autopilot cli testing dev';
+  'raft transport store snapshot observer internal replica gossip autopilot operator testing dev';
 
 function codeLines(text: string): number {
   const file = ts.createSourceFile('', text, ts.ScriptTarget.Latest, true);

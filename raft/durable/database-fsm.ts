@@ -1,9 +1,9 @@
 import { hasMethod } from '../../internal/has-method.ts';
-import { isItemized } from '../compare/state-item.ts';
 import { throwIfError } from '../errors.ts';
 import { type DurableFSM, isDurable } from '../ports/durable-fsm.ts';
 import { type BatchingFSM, checkResponses, type FSM } from '../ports/fsm.ts';
 import { type Log, LogType } from '../ports/log.ts';
+import { isItemized } from '../typed/state-item.ts';
 import { DATABASES, Database, type FSMWithDatabases } from './database.ts';
 
 /** One for each durable FSM: a node knows by it that an earlier node still uses the FSM. */

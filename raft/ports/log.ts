@@ -1,6 +1,6 @@
 import { hasMethod } from '../../internal/has-method.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
-import type { NodeFailure } from '../status/node-status.ts';
+import type { NodeFailure } from '../node-status.ts';
 
 /**
  * The type of a log entry. The numbers are Go's; they are in messages and on disk. Go: `LogType`.

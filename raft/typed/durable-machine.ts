@@ -1,9 +1,9 @@
-import type { StateItem } from '../compare/state-item.ts';
 import type { DurableFSM, DurableStorage, Position } from '../ports/durable-fsm.ts';
 import type { FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
 import type { Codec, ItemFormat } from './item-frames.ts';
 import type { SnapshotItems } from './snapshot-items.ts';
+import type { StateItem } from './state-item.ts';
 import { type TypedLog, TypedValues } from './typed-values.ts';
 
 /**

@@ -1,7 +1,6 @@
 import { checkMethods } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { checkParts } from '../arguments.ts';
-import type { StateItem } from '../compare/state-item.ts';
 import type { Configuration } from '../configuration.ts';
 import { asError } from '../errors.ts';
 import { type ApplyOutcome, type IndexFuture, rejectedFuture } from '../future.ts';
@@ -13,6 +12,7 @@ import { copyValue } from './copy-value.ts';
 import type { TypedDurableFSM } from './durable-machine.ts';
 import type { Codec, ItemFormat } from './item-frames.ts';
 import type { SnapshotItems } from './snapshot-items.ts';
+import type { StateItem } from './state-item.ts';
 import { type TypedLog, TypedValues } from './typed-values.ts';
 
 /**

@@ -1,6 +1,5 @@
 import type { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../arguments.ts';
-import { type StateItem, stateItemOf } from '../compare/state-item.ts';
 import { wrapError } from '../errors.ts';
 import { checkResponses, type FSMSnapshot } from '../ports/fsm.ts';
 import type { Log, MaybePromise } from '../ports/log.ts';
@@ -8,6 +7,7 @@ import { copyValue } from './copy-value.ts';
 import { type Codec, framesOf, type ItemFormat } from './item-frames.ts';
 import { checkParsed } from './parsed.ts';
 import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items.ts';
+import { type StateItem, stateItemOf } from './state-item.ts';
 
 /** A decoded command and its log entry. */
 export interface TypedLog<Command> {

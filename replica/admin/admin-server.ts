@@ -1,5 +1,5 @@
-import { AdminServer } from '../../transport/admin/admin-server.ts';
-import type { AdminPort } from '../../transport/admin/request.ts';
+import { AdminServer } from '../../operator/requests/admin-server.ts';
+import type { AdminPort } from '../../operator/requests/request.ts';
 import { backupState } from '../backup/backup-state.ts';
 import type { AdminParts } from './admin-parts.ts';
 import { lockHandlers } from './locks.ts';

@@ -1,8 +1,8 @@
 import { wellFormed } from '../../internal/bytes.ts';
 import { listOf, oneOf, readNumber } from '../../internal/readers.ts';
+import { objectOf, orNull, readNothing, readShown } from '../../operator/requests/bodies.ts';
+import { type AdminRequest, type Handler, handlerOf } from '../../operator/requests/request.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { objectOf, orNull, readNothing, readShown } from '../../transport/admin/bodies.ts';
-import { type AdminRequest, type Handler, handlerOf } from '../../transport/admin/request.ts';
 import type { LockMode } from '../locks/lock-command.ts';
 import type { LockTable } from '../locks/lock-table.ts';
 

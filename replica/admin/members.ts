@@ -1,11 +1,11 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import {
   BEGIN_TIMEOUT_MS,
   changeHandler,
   type MemberChange,
-} from '../../transport/admin/members.ts';
-import type { AdminTarget, Handler } from '../../transport/admin/request.ts';
+} from '../../operator/requests/members.ts';
+import type { AdminTarget, Handler } from '../../operator/requests/request.ts';
+import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { AdminParts } from './admin-parts.ts';
 
 const JOIN_TIMEOUT_MS = 60_000;

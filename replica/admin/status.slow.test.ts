@@ -1,12 +1,12 @@
 import { expect, it, onTestFinished } from 'vitest';
-import { Connection } from '../../cli/connection.ts';
 import { TestAuthority } from '../../dev/fixtures/certificates.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { Gate } from '../../dev/fixtures/runtime.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { silentLogger } from '../../index.ts';
-import { STATUS } from '../../transport/admin/status.ts';
+import { Connection } from '../../operator/command/connection.ts';
+import { STATUS } from '../../operator/requests/status.ts';
 import { replicatedMap, startReplica } from '../index.ts';
 
 const DAY_MS = 86_400_000;

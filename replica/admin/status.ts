@@ -1,5 +1,5 @@
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
 import type { AdminParts } from './admin-parts.ts';
 
 /** Gossip may know thousands, and an operator's command asks each one that is named. */

@@ -1,6 +1,6 @@
 import { rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { readArchiveFile } from '../../snapshot/archive/archive-file.ts';
+import { readArchiveFile } from '../../operator/archive/archive-file.ts';
 import { nullIfMissing } from '../../store/data-files.ts';
 import type { RestoreRequest } from '../runner-parts.ts';
 

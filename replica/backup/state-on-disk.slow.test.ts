@@ -7,7 +7,7 @@ import { quorate } from '../../dev/processes/cluster/admin-cluster.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { SimulatedDatabase } from '../../dev/sim/durable/simulated-database.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { readArchiveFile } from '../../snapshot/archive/archive-file.ts';
+import { readArchiveFile } from '../../operator/archive/archive-file.ts';
 import { SnapshotReader } from '../commands/snapshot-format.ts';
 import { decodeSnapshot } from '../events/snapshot-stream.ts';
 import { startReplica } from '../index.ts';

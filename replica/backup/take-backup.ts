@@ -1,5 +1,6 @@
 import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import type { Backup } from '../../operator/archive/backup.ts';
 import { clockOf } from '../../raft/config.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { openState } from '../../raft/durable/open-state.ts';
@@ -7,7 +8,6 @@ import { hasCode } from '../../raft/errors.ts';
 import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
-import type { Backup } from '../../snapshot/archive/backup.ts';
 import type { RunnerParts } from '../runner-parts.ts';
 import { backupState } from './backup-state.ts';
 

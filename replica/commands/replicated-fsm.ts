@@ -1,7 +1,6 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import { runSteps, type Steps } from '../../internal/steps.ts';
 import { FailureInBatch } from '../../raft/apply-failure.ts';
-import type { StateItem } from '../../raft/compare/state-item.ts';
 import { type Configuration, votersOf } from '../../raft/configuration.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { DATABASES, type Databases } from '../../raft/durable/database.ts';
@@ -13,6 +12,7 @@ import {
   SHARES_ENTRIES,
 } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
+import type { StateItem } from '../../raft/typed/state-item.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-values.ts';
 import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
 import type { CommandOutcome, MachineVersions } from './client-session.ts';

@@ -1,5 +1,5 @@
-import { type StateItem, stateItemOf } from '../../raft/compare/state-item.ts';
 import { FrameReader } from '../../raft/typed/item-frames.ts';
+import { type StateItem, stateItemOf } from '../../raft/typed/state-item.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { MapMachine } from '../map/map-machine.ts';
 import { stateItemsOfMap } from '../map/map-snapshot.ts';

@@ -1,7 +1,7 @@
 import { shownValue } from '../../internal/log/shown-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { SHOWN_ITEM_LENGTH, type StateItem, stateItemOf } from '../../raft/compare/state-item.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
+import { SHOWN_ITEM_LENGTH, type StateItem, stateItemOf } from '../../raft/typed/state-item.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type MapKey, textOf } from './map-key.ts';
 import type { MapStore, Stored } from './map-store.ts';

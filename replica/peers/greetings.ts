@@ -3,8 +3,8 @@ import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import type { Greeter } from '../../operator/protocol/request-client.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import type { Greeter } from '../../transport/requests/request-client.ts';
 import { isClusterName } from './cluster-name.ts';
 import { RequestKind } from './replica-protocol.ts';
 

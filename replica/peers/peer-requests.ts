@@ -1,14 +1,14 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { shortened } from '../../operator/protocol/frames.ts';
+import { RequestClient } from '../../operator/protocol/request-client.ts';
+import { RequestServer } from '../../operator/protocol/request-server.ts';
+import type { AdminServer } from '../../operator/requests/admin-server.ts';
+import { FIRST_ADMIN_KIND } from '../../operator/requests/request.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
-import type { AdminServer } from '../../transport/admin/admin-server.ts';
-import { FIRST_ADMIN_KIND } from '../../transport/admin/request.ts';
-import { shortened } from '../../transport/requests/frames.ts';
-import { RequestClient } from '../../transport/requests/request-client.ts';
-import { RequestServer } from '../../transport/requests/request-server.ts';
 import {
   isReader,
   type StreamConnection,

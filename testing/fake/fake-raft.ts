@@ -49,12 +49,12 @@ import type {
   RaftNode,
   ShutdownOptions,
 } from '../../raft/node.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
 import type { ObservationSink } from '../../raft/observation.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
-import type { NodeStatus } from '../../raft/status/node-status.ts';
 import { abortedBy, giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { validateCommand } from '../../raft/validate-command.ts';
 import { afterwards, applyEntry, checkFSM } from './fake-calls.ts';

@@ -1,6 +1,6 @@
 import type { RaftNode } from '../../raft/node.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
 import { raftStateToString } from '../../raft/state.ts';
-import { EMPTY_STATUS, type NodeStatus } from '../../raft/status/node-status.ts';
 
 /** The status of a fake node. It measures nothing, so the other fields are empty. */
 export function statusOf(raft: RaftNode): NodeStatus {

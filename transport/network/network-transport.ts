@@ -8,6 +8,7 @@ import { type PartLogger, supportsLogger } from '../../internal/log/part-logger.
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
+import type { AdminTarget } from '../../operator/requests/request.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import {
@@ -39,7 +40,6 @@ import type {
   WithDisconnectHandler,
   WithPreVote,
 } from '../../raft/ports/transport.ts';
-import type { AdminTarget } from '../admin/request.ts';
 import { Inbox } from '../inbox.ts';
 import { newNetLogger } from '../loggers.ts';
 import { newMux } from '../stream/mux.ts';

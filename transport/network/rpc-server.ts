@@ -1,8 +1,8 @@
+import { PROTOCOL_HEADER } from '../../operator/protocol/frames.ts';
+import { diallerOver } from '../../operator/requests/admin-client.ts';
+import { AdminServer } from '../../operator/requests/admin-server.ts';
+import type { AdminTarget } from '../../operator/requests/request.ts';
 import type { PeerName } from '../../raft/ports/transport.ts';
-import { diallerOver } from '../admin/admin-client.ts';
-import { AdminServer } from '../admin/admin-server.ts';
-import type { AdminTarget } from '../admin/request.ts';
-import { PROTOCOL_HEADER } from '../requests/frames.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
 import { ServerConnection, type ServerContext } from './server-connection.ts';

@@ -17,10 +17,10 @@ import {
 import { Receiver } from '../../dev/fixtures/transport/stream.ts';
 import { defaultConfig, newRaft } from '../../index.ts';
 import { systemClock } from '../../internal/time/clock.ts';
+import { PROTOCOL_HEADER } from '../../operator/protocol/frames.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { newMessageStreamLayer } from '../message/index.ts';
-import { PROTOCOL_HEADER } from '../requests/frames.ts';
 import { newMux } from './mux.ts';
 import { splitHostPort } from './socket-address.ts';
 import type { StreamLayer } from './stream-layer.ts';

@@ -14,9 +14,9 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { importDirectory } from '../../../cli/import/import.ts';
-import { DamagedSource } from '../../../cli/import/source-file.ts';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { importDirectory } from '../../../operator/command/import/import.ts';
+import { DamagedSource } from '../../../operator/command/import/source-file.ts';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { quorate } from '../../processes/cluster/admin-cluster.ts';
 import { dump, goStores, node, QUORATE, STORES } from './programs.ts';

@@ -1,8 +1,6 @@
 /** Real servers on loopback in the process of a test, and the command that talks to them. */
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { run } from '../../../cli/run.ts';
-import type { Terminal } from '../../../cli/terminal/terminal.ts';
 import {
   type Config,
   Configuration,
@@ -12,6 +10,8 @@ import {
   RaftState,
   silentLogger,
 } from '../../../index.ts';
+import { run } from '../../../operator/command/run.ts';
+import type { Terminal } from '../../../operator/command/terminal/terminal.ts';
 import { type ReplicaOptions, replicatedMap, startReplica } from '../../../replica/index.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';

@@ -1,7 +1,7 @@
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { run } from '../../../cli/run.ts';
-import type { Terminal } from '../../../cli/terminal/terminal.ts';
+import { run } from '../../../operator/command/run.ts';
+import type { Terminal } from '../../../operator/command/terminal/terminal.ts';
 import { waitFor } from '../cluster/wait.ts';
 import { example, HTTPService } from '../service/http-service.ts';
 import type { Settings } from './settings.ts';

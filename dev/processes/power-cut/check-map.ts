@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { verify } from '../../../cli/verify.ts';
 import { type Logger, silentLogger } from '../../../index.ts';
+import { verify } from '../../../operator/command/verify.ts';
 import { CLUSTER_ID_LENGTH, writeRecoveryRequest } from '../../../raft/ports/stable.ts';
 import { durableMap, startReplica } from '../../../replica/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';

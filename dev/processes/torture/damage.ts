@@ -1,10 +1,10 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { LMDBFile } from '../../../cli/lmdb-file.ts';
-import { entriesOnDisk, readLog } from '../../../cli/read-log.ts';
-import { readSnapshots } from '../../../cli/read-snapshots.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
+import { LMDBFile } from '../../../operator/command/lmdb-file.ts';
+import { entriesOnDisk, readLog } from '../../../operator/command/read-log.ts';
+import { readSnapshots } from '../../../operator/command/read-snapshots.ts';
 import { decodeUint64 } from '../../../store/entry-codec.ts';
 import { readSegment, seedOf } from '../../../store/wal/segment-frame.ts';
 import { runProgram } from '../cluster/program.ts';
@@ -105,6 +105,9 @@ export async function flipBit({ file, bytes }: DamageTarget, random: Random): Pr
 
 /** Runs `npx quorate verify DIR`, as docs/damaged-data.md says. */
 export async function runVerify(directory: string): Promise<{ code: number | null; out: string }> {
-  const { code, out, err } = await runProgram('dist/cli/main.js', ['verify', directory]);
+  const { code, out, err } = await runProgram('dist/operator/command/main.js', [
+    'verify',
+    directory,
+  ]);
   return { code, out: out + err };
 }

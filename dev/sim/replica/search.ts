@@ -23,7 +23,7 @@ export interface Printing {
 
 /** A search with whole replicas, which adds up the counts of its runs. */
 class ReplicaSearch implements Search {
-  readonly folders = ['replica/', 'transport/requests/'];
+  readonly folders = ['replica/', 'operator/protocol/'];
   readonly #run: (options: RunOptions) => Promise<RunResult>;
   readonly #printing: Printing;
   readonly #totals = new Map<string, number>();

@@ -1,5 +1,7 @@
 import { silentLogger } from '../../../internal/log/logger.ts';
 import type { Random } from '../../../internal/random.ts';
+import { PROTOCOL_HEADER } from '../../../operator/protocol/frames.ts';
+import { RequestClient } from '../../../operator/protocol/request-client.ts';
 import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { AnyMachine } from '../../../replica/commands/state-machine.ts';
@@ -18,8 +20,6 @@ import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../testing/sim/world/supervised-cluster.ts';
 import { newWorld, type World } from '../../../testing/sim/world/world.ts';
 import { newNetworkTransportWithConfig } from '../../../transport/network/new-network-transport.ts';
-import { PROTOCOL_HEADER } from '../../../transport/requests/frames.ts';
-import { RequestClient } from '../../../transport/requests/request-client.ts';
 import { newMux } from '../../../transport/stream/mux.ts';
 import type { StreamLayer } from '../../../transport/stream/stream-layer.ts';
 import { PLAIN_PROFILE } from './profiles.ts';

@@ -1,7 +1,11 @@
 import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
 import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
-import { BUSY, type Comparer, type ComparisonProgress } from '../../compare/comparer.ts';
-import type { HashedItem, HashedState } from '../../compare/digest.ts';
+import {
+  BUSY,
+  type Comparer,
+  type ComparisonProgress,
+} from '../../../operator/compare/comparer.ts';
+import type { HashedItem, HashedState } from '../../../operator/compare/digest.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM } from '../../ports/fsm.ts';
 import { type Log, LogType } from '../../ports/log.ts';

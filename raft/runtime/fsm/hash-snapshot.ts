@@ -1,7 +1,7 @@
 import type { Clock } from '../../../internal/time/clock.ts';
-import { HashedState } from '../../compare/digest.ts';
-import { isItemized } from '../../compare/state-item.ts';
+import { HashedState } from '../../../operator/compare/digest.ts';
 import type { FSM } from '../../ports/fsm.ts';
+import { isItemized } from '../../typed/state-item.ts';
 import { inSlices, type SnapshotStream } from './snapshot-stream.ts';
 
 /** Hashes a snapshot in slices, and releases it. Rejects soon after `signal` has aborted. */

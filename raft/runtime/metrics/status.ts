@@ -1,6 +1,6 @@
 import type { Progress } from '../../core/state-parts.ts';
+import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../../node-status.ts';
 import { RaftState, raftStateToString } from '../../state.ts';
-import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../../status/node-status.ts';
 import type { NodeRunner } from '../node-runner.ts';
 
 /** See `Raft.status`. */

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
 import { fc, runs } from '../../../dev/fixtures/fast-check.ts';
 import { MapOnLog } from '../../../dev/fixtures/replica/map-on-log.ts';
-import { HashedState } from '../../../raft/compare/digest.ts';
+import { HashedState } from '../../../operator/compare/digest.ts';
 import type { MapKey } from '../map-key.ts';
 import { stateItemsOfMap } from '../map-snapshot.ts';
 

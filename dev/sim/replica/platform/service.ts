@@ -1,4 +1,5 @@
 import type { Random } from '../../../../internal/random.ts';
+import type { BackupInfo } from '../../../../operator/archive/backup.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
 import { writeRecoveryRequest } from '../../../../raft/ports/stable.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
@@ -7,7 +8,6 @@ import type { DamagedData } from '../../../../replica/repair/open-data.ts';
 import type { Replica } from '../../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../../replica/replica-limits.ts';
 import type { RestoreRequest } from '../../../../replica/runner-parts.ts';
-import type { BackupInfo } from '../../../../snapshot/archive/backup.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';

@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { ServerSuffrage } from '../../../raft/configuration.ts';
+import { processTerminal } from '../terminal/terminal.ts';
+import { reportComparison } from './report.ts';
+
+/** The report on servers in groups of equal states; capitals are voters. */
+function reportOn(...states: string[]): string {
+  const groups = states.map((state) => [...state]);
+  const members = groups.flat().map((id) => {
+    const suffrage = id < 'a' ? ServerSuffrage.Voter : ServerSuffrage.Nonvoter;
+    return { id, address: `${id}:1`, suffrage };
+  });
+  const lines: string[] = [];
+  const none = { digests: new Map(), skipped: new Map(), differences: [], hasMore: false };
+  reportComparison(
+    { ...none, index: 9, isReplica: true, leader: 'A', members, groups },
+    { ...processTerminal, print: (line) => void lines.push(line) },
+  );
+  return lines.join('\n');
+}
+
+it('never advises to empty a majority of the voters', () => {
+  expect(reportOn('Cde', 'AB').match(/stop \w,/g)).toEqual(['stop C,', 'stop d,', 'stop e,']);
+  expect(reportOn('Acd', 'B')).not.toContain('move its data');
+});
+
+it.each([[['AB', 'C']], [['A', 'B', 'C']]])('restores no backup older than a write: %j', (all) => {
+  expect(reportOn(...all)).toMatch(/stop all clients.*backup \S+ right.snap.*restore right.snap/s);
+});

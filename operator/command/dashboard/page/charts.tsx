@@ -1,0 +1,127 @@
+import type { JSX } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import UPlot from 'uplot';
+import { shownCount } from '../../../../internal/log/units.ts';
+import type { Sample } from '../view.ts';
+import { colourOf, periodOf, shownTime } from './shown.ts';
+
+/** The least top of a chart: noise near zero must not look like a peak. */
+const MIN_TOP = 10;
+const COMPACT = new Intl.NumberFormat('en-US', { notation: 'compact' });
+
+interface Line {
+  readonly name: string;
+  readonly colour: string;
+  readonly read: (sample: Sample) => number | null;
+}
+
+interface Props {
+  readonly title: string;
+  readonly samples: readonly Sample[];
+  readonly lines: readonly Line[];
+  readonly show: (value: number) => string;
+}
+
+function shownMs(valueMs: number): string {
+  return `${valueMs < 10 ? valueMs.toFixed(1) : shownCount(valueMs)} ms`;
+}
+
+function optionsFor(lines: readonly Line[], box: HTMLElement): UPlot.Options {
+  // Read at each drawing, so that a chart follows a change between light and dark.
+  const colour = (name: string) => () => getComputedStyle(box).getPropertyValue(name);
+  const { fontSize, fontFamily } = getComputedStyle(box);
+  const em = Number.parseFloat(fontSize);
+  const axis = { stroke: colour('--soft'), font: `${em}px ${fontFamily}`, ticks: { show: false } };
+  return {
+    width: box.clientWidth,
+    height: box.clientHeight,
+    ms: 1,
+    padding: [em, 2.5 * em, 0, 0],
+    legend: { show: false },
+    cursor: { show: false },
+    scales: { y: { range: (_, __, max) => [0, Math.max(MIN_TOP, 1.1 * max)] } },
+    axes: [
+      {
+        ...axis,
+        size: 2 * em,
+        space: 7 * em,
+        grid: { show: false },
+        values: (_, times) => times.map(shownTime),
+      },
+      {
+        ...axis,
+        size: 3.3 * em,
+        space: 2 * em,
+        grid: { stroke: colour('--edge'), width: 1 },
+        values: (_, values) => values.map((value) => COMPACT.format(value)),
+      },
+    ],
+    series: [
+      {},
+      ...lines.map((line) => ({ stroke: colour(line.colour), width: 2, points: { show: false } })),
+    ],
+  };
+}
+
+function Chart({ title, samples, lines, show }: Props): JSX.Element {
+  const box = useRef<HTMLDivElement>(null);
+  // Each drawing is a new plot: lines, size and font may all have changed.
+  useEffect(() => {
+    if (box.current === null) return;
+    const times = samples.map(({ timeMs }) => timeMs);
+    const options = optionsFor(lines, box.current);
+    const scales = { ...options.scales, x: { range: periodOf(samples) } };
+    const values = lines.map(({ read }) => samples.map(read));
+    const plot = new UPlot({ ...options, scales }, [times, ...values], box.current);
+    return () => plot.destroy();
+  });
+  const newest = samples.at(-1);
+  return (
+    <section class="chart">
+      <h2>{title}</h2>
+      <p>
+        {lines.map(({ name, colour, read }) => {
+          const value = newest === undefined ? null : read(newest);
+          return (
+            <span key={name}>
+              {name !== '' && <i style={{ background: `var(${colour})` }} />}
+              {name} <b>{value === null ? '–' : show(value)}</b>
+            </span>
+          );
+        })}
+      </p>
+      <div class="plot" ref={box} />
+    </section>
+  );
+}
+
+/** The numbers of the cluster and of each server, over time. */
+export function Charts(props: Pick<Props, 'samples'> & { ids: readonly string[] }): JSX.Element {
+  const { samples, ids } = props;
+  const ofCluster = (field: 'writesPerSecond' | 'commitLatencyMs'): Line[] => [
+    { name: '', colour: '--soft', read: (sample) => sample[field] },
+  ];
+  const ofServers = (field: 'lag' | 'eventLoopDelayMs'): Line[] =>
+    ids.map((id) => ({
+      name: id,
+      colour: colourOf(ids, id),
+      read: ({ servers }) => servers.find((server) => server.id === id)?.[field] ?? null,
+    }));
+  const charts = [
+    {
+      title: 'Writes a second (log entries)',
+      lines: ofCluster('writesPerSecond'),
+      show: shownCount,
+    },
+    { title: 'Commit latency', lines: ofCluster('commitLatencyMs'), show: shownMs },
+    { title: 'Lag: entries not yet applied', lines: ofServers('lag'), show: shownCount },
+    { title: 'Event-loop delay', lines: ofServers('eventLoopDelayMs'), show: shownMs },
+  ];
+  return (
+    <div class="charts">
+      {charts.map((chart) => (
+        <Chart key={chart.title} samples={samples} {...chart} />
+      ))}
+    </div>
+  );
+}

@@ -1,0 +1,90 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type IncomingMessage } from 'node:http';
+import { oneOf, readCount, readString, readText } from '../../../internal/readers.ts';
+import { asError } from '../../../raft/errors.ts';
+import { hasToken, securityHeadersOf, validateSite } from './guard.ts';
+import type { Change, View } from './view.ts';
+
+const HOST = '127.0.0.1';
+const MAX_CONNECTIONS = 256;
+/** A connection on which nothing moves for so long is closed. */
+const IDLE_TIMEOUT_MS = 120_000;
+
+/** What is served. */
+export interface Site {
+  /** The HTML, with its script and style. */
+  readonly page: string;
+  /** The newest state, with the samples after a serial; `null` before the first survey ends. */
+  readonly view: (serial: number) => Omit<View, 'allowsChanges'> | null;
+  /** Makes a change, and says how it has ended; `null` if changes are not allowed. */
+  readonly change: ((change: Change) => Promise<string>) | null;
+}
+
+/** A server that listens. */
+export interface Served {
+  /** Has the token in its fragment, which a browser sends to no server. */
+  readonly url: string;
+  close(): Promise<void>;
+}
+
+type Reply = readonly [status: number, body: string, type?: string];
+
+function readChange(query: URLSearchParams): Change {
+  return {
+    kind: oneOf('transfer', 'snapshot', 'remove')('kind', query.get('kind')),
+    id: readText('id', query.get('id')),
+    clusterID: readString('clusterID', query.get('clusterID')),
+    configurationIndex: readCount('configurationIndex', Number(query.get('configurationIndex'))),
+  };
+}
+
+async function replyTo(request: IncomingMessage, site: Site, token: string): Promise<Reply> {
+  const { method = '', url = '', headers } = request;
+  const error = validateSite(method, headers);
+  if (error !== null) return [403, error];
+  const { pathname, searchParams } = new URL(url, `http://${HOST}`);
+  const route = `${method} ${pathname}`;
+  if (route === 'GET /') return [200, site.page, 'text/html'];
+  if (!hasToken(headers, token)) {
+    return [
+      401,
+      'Open the whole link that "quorate dashboard" has printed. Each start has a new one.',
+    ];
+  }
+  if (route === 'GET /view') {
+    const view = site.view(Number(searchParams.get('after')));
+    if (view === null) return [503, 'The servers have not answered yet.'];
+    const json = JSON.stringify({ ...view, allowsChanges: site.change !== null });
+    return [200, json, 'application/json'];
+  }
+  if (route !== 'POST /change') return [404, `expected GET /view or POST /change, got ${route}`];
+  if (site.change === null) return [403, 'This dashboard was started without --allow-changes.'];
+  return [200, await site.change(readChange(searchParams))];
+}
+
+/** Serves a site on loopback; port 0 takes a free one. */
+export async function serve(site: Site, port: number): Promise<Served> {
+  const token = randomBytes(24).toString('base64url');
+  const headers = securityHeadersOf(site.page);
+  const server = createServer(async (request, response) => {
+    // A client that sends requests before it has read the last answer would fill the memory.
+    if (response.socket === null) return void request.socket.destroy();
+    const [status, body, type = 'text/plain'] = await replyTo(request, site, token).catch(
+      (error): Reply => [400, asError(error).message],
+    );
+    response.writeHead(status, { ...headers, 'content-type': `${type}; charset=utf-8` }).end(body);
+  });
+  server.maxConnections = MAX_CONNECTIONS;
+  await once(server.setTimeout(IDLE_TIMEOUT_MS).listen(port, HOST), 'listening');
+  server.on('error', () => {}); // a connection was not accepted; the page asks again
+  const bound = server.address();
+  return {
+    url: `http://${HOST}:${typeof bound === 'object' ? bound?.port : port}/#${token}`,
+    async close() {
+      const closed = once(server.close(), 'close');
+      server.closeAllConnections();
+      await closed;
+    },
+  };
+}

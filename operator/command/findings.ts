@@ -1,0 +1,57 @@
+import { codeOf, hasCode } from '../../raft/errors.ts';
+
+/** A file is missing, or the disk cannot read it. */
+const DAMAGE_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
+
+/** What an operator must do about damage. */
+export type Remedy = 'replace-node' | 'drop-snapshot' | 'other-backup' | 'newer-release' | 'none';
+
+/** A problem in a data directory. */
+export interface Finding {
+  /** File, and index where there is one. */
+  readonly where: string;
+  /** What is wrong there. */
+  readonly what: string;
+  readonly remedy: Remedy;
+  /** The last entry that it concerns, if it concerns only entries. */
+  readonly index?: number | undefined;
+}
+
+const REPLACE =
+  'remove the server from the cluster (removeServer), move the directory away, start the node on ' +
+  'an empty one and add it again (addVoter)';
+
+/** Advice for an operator. */
+export const REMEDIES: Readonly<Record<Remedy, string>> = {
+  'replace-node':
+    'A replica (startReplica) repairs itself: start it while the others run. ' +
+    `Do not start a plain node on this data: ${REPLACE}. The leader sends all that it needs. ` +
+    'Without a quorum of healthy nodes: restore a backup, or see recoverCluster.',
+  'drop-snapshot':
+    'Move the directory of that snapshot away: the node starts from its log, and from an older ' +
+    'snapshot if there is one.',
+  'other-backup': 'If this is a backup, use another one or make a new one.',
+  none:
+    'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
+    'place. Check the disk.',
+  'newer-release':
+    'Use the release that wrote it, or another that knows the version named above. ' +
+    `Otherwise ${REPLACE}.`,
+};
+
+/** The remedy for an error: some errors need another release, usually a newer one. */
+export function remedyFor(error: unknown): Remedy {
+  return hasCode(error, 'ERR_STORE_VERSION') || hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT')
+    ? 'newer-release'
+    : 'replace-node';
+}
+
+/** True for an error of the operating system. Its text names the path. */
+export function isSystemError(error: unknown): boolean {
+  return error instanceof Error && 'syscall' in error;
+}
+
+/** Throws an error that says nothing about the data, such as a missing permission. */
+export function throwUnlessDamage(error: unknown): void {
+  if (isSystemError(error) && !DAMAGE_CODES.includes(codeOf(error))) throw error;
+}

@@ -1,0 +1,105 @@
+/** Reads the B+trees of a BoltDB file (format 2, little-endian), one page at a time. */
+import { BOLT_MAGIC } from '../../../internal/files/go-stores.ts';
+import { type SourceFile, uint64At } from './source-file.ts';
+
+const VERSION = 2;
+/** Of a page: number (8 bytes), kind (2), number of elements (2), number of further pages (4). */
+const HEADER_BYTES = 16;
+const ELEMENT_BYTES = 16;
+/** Of the value of a bucket: root page (8 bytes), sequence (8). With root 0, its page follows. */
+const BUCKET_BYTES = 16;
+const META_BYTES = 64;
+const BRANCH = 1;
+const LEAF = 2;
+/** Only pages that point to each other make a deeper tree. */
+const MAX_DEPTH = 64;
+
+/** A key and its value. */
+export type Item = readonly [key: Buffer, value: Buffer];
+
+interface Meta {
+  readonly pageBytes: number;
+  readonly root: number;
+  readonly transaction: number;
+}
+
+function fnv1a(bytes: Buffer): bigint {
+  let hash = 0xcbf29ce484222325n;
+  for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
+  return hash;
+}
+
+/** BoltDB ignores a damaged meta page. But it may be the newer one, with an acknowledged write. */
+function readMeta(file: SourceFile, position: number): Meta {
+  const meta = file.read(position + HEADER_BYTES, META_BYTES);
+  const isWhole = fnv1a(meta.subarray(0, 56)) === meta.readBigUInt64LE(56);
+  if (meta.readUInt32LE(0) !== BOLT_MAGIC || !isWhole) {
+    throw file.damage(`the meta page at byte ${position} has a wrong checksum`);
+  }
+  const version = meta.readUInt32LE(4);
+  if (version !== VERSION) throw file.damage(`expected format ${VERSION}, got ${version}`);
+  const pageBytes = meta.readUInt32LE(8);
+  return { pageBytes, root: uint64At(meta, 16), transaction: uint64At(meta, 48) };
+}
+
+/** The newest transaction of a BoltDB file. Throws `DamagedSource` for what BoltDB never writes. */
+export class BoltFile {
+  readonly file: SourceFile;
+  readonly #pageBytes: number;
+  readonly #buckets = new Map<string, Buffer>();
+
+  constructor(file: SourceFile) {
+    this.file = file;
+    const first = readMeta(file, 0);
+    const second = readMeta(file, first.pageBytes);
+    const { root, pageBytes } = first.transaction > second.transaction ? first : second;
+    this.#pageBytes = pageBytes;
+    for (const [name, value] of this.#walk(this.#page(root), 0)) {
+      this.#buckets.set(name.toString(), value);
+    }
+  }
+
+  has(bucket: string): boolean {
+    return this.#buckets.has(bucket);
+  }
+
+  /** The items of a bucket, in the order of their keys. */
+  items(bucket: string): Iterable<Item> {
+    const value = this.#buckets.get(bucket);
+    if (value === undefined) throw this.file.damage(`the bucket "${bucket}" is missing`);
+    const root = uint64At(this.#part(value, 0, BUCKET_BYTES), 0);
+    return this.#walk(root === 0 ? value.subarray(BUCKET_BYTES) : this.#page(root), 0);
+  }
+
+  #page(id: number): Buffer {
+    const position = id * this.#pageBytes;
+    const page = this.file.read(position, this.#pageBytes);
+    const found = uint64At(page, 0);
+    if (found !== id) throw this.file.damage(`expected page ${id}, got page ${found}`);
+    const further = page.readUInt32LE(12);
+    return further === 0 ? page : this.file.read(position, (1 + further) * this.#pageBytes);
+  }
+
+  #part(page: Buffer, start: number, length: number): Buffer {
+    if (start + length > page.length) throw this.file.damage('an element ends beyond its page');
+    return page.subarray(start, start + length);
+  }
+
+  *#walk(page: Buffer, depth: number): Generator<Item> {
+    const kind = this.#part(page, 0, HEADER_BYTES).readUInt16LE(8);
+    if ((kind !== BRANCH && kind !== LEAF) || depth > MAX_DEPTH) {
+      throw this.file.damage(`page ${uint64At(page, 0)} is not a part of a tree`);
+    }
+    const end = HEADER_BYTES + page.readUInt16LE(10) * ELEMENT_BYTES;
+    for (let at = HEADER_BYTES; at < end; at += ELEMENT_BYTES) {
+      const element = this.#part(page, at, ELEMENT_BYTES);
+      if (kind === BRANCH) {
+        yield* this.#walk(this.#page(uint64At(element, 8)), depth + 1);
+        continue;
+      }
+      const start = at + element.readUInt32LE(4);
+      const key = this.#part(page, start, element.readUInt32LE(8));
+      yield [key, this.#part(page, start + key.length, element.readUInt32LE(12))];
+    }
+  }
+}

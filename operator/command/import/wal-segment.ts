@@ -1,0 +1,101 @@
+/**
+ * Reads a file of raft-wal's log: a header, then frames. A write is a batch of frames that ends
+ * with a commit frame, which has the CRC-32C of all bytes since the commit frame before.
+ */
+import { decodeTime } from '../../../internal/msgpack/timestamp.ts';
+import { isLogType, type Log } from '../../../raft/ports/log.ts';
+import type { SourceFile } from './source-file.ts';
+
+const FILE_HEADER_BYTES = 32;
+/** Type (4 bytes), then length or checksum (4). Frames are padded to a multiple of this. */
+const FRAME_BYTES = 8;
+const ENTRY = 1;
+const INDEX = 2;
+const COMMIT = 3;
+const WINDOW_BYTES = 1 << 16;
+
+const CASTAGNOLI = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte;
+  for (let bit = 0; bit < 8; bit += 1) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1;
+  return crc;
+});
+
+function crc32c(bytes: Buffer): number {
+  let crc = -1;
+  for (let at = 0; at < bytes.length; at += 1) {
+    crc = (crc >>> 8) ^ (CASTAGNOLI[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0);
+  }
+  return ~crc >>> 0;
+}
+
+/** Decodes index, term and type as varints, data and extensions with their lengths, and a time. */
+function decodeEntry(bytes: Buffer): Log {
+  let at = 0;
+  function varint(): number {
+    let value = 0;
+    for (let weight = 1; ; weight *= 128) {
+      const byte = bytes.readUInt8(at);
+      at += 1;
+      value += (byte & 127) * weight;
+      if (byte < 128) return value;
+    }
+  }
+  function field(): Buffer | null {
+    const length = varint();
+    at += length;
+    return length === 0 ? null : bytes.subarray(at - length, at);
+  }
+  const [index, term, type] = [varint(), varint(), varint()];
+  if (!isLogType(type)) throw new Error(`expected a log type of 0 to 5, got ${type}`);
+  const [data, extensions] = [field(), field()];
+  const appendedAt = decodeTime(bytes, at, bytes.length - at);
+  return { index, term, type, data, extensions, appendedAt };
+}
+
+/** The entries of the batch at `start`, and where it ends; `null` if it is not whole. */
+function readBatch(file: SourceFile, start: number): { entries: Buffer[]; end: number } | null {
+  const places: [offset: number, length: number][] = [];
+  for (let at = Math.max(start, FILE_HEADER_BYTES); at + FRAME_BYTES <= file.sizeBytes; ) {
+    const frame = file.read(at, FRAME_BYTES);
+    const [type, value] = [frame.readUInt32LE(0), frame.readUInt32LE(4)];
+    if (type === COMMIT) {
+      const bytes = file.read(start, at - start);
+      if (crc32c(bytes) !== value) return null;
+      const entries = places.map(([offset, length]) => bytes.subarray(offset, offset + length));
+      return { entries, end: at + FRAME_BYTES };
+    }
+    if (type !== ENTRY && type !== INDEX) return null;
+    if (type === ENTRY) places.push([at + FRAME_BYTES - start, value]);
+    at += FRAME_BYTES + Math.ceil(value / FRAME_BYTES) * FRAME_BYTES;
+  }
+  return null;
+}
+
+/** True if a whole batch begins anywhere after `start`. */
+function hasBatchAfter(file: SourceFile, start: number): boolean {
+  for (let position = start; position < file.sizeBytes; position += WINDOW_BYTES) {
+    const window = file.read(position, Math.min(WINDOW_BYTES, file.sizeBytes - position));
+    for (let at = 0; at + FRAME_BYTES <= window.length; at += FRAME_BYTES) {
+      if (window.readUInt32LE(at) !== COMMIT) continue;
+      if ((readBatch(file, position + at + FRAME_BYTES)?.entries.length ?? 0) > 0) return true;
+    }
+  }
+  return false;
+}
+
+/** The entries of a file, which begins with entry `baseIndex`, up to its last whole batch. */
+export function* readSegment(file: SourceFile, baseIndex: number): Generator<Log> {
+  let index = baseIndex;
+  let end = 0;
+  for (let batch = readBatch(file, end); batch !== null; batch = readBatch(file, end)) {
+    for (const bytes of batch.entries) {
+      const log = file.decode(`entry ${index}`, () => decodeEntry(bytes));
+      if (log.index !== index) throw file.damage(`expected entry ${index}, got ${log.index}`);
+      yield log;
+      index += 1;
+    }
+    end = batch.end;
+  }
+  // A crash can tear only the last write: the next one begins after the sync.
+  if (hasBatchAfter(file, end)) throw file.damage(`the write of entry ${index} is damaged`);
+}

@@ -1,0 +1,284 @@
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { decodeConfiguration } from '../../raft/configuration-codec.ts';
+import { asError } from '../../raft/errors.ts';
+import { LogType } from '../../raft/ports/log.ts';
+import {
+  decodeNeededSnapshot,
+  KEY_NEEDED_SNAPSHOT,
+  type SnapshotEnd,
+} from '../../raft/ports/stable.ts';
+import { checkNothingLost, nullIfMissing, STORE_FORMATS } from '../../store/data-files.ts';
+import {
+  corrupt,
+  decodeRecord,
+  decodeUint64,
+  decodeValue,
+  encodeUint64,
+} from '../../store/entry-codec.ts';
+import { checkPages } from '../../store/lmdb/lmdb-check.ts';
+import type { SegmentEnd } from '../../store/stable-keys.ts';
+import { frameAt, nextSector, readSegment, seedOf } from '../../store/wal/segment-frame.ts';
+import {
+  checkEnd,
+  checkListIsNewest,
+  decodeSegmentList,
+  KEY_SEGMENTS,
+  type ListedSegment,
+  LOG_DIRECTORY,
+  type SegmentCount,
+} from '../../store/wal/segment-list.ts';
+import { checkTransaction, readWatermark, type Watermark } from '../../store/watermark.ts';
+import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
+import { LMDBFile } from './lmdb-file.ts';
+import { NotADataDirectory } from './places.ts';
+
+/** Indexes of one term without a gap, both ends included. */
+export interface Run {
+  readonly first: number;
+  last: number;
+  readonly term: number;
+}
+
+/** The readable content of a store. */
+export interface StoredLog {
+  readonly entries: number;
+  /** Oldest first; two neighbours differ in term or have a gap between them. */
+  readonly runs: readonly Run[];
+  /** Indexes whose records are damaged. */
+  readonly unreadable: ReadonlySet<number>;
+  /** `null` when it cannot be read. */
+  readonly currentTerm: number | null;
+  readonly voteTerm: number;
+  /** The snapshot for which entries were last deleted. */
+  readonly neededSnapshot: SnapshotEnd;
+  /** True when the file changed while it was read. */
+  readonly isInUse: boolean;
+}
+
+/** @param index the damage ends at this entry, and the store opens in spite of it */
+type Report = (where: string, error: unknown, index?: number) => void;
+
+/**
+ * @param path of the file when its pages fit together, else `null`
+ * @throws NotADataDirectory when such a file is of another program
+ */
+async function checkFormat(file: LMDBFile, path: string | null, report: Report): Promise<void> {
+  let isWhole = true;
+  let isEmpty = true;
+  const damaged = (text: string) => {
+    isWhole = false;
+    report('', text);
+  };
+  for await (const { key, value } of file.root(damaged)) {
+    isEmpty = false;
+    if (utf8ToString(key) !== 'format') continue;
+    const found = utf8ToString(value);
+    const known: readonly string[] = Object.values(STORE_FORMATS);
+    if (known.includes(found)) return;
+    const code = found.startsWith('quorate ') ? 'ERR_STORE_VERSION' : 'ERR_STORE_FORMAT';
+    const text = `its format is ${JSON.stringify(found)}, expected "${known.join('" or "')}"`;
+    return report('', new RaftError(code, text));
+  }
+  // A node that writes meanwhile may have used the page again.
+  if (path !== null && isWhole && !isEmpty && !(await file.hasChanged())) {
+    throw new NotADataDirectory(`${path} is a database of another program, not a store of quorate`);
+  }
+}
+
+/** The entries that were read so far. */
+class EntriesRead {
+  readonly runs: Run[] = [];
+  readonly unreadable = new Set<number>();
+  entries = 0;
+  readonly #report: Report;
+
+  constructor(report: Report) {
+    this.#report = report;
+  }
+
+  add({ key, record, seed }: EntryOnDisk): void {
+    this.entries += 1;
+    let index = 0;
+    try {
+      index = decodeUint64(key, 'a key of the log');
+      const { term, type, data } = decodeRecord(index, record, seed);
+      const last = this.runs.at(-1);
+      if (last !== undefined && last.term === term && last.last === index - 1) last.last = index;
+      else this.runs.push({ first: index, last: index, term });
+      if (type === LogType.LogConfiguration) decodeConfiguration(data ?? new Uint8Array());
+    } catch (error) {
+      this.unreadable.add(index);
+      this.#report(index === 0 ? '' : `index ${index}`, error, index || undefined);
+    }
+  }
+}
+
+/** An entry as stored on disk. */
+export interface EntryOnDisk {
+  readonly file: string;
+  readonly key: Uint8Array;
+  readonly record: Uint8Array;
+  /** The seed of its checksum. */
+  readonly seed: number;
+}
+
+/** Reads the entries of a store, in LMDB or in separate files. */
+export async function* entriesOnDisk(
+  file: LMDBFile,
+  path: string,
+  report: Report,
+  acknowledged: SegmentEnd = { segment: '', last: 0 },
+): AsyncGenerator<EntryOnDisk, void> {
+  for await (const { key, value } of file.database('logs', (text) => report('', text))) {
+    yield { file: path, key, record: value, seed: 0 };
+  }
+  for await (const { key, value } of file.database('stable', () => {})) {
+    if (!bytesEqual(key, KEY_SEGMENTS)) continue;
+    try {
+      const list = decodeSegmentList(decodeValue(key, value, 'the list of segments'));
+      for (const segment of list)
+        yield* entriesOf(join(dirname(path), LOG_DIRECTORY), segment, acknowledged, report);
+    } catch (error) {
+      report('', error);
+    }
+  }
+}
+
+/** Reads the valid entries of a segment. */
+async function* entriesOf(
+  directory: string,
+  [name, first, last]: ListedSegment,
+  acknowledged: SegmentEnd,
+  report: Report,
+): AsyncGenerator<EntryOnDisk, void> {
+  const file = join(directory, name);
+  const seed = seedOf(name);
+  const read = await readFile(file);
+  const bytes = new Uint8Array(read.buffer, read.byteOffset, read.length);
+  let end = last;
+  if (last === 0) {
+    // A crash may leave an incomplete last frame; it was not acknowledged.
+    try {
+      end = readSegment(file, bytes, seed).last;
+    } catch (error) {
+      report('', error);
+      end = Number.POSITIVE_INFINITY;
+    }
+  }
+  let found = 0;
+  // Stops at the last entry: the rest of a torn write can look like earlier entries.
+  for (let start = 0, hasLast = false; start < bytes.length && !hasLast; ) {
+    const frame = frameAt(bytes, start, seed);
+    for (const { index, record } of frame?.entries ?? []) {
+      if (index < first || index > end) continue;
+      found += 1;
+      hasLast ||= index === end;
+      yield { file, key: encodeUint64(index), record, seed };
+    }
+    start = frame?.end ?? nextSector(start);
+  }
+  if (last === 0) checkEnd(file, { segment: name, last: end }, acknowledged);
+  const expected = Math.max(first, end) - first + 1;
+  if (found === expected || !Number.isFinite(end)) return;
+  report(
+    '',
+    corrupt(file, `expected ${expected} entries from ${first} on, found ${found}`),
+    last || undefined,
+  );
+}
+
+async function readNumbers(file: LMDBFile, report: Report) {
+  const numbers: { CurrentTerm: number | null; LastVoteTerm: number; LogSegmentCount: number } = {
+    CurrentTerm: 0,
+    LastVoteTerm: 0,
+    LogSegmentCount: 0,
+  };
+  let neededSnapshot = decodeNeededSnapshot(null);
+  let hasList = false;
+  for await (const { key, value } of file.database('stable', (text) => report('', text))) {
+    const name = utf8ToString(key);
+    const what = `stable key ${JSON.stringify(name)}`;
+    try {
+      const bytes = decodeValue(key, value, what);
+      if (bytesEqual(key, KEY_NEEDED_SNAPSHOT)) neededSnapshot = decodeNeededSnapshot(bytes);
+      hasList ||= bytesEqual(key, KEY_SEGMENTS);
+      if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
+        numbers[name] = decodeUint64(bytes, what);
+      }
+    } catch (error) {
+      report('', error);
+      if (name === 'CurrentTerm') numbers.CurrentTerm = null;
+    }
+  }
+  const { CurrentTerm: currentTerm, LastVoteTerm: voteTerm, LogSegmentCount: count } = numbers;
+  return { currentTerm, voteTerm, neededSnapshot, segments: { hasList, count } };
+}
+
+/** Throws if the watermark or the files of the log are newer than the data file at `path`. */
+async function checkIsNewest(
+  path: string,
+  file: LMDBFile,
+  mark: Watermark,
+  segments: SegmentCount,
+) {
+  checkTransaction(path, file.transaction, mark.transaction);
+  const directory = join(dirname(path), LOG_DIRECTORY);
+  const names = await readdir(directory).catch(() => []);
+  await checkListIsNewest(nodeFileSystem, directory, names, segments);
+}
+
+/**
+ * Reads every record of a store and checks it; changes nothing.
+ *
+ * @param path the data file of LMDB
+ * @param found is told of everything that is wrong
+ */
+export async function readLog(
+  path: string,
+  found: (finding: Finding) => void,
+): Promise<StoredLog | null> {
+  let isWhole = true;
+  const report: Report = (where, thrown, index) => {
+    throwUnlessDamage(thrown);
+    isWhole = false;
+    const error = asError(thrown);
+    const remedy = remedyFor(error);
+    const segments = join(dirname(path), LOG_DIRECTORY);
+    const file = error.message.includes(segments) ? segments : path;
+    found({ where: where === '' ? file : `${file}, ${where}`, what: error.message, remedy, index });
+  };
+  const watermark = await readWatermark(dirname(path));
+  let file: LMDBFile;
+  try {
+    const sizeBytes = (await stat(path).catch(nullIfMissing))?.size ?? 0;
+    if (sizeBytes === 0) await checkNothingLost(dirname(path), watermark);
+    // A node that was killed when it began to make its store has left an empty file.
+    if ((await stat(path)).size === 0) return null;
+    file = await LMDBFile.open(path);
+  } catch (error) {
+    report('', error);
+    return null;
+  }
+  try {
+    const damage = await checkPages(path).then(
+      () => null,
+      (thrown: unknown) => asError(asError(thrown).cause ?? thrown),
+    );
+    await checkFormat(file, damage === null ? path : null, report);
+    const found = new EntriesRead(report);
+    for await (const entry of entriesOnDisk(file, path, report, watermark)) found.add(entry);
+    const { entries, runs, unreadable } = found;
+    const { segments, ...terms } = await readNumbers(file, report);
+    await checkIsNewest(path, file, watermark, segments).catch((error) => report('', error));
+    // What a store refuses to open must not be called good here.
+    if (isWhole && damage !== null) report('', damage);
+    const isInUse = await file.hasChanged();
+    return { entries, runs, unreadable, ...terms, isInUse };
+  } finally {
+    await file.close();
+  }
+}

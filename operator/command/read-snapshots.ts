@@ -1,0 +1,113 @@
+import { open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
+import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { CHECKPOINT_MARK, isCheckpoint } from '../../raft/durable/checkpoint-format.ts';
+import { asError } from '../../raft/errors.ts';
+import { type SnapshotMeta, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
+import { checksumOf, readSmallFile } from '../../snapshot/file/file-snapshot-reader.ts';
+import { decodeMetaOf, type StoredSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
+import { newestFirst } from '../../snapshot/snapshot-name.ts';
+import { throwUnlessDamage } from './findings.ts';
+import { LOST_AND_FOUND } from './places.ts';
+
+const META_LIMIT_BYTES = 16 * 1024 * 1024;
+
+/** What a checkpoint is, for an operator who takes it for a backup. */
+export const ONLY_A_CHECKPOINT = 'a checkpoint, which lacks the data of the state machine on disk';
+
+/** A snapshot that cannot be used. */
+export interface BadSnapshot {
+  /** The file that is damaged. */
+  readonly path: string;
+  readonly error: Error;
+}
+
+/** The content of a snapshot directory. */
+export interface StoredSnapshots {
+  /** Valid snapshots, newest first. */
+  readonly good: readonly SnapshotMeta[];
+  /** True if the newest valid one is a checkpoint. */
+  readonly hasCheckpoint: boolean;
+  readonly bad: readonly BadSnapshot[];
+  /**
+   * Snapshots that a crash left incomplete; the node deletes them before it writes the next one.
+   */
+  readonly unfinished: readonly string[];
+}
+
+/** Reads the description of a snapshot called `name`. */
+export async function readMeta(path: string, name: string): Promise<StoredSnapshotMeta> {
+  const file = await nodeFileSystem.open(path);
+  try {
+    const stored = decodeMetaOf(name, utf8ToString(await readSmallFile(file, META_LIMIT_BYTES)));
+    const { version } = stored.meta;
+    if (version > SnapshotVersionMax) {
+      throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${version}`);
+    }
+    return stored;
+  } finally {
+    await file.close();
+  }
+}
+
+/** Throws unless length and checksum of a file match its metadata. */
+export async function checkState(path: string, { meta, crc }: StoredSnapshotMeta): Promise<void> {
+  const file = await nodeFileSystem.open(path);
+  try {
+    const sizeBytes = await file.size();
+    if (sizeBytes !== meta.size) {
+      throw new RaftError(
+        'ERR_SNAPSHOT_CORRUPT',
+        `expected ${meta.size} bytes, it has ${sizeBytes}`,
+      );
+    }
+    const computed = await checksumOf(file);
+    if (crc !== null && bytesEqual(crc, computed)) return;
+    const hex = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString('hex');
+    const text = `expected checksum ${hex(crc)}, its bytes have ${hex(computed)}`;
+    throw new RaftError('ERR_SNAPSHOT_CORRUPT', text);
+  } finally {
+    await file.close();
+  }
+}
+
+/** True if the directory of one snapshot has a checkpoint: the data are in a database then. */
+export async function isStoredCheckpoint(directory: string): Promise<boolean> {
+  const file = await open(join(directory, 'state.bin'));
+  try {
+    const { buffer, bytesRead } = await file.read(new Uint8Array(CHECKPOINT_MARK.length));
+    return isCheckpoint(buffer.subarray(0, bytesRead));
+  } finally {
+    await file.close();
+  }
+}
+
+/** Reads and checks every snapshot of a directory; changes nothing. */
+export async function readSnapshots(directory: string): Promise<StoredSnapshots> {
+  const good: SnapshotMeta[] = [];
+  const bad: BadSnapshot[] = [];
+  const unfinished: string[] = [];
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    if (!entry.isDirectory() || entry.name === LOST_AND_FOUND) continue;
+    if (entry.name.endsWith('.tmp')) {
+      unfinished.push(entry.name);
+      continue;
+    }
+    let path = join(directory, entry.name, 'meta.json');
+    try {
+      const stored = await readMeta(path, entry.name);
+      path = join(directory, entry.name, 'state.bin');
+      await checkState(path, stored);
+      good.push(stored.meta);
+    } catch (error) {
+      throwUnlessDamage(error);
+      bad.push({ path, error: asError(error) });
+    }
+  }
+  const [newest] = good.sort(newestFirst);
+  const hasCheckpoint =
+    newest !== undefined && (await isStoredCheckpoint(join(directory, newest.id)));
+  return { good, hasCheckpoint, bad, unfinished };
+}

@@ -1,0 +1,115 @@
+import { randomBytes } from 'node:crypto';
+import { printable } from '../../internal/log/printable.ts';
+import {
+  CLUSTER_ID_LENGTH,
+  KEY_DATABASES,
+  readRecoveryRequest,
+  readUint64,
+  type StableStore,
+  writeRecoveryRequest,
+} from '../../raft/ports/stable.ts';
+import type { ConnectionFlags } from './connection.ts';
+import { REMEDIES } from './findings.ts';
+import { findPlaces, type Places } from './places.ts';
+import { type Answer, validateRecovery } from './recovery-checks.ts';
+import { askFormerMembers } from './survey/former-members.ts';
+import { readSurvivor, type Stores, withStores } from './survivor.ts';
+import { Exit, refusal } from './terminal/exit.ts';
+import type { Terminal } from './terminal/terminal.ts';
+import { verify } from './verify.ts';
+
+/** The flags of `quorate recover`. */
+export interface RecoverFlags extends ConnectionFlags {
+  readonly yes?: boolean;
+  readonly cancel?: boolean;
+}
+
+const EMPTY_DATABASES =
+  'do: keep the database of this server, and delete those of the others with their directories';
+
+const NEXT_STEPS = [
+  'ok: at its next start, this server becomes the only member of a new cluster',
+  'do: start this server. Then start the others with empty directories: replicas join by themselves; without startReplica, call addVoter() for each',
+  'do: never start a server on the data of the old cluster again',
+];
+
+function describe({ member: { id, address }, status }: Answer): string {
+  if (status instanceof Error) return `${id} at ${address}: silent (${status.message})`;
+  const data = `has entries up to ${status.lastIndex} of term ${status.lastTerm}`;
+  return `${status.id} at ${address}: ${status.hasData ? data : 'runs without data'}`;
+}
+
+/** Returns if the operator says that the silent members are lost for good. */
+async function confirm(terminal: Terminal, silent: readonly string[]): Promise<void> {
+  const names = silent.map(printable).join(' ');
+  terminal.print('A silent server may have newer writes, which will be lost.');
+  terminal.print('If silent servers still run, there will be two clusters that take writes.');
+  const typed = await terminal.ask(`If they are lost for good, type their names (${names}): `);
+  if (typed === null) {
+    const advice = `if these are lost for good, add --yes: ${names}`;
+    throw refusal('there is no terminal to ask', advice, Exit.CouldNotAsk);
+  }
+  const words = (text: string) => (text.match(/[^\s,]+/g) ?? []).sort().join();
+  if (words(typed) !== words(names)) throw refusal(`expected ${names}, got "${typed}"`);
+}
+
+async function cancel(terminal: Terminal, stable: StableStore): Promise<void> {
+  const request = await readRecoveryRequest(stable);
+  if (request === null) throw refusal('no recovery waits for a start here');
+  await writeRecoveryRequest(stable, null);
+  terminal.print('ok: the server starts as a member of its old cluster');
+}
+
+async function request(
+  terminal: Terminal,
+  places: Places,
+  stores: Stores,
+  flags: RecoverFlags,
+): Promise<void> {
+  const survivor = await readSurvivor(places, stores);
+  const { id, lastIndex, lastTerm, writtenMs, members } = survivor;
+  if (members.length === 0) throw refusal('this server has no data of a cluster');
+  const time = writtenMs > 0 ? new Date(writtenMs).toISOString() : 'an unknown time';
+  terminal.print(
+    `${id || 'this server'}: last entry ${lastIndex} of term ${lastTerm}, from ${time}`,
+  );
+  const answers = await askFormerMembers(members, flags);
+  const others = answers.filter(({ member }) => member.id !== id);
+  for (const answer of others) terminal.print(describe(answer));
+  const objection = validateRecovery(survivor, answers);
+  if (objection !== null) throw refusal(objection);
+  const heard = answers.flatMap(({ status }) => (status instanceof Error ? [] : [status.id]));
+  const silent = others.map(({ member }) => member.id).filter((name) => !heard.includes(name));
+  if (!flags.yes && silent.length > 0) await confirm(terminal, silent);
+  const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
+  await writeRecoveryRequest(stores.stable, { clusterID, hasBegun: false });
+  for (const line of NEXT_STEPS) terminal.print(line);
+  if ((await readUint64(stores.stable, KEY_DATABASES)) > 0) terminal.print(EMPTY_DATABASES);
+}
+
+/**
+ * `quorate recover DIR`: checks that a recovery is needed, and leaves a request for the next start,
+ * which has the state machine. Throws a `Failure` if it refuses.
+ */
+export async function recover(
+  directory: string,
+  flags: RecoverFlags,
+  given: Terminal,
+): Promise<void> {
+  const terminal = { ...given, print: (line: string) => given.print(printable(line)) };
+  const { lines } = await verify(directory);
+  // A server starts in spite of damaged entries that a snapshot covers.
+  if (lines.some((line) => line.startsWith('do: ') && !line.endsWith(REMEDIES.none))) {
+    for (const line of lines) terminal.print(line);
+    throw refusal('the data are damaged');
+  }
+  const places = await findPlaces(directory);
+  return withStores(places, async (stores) => {
+    if ((await readRecoveryRequest(stores.stable))?.hasBegun) {
+      throw refusal('a recovery has begun here: start the server to complete it');
+    }
+    return flags.cancel
+      ? cancel(terminal, stores.stable)
+      : request(terminal, places, stores, flags);
+  });
+}

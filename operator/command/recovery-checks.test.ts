@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest';
+import { voters } from '../../dev/fixtures/core.ts';
+import { printable } from '../../internal/log/printable.ts';
+import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
+import { NotUnderstood, validateRecovery } from './recovery-checks.ts';
+
+const { servers: members } = voters('a', 'b', 'c', 'd', 'e');
+const LOG = { clusterID: 'old', lastIndex: 10, lastTerm: 3 };
+const WITH_DATA = { ...LOG, role: 'Follower', hasData: true };
+
+it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
+  ['all are silent', {}, null],
+  ['the others are empty', { b: {}, c: {}, d: {}, e: {} }, null],
+  ['one has the same log', { b: WITH_DATA }, null],
+  ['one has more of an older term', { b: { ...WITH_DATA, lastIndex: 20, lastTerm: 2 } }, null],
+  ['one has a longer log', { b: { ...WITH_DATA, lastIndex: 11 } }, 'b has a newer log'],
+  ['one has a later term', { b: { ...WITH_DATA, lastIndex: 9, lastTerm: 4 } }, 'b has a newer log'],
+  ['a majority has data', { b: WITH_DATA, c: WITH_DATA }, '3 of 5 voters have their data'],
+  ['one knows a leader', { b: { ...WITH_DATA, leader: 'c' } }, 'c leads it'],
+  ['one was recovered', { b: { ...WITH_DATA, clusterID: 'new' } }, 'another cluster'],
+  ['one has not read its data', { b: { hasData: true } }, 'b has not read its data'],
+  [
+    'a majority needs one that is damaged',
+    { b: WITH_DATA, c: { hasData: true } },
+    'c has not read',
+  ],
+  ['the server itself answers', { a: WITH_DATA }, 'a runs'],
+])('judges a recovery of a if %s', (_, heard, reason) => {
+  const answers = members.map((member) => {
+    const said = heard[member.id];
+    return { member, status: said ? { ...EMPTY_STATUS, id: member.id, ...said } : new Error('') };
+  });
+  const found = validateRecovery({ id: 'a', ...LOG, members }, answers);
+  expect(found).toEqual(reason && expect.stringContaining(reason));
+});
+
+it('takes no member for silent that has refused the certificate', () => {
+  const answers = members.map((member) => ({ member, status: new NotUnderstood('alert') }));
+  expect(validateRecovery({ id: 'a', ...LOG, members }, answers)).toMatch('may still run');
+});
+
+it('removes control characters from what a server sends', () => {
+  expect(printable('é\u001b[2J\r\n\u009b\u202eok')).toBe('é[2Jok');
+});

@@ -1,0 +1,66 @@
+import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
+import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
+
+/** What the directory of a stopped server has. */
+export interface Survivor {
+  /** Empty if the directory does not say. */
+  readonly id: ServerID;
+  readonly clusterID: string;
+  readonly lastIndex: number;
+  readonly lastTerm: number;
+  /** The servers of its last configuration. */
+  readonly members: readonly Server[];
+}
+
+/** Something has taken the connection, but has given no status. */
+export class NotUnderstood extends Error {}
+
+/** What a former member has said. */
+export interface Answer {
+  readonly member: Server;
+  /** An error if it is silent. */
+  readonly status: NodeStatus | Error;
+}
+
+function isSameCluster({ clusterID: own }: Survivor, { clusterID }: NodeStatus): boolean {
+  return own === '' || clusterID === '' || own === clusterID;
+}
+
+/** Why one member rules a recovery out; `null` if it does not. */
+function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
+  const { id, clusterID, leader, lastIndex, lastTerm } = status;
+  if (!isSameCluster(survivor, status)) {
+    return (
+      `${id} belongs to another cluster, ${clusterID}: if it was recovered, join it with an ` +
+      'empty directory; otherwise stop it'
+    );
+  }
+  if (leader !== '') return `the cluster works, ${leader} leads it: start this server as it is`;
+  if (status.hasData && status.role === WAITING)
+    return `${id} has not read its data: wait, or stop it`;
+  if ((lastTerm - survivor.lastTerm || lastIndex - survivor.lastIndex) <= 0) return null;
+  return `${id} has a newer log, up to entry ${lastIndex} of term ${lastTerm}: recover that one`;
+}
+
+/** Why the survivor must not be recovered, with advice; `null` if no answer speaks against it. */
+export function validateRecovery(survivor: Survivor, answers: readonly Answer[]): string | null {
+  const heard = answers.flatMap(({ status }) => (status instanceof Error ? [] : [status]));
+  if (heard.some(({ id }) => id === survivor.id)) return `${survivor.id} runs: stop it first`;
+  const unclear = answers.find(({ status }) => status instanceof NotUnderstood);
+  if (unclear !== undefined) {
+    const { id, address } = unclear.member;
+    return `${id} may still run, as ${address} takes connections: check the --tls flags, or stop it`;
+  }
+  const voters = survivor.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
+  const hasData = ({ id }: Server): boolean =>
+    id === survivor.id ||
+    heard.some(
+      (one) => one.id === id && one.hasData && one.role !== WAITING && isSameCluster(survivor, one),
+    );
+  const withData = voters.filter(hasData).length;
+  const isLed = heard.some(({ leader }) => leader !== '');
+  if (withData > voters.length / 2 && !isLed) {
+    return `${withData} of ${voters.length} voters have their data: start this server as it is`;
+  }
+  return heard.map((one) => objectionOf(survivor, one)).find((text) => text !== null) ?? null;
+}

@@ -1,0 +1,87 @@
+import { createRequire } from 'node:module';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError, codeOf } from '../../raft/errors.ts';
+import { isSystemError } from './findings.ts';
+import { Command, CommanderError } from './libraries.ts';
+import { NotADataDirectory } from './places.ts';
+import { Exit, Failure } from './terminal/exit.ts';
+import type { Terminal } from './terminal/terminal.ts';
+import { addBackup } from './verbs/backup.ts';
+import { addCompare } from './verbs/compare.ts';
+import { addDashboard } from './verbs/dashboard.ts';
+import { addImport } from './verbs/import.ts';
+import { addInspect } from './verbs/inspect.ts';
+import { addLocks } from './verbs/locks.ts';
+import { addLog } from './verbs/log.ts';
+import { addMembers } from './verbs/members.ts';
+import { addRecover } from './verbs/recover.ts';
+import { addRestore } from './verbs/restore.ts';
+import { addSnapshot } from './verbs/snapshot.ts';
+import { addStatus } from './verbs/status.ts';
+import { addTransfer } from './verbs/transfer.ts';
+import { addVerify } from './verbs/verify.ts';
+
+/** In the order of the help. */
+const VERBS = [
+  // To see.
+  addStatus,
+  addCompare,
+  addLog,
+  addLocks,
+  addDashboard,
+
+  // To steer.
+  addMembers,
+  addTransfer,
+  addSnapshot,
+
+  // To save.
+  addBackup,
+  addRestore,
+  addInspect,
+
+  // For a stopped server.
+  addVerify,
+  addRecover,
+  addImport,
+];
+
+const EXIT_CODES = `
+Exit codes: 0 good; 1 a problem was found, or a check refused; 2 could not ask;
+3 the cluster takes no writes; 4 the outcome of a change is unknown.`;
+
+const PATH_MISTAKES = new Map([
+  ['ENOENT', 'expected a file or its directory to exist: '],
+  ['ENOTDIR', 'expected a directory, got a file: '],
+  ['EISDIR', 'expected a file, got a directory: '],
+]);
+
+/** Runs `quorate` with these arguments, and returns its exit code. */
+export async function run(args: readonly string[], terminal: Terminal): Promise<Exit> {
+  const { version } = createRequire(import.meta.url)('quorate/package.json');
+  const command = new Command('quorate')
+    .description('See, steer and save a quorate cluster.')
+    .version(version)
+    .addHelpText('after', EXIT_CODES)
+    .configureOutput({
+      writeOut: (text) => terminal.print(text.trimEnd()),
+      writeErr: (text) => terminal.note(text.trimEnd()),
+    })
+    .exitOverride();
+  let code: Exit = Exit.Good;
+  const exit = (given: Exit): void => {
+    code = given;
+  };
+  for (const add of VERBS) add({ command, terminal, exit });
+  try {
+    await command.parseAsync(args, { from: 'user' });
+    return code;
+  } catch (error) {
+    if (error instanceof CommanderError) return error.exitCode === 0 ? Exit.Good : Exit.CouldNotAsk;
+    const isOurs = [Failure, NotADataDirectory, RaftError].some((type) => error instanceof type);
+    const { message, stack = message } = asError(error);
+    const mistake = PATH_MISTAKES.get(codeOf(asError(error))) ?? '';
+    terminal.note(isOurs || isSystemError(error) ? mistake + message : stack);
+    return error instanceof Failure ? error.exit : Exit.CouldNotAsk;
+  }
+}

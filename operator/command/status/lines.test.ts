@@ -1,0 +1,61 @@
+import { expect, it } from 'vitest';
+import {
+  type Changes,
+  DAY_MS,
+  heard,
+  LAST,
+  LEADERLESS,
+  MEMBERS,
+  NO_DATA,
+  NOW_MS,
+  SILENT,
+  surveyWith,
+} from '../../../dev/documentation/surveys.ts';
+import { terminalPicture, withEscapes } from '../../../dev/documentation/terminal-picture.ts';
+import { verdictOf } from '../../verdict/verdict.ts';
+import { jsonLine, statusLines } from './lines.ts';
+
+const PICTURED: Changes[] = [
+  {},
+  {
+    a: heard({ matchIndex: LAST - 1673, silenceMs: 840_000, failure: 'write: ENOSPC' }),
+    b: { applyMs: 300, finishedIndex: LAST - 496, certificateEndMs: NOW_MS + 6 * DAY_MS },
+    c: SILENT,
+  },
+  { a: LEADERLESS, b: { ...NO_DATA, diskFreeBytes: 44e9 }, c: SILENT },
+];
+
+// `npx vitest run operator/command/status/lines.test.ts -u` draws it again.
+it('the picture in the documents shows what is printed', async () => {
+  const lines = PICTURED.flatMap((changes) => [
+    '',
+    '$ npx quorate status 10.0.0.1:7000',
+    ...statusLines(verdictOf(surveyWith(changes)), withEscapes),
+  ]);
+  const picture = terminalPicture(lines.slice(1));
+  await expect(picture).toMatchFileSnapshot('../../../docs/pictures/status.svg');
+});
+
+it('fits 100 columns with long names', () => {
+  const members = MEMBERS.map((one) => ({
+    ...one,
+    id: one.id === 'a' ? 'a' : one.id.repeat(36),
+    address: `${one.id}.quorate.default.svc.cluster.local:7000`,
+  }));
+  for (const changes of [{}, { all: LEADERLESS }]) {
+    const lines = statusLines(verdictOf(surveyWith(changes, members)), (_, text) => text);
+    expect(lines.filter((line) => line.length > 100)).toEqual([]);
+  }
+});
+
+it('prints no control character that a server has sent', () => {
+  const evil = 'x\u001B[2J\u009B\u202E\r';
+  const members = MEMBERS.map((one) =>
+    one.id === 'c' ? { ...one, id: evil, address: evil } : one,
+  );
+  const changes: Changes = { all: { clusterName: evil }, [evil]: { kind: 'silent', error: evil } };
+  const verdict = verdictOf(surveyWith(changes, members));
+  const text = statusLines(verdict, (_, content) => content).join('') + jsonLine(verdict);
+  expect(text).toContain('x[2J is down');
+  expect(text).not.toMatch(/[\p{Cc}\p{Cf}]/u);
+});

@@ -1,0 +1,109 @@
+import { printable } from '../../../internal/log/printable.ts';
+import { shownBytes, shownCount, shownDuration } from '../../../internal/log/units.ts';
+import { LIMITS } from '../../verdict/server-findings.ts';
+import type { Finding, ServerRow, Verdict } from '../../verdict/verdict-types.ts';
+import { tableOf } from '../terminal/format.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+
+type Style = Terminal['style'];
+type Colour = 'green' | 'yellow' | 'red' | 'bold' | 'dim';
+type Cell = readonly [text: string, colour?: Colour | false];
+
+const WIDTH = 100;
+const MIN_NAME_WIDTH = 10;
+const COLOURS = { HEALTHY: 'green', 'AT RISK': 'yellow', DOWN: 'red', UNKNOWN: 'red' } as const;
+const HEADINGS = 'server,address,role,stored,applied,heard,disk free,certificate'.split(',');
+
+/** Breaks a text between words. A command in backticks stays whole, so that it can be copied. */
+function wrapped(text: string, width: number): string[] {
+  const lines: string[] = [];
+  for (const word of printable(text).match(/(`[^`]*`|\S)+/g) ?? []) {
+    const last = lines.at(-1);
+    if (last === undefined || last.length + word.length >= width) lines.push(word);
+    else lines[lines.length - 1] = `${last} ${word}`;
+  }
+  return lines;
+}
+
+/** The cause of a finding, and then its advice. */
+export function findingLines({ cause, advice }: Finding, style: Style): string[] {
+  const label = 'do: ';
+  const steps = advice.flatMap((step) =>
+    wrapped(step, WIDTH - label.length).map(
+      (line, i) => (i === 0 ? style('cyan', label) : ' '.repeat(label.length)) + line,
+    ),
+  );
+  return [...wrapped(cause, WIDTH).map((line) => style('bold', line)), ...steps];
+}
+
+function headLines(verdict: Verdict, style: Style): string[] {
+  const { health, summary, clusterID, clusterName, term, commitIndex } = verdict;
+  const head = `${style('bold', style(COLOURS[health], health))}  ${summary}`;
+  if (term === 0) return [head];
+  const name = printable(clusterName || clusterID.slice(0, 8) || '?').slice(0, 40);
+  const facts = `cluster ${name}, term ${term}, entry ${shownCount(commitIndex)}`;
+  const gap = WIDTH - `${health}  ${summary}${facts}`.length;
+  return gap < 2 ? [head, style('dim', facts)] : [head + ' '.repeat(gap) + style('dim', facts)];
+}
+
+function cellsOf(row: ServerRow, verdict: Verdict): Cell[] {
+  const { leader, commitIndex, timeMs } = verdict;
+  const { id, role, silenceMs, diskFreeBytes: free, certificateEndMs: endMs } = row;
+  const isLeader = leader !== '' && id === leader;
+  const has = (code: string): boolean =>
+    verdict.findings.some((finding) => finding.code === code && finding.id === id);
+  const entry = (index: number | null): string => {
+    if (index === null) return '?';
+    if (leader === '' || isLeader) return shownCount(index);
+    return index >= commitIndex ? 'all' : shownCount(index - commitIndex);
+  };
+  const heard = silenceMs === null ? '?' : shownDuration(silenceMs);
+  const leftMs = endMs === null ? null : endMs - timeMs;
+  const certificate = leftMs === null ? '?' : leftMs > 0 ? shownDuration(leftMs) : 'ended';
+  return [
+    [printable(id) || '?'],
+    [printable(row.address)],
+    [role, isLeader ? 'green' : /[A-Z]/.test(role) && (row.isWorking ? 'yellow' : 'red')],
+    [entry(row.lastIndex), has('server-behind') && 'yellow'],
+    [entry(row.finishedIndex), has('apply-slow') && 'yellow'],
+    [isLeader || leader === '' ? '-' : heard, !row.isWorking && leader !== '' && 'red'],
+    [free === null ? '?' : shownBytes(free), has('disk-low') && 'yellow'],
+    [certificate, leftMs !== null && leftMs < LIMITS.certificateMs && 'yellow'],
+  ];
+}
+
+/** Cuts the addresses, and then the names, as far as the table needs it to fit. */
+function fitted(rows: readonly (readonly Cell[])[]): Cell[][] {
+  const widths = (rows[0] ?? []).map((_, i) =>
+    Math.max(...rows.map((row) => row[i]?.[0].length ?? 0)),
+  );
+  for (const column of [1, 0]) {
+    const excess = widths.reduce((sum, width) => sum + 2 + width) - WIDTH;
+    widths[column] = Math.max((widths[column] ?? 0) - Math.max(excess, 0), MIN_NAME_WIDTH);
+  }
+  const cut = (text: string, width = 0): string =>
+    text.length > width ? `${text.slice(0, width - 1)}…` : text;
+  return rows.map((row) => row.map(([text, colour = false], i) => [cut(text, widths[i]), colour]));
+}
+
+function tableLines(verdict: Verdict, style: Style): string[] {
+  const hasTLS = verdict.servers.some(({ certificateEndMs }) => certificateEndMs !== null);
+  const headings = HEADINGS.map((text): Cell => [text, 'dim']);
+  const rows = [headings, ...verdict.servers.map((row) => cellsOf(row, verdict))];
+  const shown = fitted(rows.map((row) => (hasTLS ? row : row.slice(0, -1))));
+  return tableOf(shown.map((row) => row.map(([text, tint]) => (tint ? style(tint, text) : text))));
+}
+
+/** What `quorate status` prints: the verdict, the facts, and what to do. */
+export function statusLines(verdict: Verdict, style: Style): string[] {
+  return [
+    ...headLines(verdict, style),
+    ...(verdict.health === 'UNKNOWN' ? [] : tableLines(verdict, style)),
+    ...verdict.findings.flatMap((finding) => ['', ...findingLines(finding, style)]),
+  ];
+}
+
+/** One line of JSON. `JSON.stringify` alone lets some control characters pass. */
+export function jsonLine(value: object): string {
+  return JSON.stringify(value, (_, one) => (typeof one === 'string' ? printable(one) : one));
+}

@@ -1,0 +1,75 @@
+import { dirname } from 'node:path';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { defaultConfig } from '../../raft/config.ts';
+import { hasCode } from '../../raft/errors.ts';
+import type { LogStore } from '../../raft/ports/log.ts';
+import { KEY_CURRENT_TERM, readIdentity, type StableStore } from '../../raft/ports/stable.ts';
+import { readTermsAtStart } from '../../raft/runtime/log/read-term-index.ts';
+import { selfOf } from '../../raft/runtime/parts.ts';
+import { logAfter, readConfigurations } from '../../raft/runtime/startup.ts';
+import { ageOf } from '../../snapshot/snapshot-name.ts';
+import { newLMDBStore } from '../../store/lmdb/index.ts';
+import { newWALStore } from '../../store/wal/index.ts';
+import { newInmemTransport } from '../../transport/inmem-transport.ts';
+import { NotADataDirectory, type Places } from './places.ts';
+import { readSnapshots } from './read-snapshots.ts';
+import type { Survivor } from './recovery-checks.ts';
+
+/** The stores of a stopped server; one object may be both. */
+export interface Stores {
+  readonly logs: LogStore;
+  readonly stable: StableStore;
+}
+
+async function openStore(file: string) {
+  const path = dirname(file);
+  try {
+    return await newWALStore({ path });
+  } catch (error) {
+    if (!hasCode(error, 'ERR_STORE_FORMAT')) throw error;
+    return newLMDBStore({ path });
+  }
+}
+
+/** Keeps the stores open during `work`, so that the server cannot start meanwhile. */
+export async function withStores<T>(
+  { store, secondStore }: Places,
+  work: (stores: Stores) => Promise<T>,
+): Promise<T> {
+  if (store === null) {
+    throw new NotADataDirectory('expected the log of a server, got only snapshots, as in a backup');
+  }
+  const first = await openStore(store);
+  let second = first;
+  try {
+    if (secondStore !== null) second = await openStore(secondStore);
+    const isFirstStable = first.getUint64(KEY_CURRENT_TERM) > 0;
+    return await work(
+      isFirstStable ? { stable: first, logs: second } : { stable: second, logs: first },
+    );
+  } finally {
+    await Promise.all([first.close(), second.close()]);
+  }
+}
+
+/** Reads what a recovery would keep. `writtenMs` is the time of its last entry; 0 if unknown. */
+export async function readSurvivor(
+  { snapshots }: Places,
+  { logs, stable }: Stores,
+): Promise<Survivor & { readonly writtenMs: number }> {
+  const [snapshot = null] = snapshots === null ? [] : (await readSnapshots(snapshots)).good;
+  const stored = await readTermsAtStart(logs, snapshot?.index ?? 0, silentLogger);
+  const terms = await logAfter(snapshot, stored, { list: async () => [] });
+  const self = selfOf(defaultConfig(), newInmemTransport('')[1]);
+  const { latest } = await readConfigurations({ logs, self }, terms, snapshot);
+  const { clusterID, serverID } = await readIdentity(stable);
+  const last = terms.lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(terms.lastIndex) : null;
+  return {
+    id: serverID,
+    clusterID: snapshot?.clusterID || clusterID,
+    lastIndex: (last ?? snapshot)?.index ?? 0,
+    lastTerm: (last ?? snapshot)?.term ?? 0,
+    members: latest.servers,
+    writtenMs: last?.appendedAt.getTime() ?? ageOf(snapshot?.id ?? '')?.wallMs ?? 0,
+  };
+}

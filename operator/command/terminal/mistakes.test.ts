@@ -1,0 +1,28 @@
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
+import { run } from '../run.ts';
+import { processTerminal } from './terminal.ts';
+
+it.each([
+  ['restore FILE 127.0.0.1', 2, 'expected HOST:PORT, got 127.0.0.1'],
+  ['backup localhost FILE', 2, 'expected HOST:PORT, got localhost'],
+  ['backup 127.0.0.1:1 FILE', 2, 'exists.\nthere is no terminal to ask: add --yes'],
+  ['restore FILE FILE', 2, 'expected a directory, got a file'],
+  ['inspect DIR', 2, 'do: npx quorate verify'],
+  ['status DIR', 0, 'A backup waits in this directory'],
+])('quorate %s ends with %i, and says: %s', async (line, code, expected) => {
+  const directory = await temporaryDirectory(onTestFinished);
+  const paths = new Map([
+    ['DIR', directory],
+    ['FILE', join(directory, 'restore.tar.gz')],
+  ]);
+  await writeFile(paths.get('FILE') ?? '', '');
+  const lines: string[] = [];
+  const print = (text: string): void => void lines.push(text);
+  const terminal = { ...processTerminal, print, note: print, confirm: async () => null };
+  const args = line.split(' ').map((word) => paths.get(word) ?? word);
+  expect(await run(args, terminal)).toBe(code);
+  expect(lines.join('\n')).toContain(expected);
+});

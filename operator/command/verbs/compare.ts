@@ -1,0 +1,36 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { BUSY } from '../../compare/comparer.ts';
+import { compareMembers } from '../compare/collect.ts';
+import { type Comparison, reportComparison } from '../compare/report.ts';
+import { Connection, withConnectionFlags } from '../connection.ts';
+import { survey } from '../survey.ts';
+import { countUpTo } from '../terminal/count.ts';
+import { addVerb, type Program } from './verb.ts';
+
+const FIRST_PAUSE_MS = 250;
+
+/** Compares again while a server is writing a snapshot, with pauses of less than `waitMs` in all. */
+async function compareWhenFree(
+  connection: Connection,
+  address: string,
+  waitMs: number,
+): Promise<Comparison> {
+  for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 2) {
+    const comparison = await compareMembers(connection, await survey(connection, address), waitMs);
+    if (![...comparison.skipped.values()].includes(BUSY) || 2 * pauseMs > waitMs) return comparison;
+    await sleep(pauseMs);
+  }
+}
+
+/** Adds `quorate compare`. */
+export function addCompare({ command, terminal, exit }: Program): void {
+  const description = 'check that all servers have the same state, while writes go on';
+  withConnectionFlags(addVerb(command, 'compare <address>', description, 'compare 10.0.0.1:7000'))
+    .option('--wait <seconds>', 'how long to wait for a slow server', countUpTo(3600), 60)
+    .action(async (address, flags) => {
+      const comparison = await Connection.use(flags, (connection) =>
+        compareWhenFree(connection, address, flags.wait * 1000),
+      );
+      exit(reportComparison(comparison, terminal));
+    });
+}

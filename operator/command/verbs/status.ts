@@ -1,0 +1,83 @@
+import { stat } from 'node:fs/promises';
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { verdictOf } from '../../verdict/verdict.ts';
+import type { Health } from '../../verdict/verdict-types.ts';
+import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
+import { directoryFinding, NO_FAILURE } from '../status/directory.ts';
+import { findingLines, jsonLine, statusLines } from '../status/lines.ts';
+import { survey } from '../survey.ts';
+import { Exit, Failure } from '../terminal/exit.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { addVerb, type Program } from './verb.ts';
+
+const WATCH_INTERVAL_MS = 1000;
+const EXITS: Record<Health, Exit> = {
+  HEALTHY: Exit.Good,
+  'AT RISK': Exit.Problem,
+  DOWN: Exit.NoWrites,
+  UNKNOWN: Exit.CouldNotAsk,
+};
+
+interface Flags extends ConnectionFlags {
+  readonly watch?: boolean;
+  readonly json?: boolean;
+}
+
+async function showDirectory(directory: string, flags: Flags, terminal: Terminal): Promise<Exit> {
+  if (flags.watch) throw new Failure(Exit.CouldNotAsk, '--watch needs an address, got a directory');
+  const finding = await directoryFinding(directory);
+  const lines = flags.json ? [jsonLine(finding)] : findingLines(finding, terminal.style);
+  terminal.print(lines.join('\n'));
+  return finding.code === NO_FAILURE ? Exit.Good : Exit.Problem;
+}
+
+/** Calls `show` until Ctrl-C, or until nobody reads the output. Gives its last result. */
+async function watch(show: () => Promise<Exit>): Promise<Exit> {
+  const ended = new AbortController();
+  const end = (): void => ended.abort();
+  process.once('SIGINT', end);
+  process.stdout.on('error', end);
+  try {
+    for (;;) {
+      const exit = await show();
+      if (!(await sleep(WATCH_INTERVAL_MS, true, ended).catch(() => false))) return exit;
+    }
+  } finally {
+    process.off('SIGINT', end);
+    process.stdout.off('error', end);
+  }
+}
+
+function showCluster(address: string, flags: Flags, terminal: Terminal): Promise<Exit> {
+  return Connection.use(flags, (connection) => {
+    const show = async (): Promise<Exit> => {
+      const verdict = verdictOf(await survey(connection, address));
+      const lines = flags.json ? [jsonLine(verdict)] : statusLines(verdict, terminal.style);
+      if (flags.watch && !flags.json) {
+        terminal.clear?.();
+        lines.push('', terminal.style('dim', new Date(verdict.timeMs).toISOString()), '');
+      }
+      terminal.print(lines.join('\n'));
+      return EXITS[verdict.health];
+    };
+    return flags.watch ? watch(show) : show();
+  });
+}
+
+/** Adds `quorate status`. */
+export function addStatus({ command, terminal, exit }: Program): void {
+  const description = 'say whether writes work, what is wrong, and what to do';
+  const examples = ['status 10.0.0.1:7000', 'status /data    # why this server stopped'] as const;
+  withConnectionFlags(addVerb(command, 'status <address|dir>', description, ...examples))
+    .option('--watch', 'ask again every second, until Ctrl-C')
+    .option('--json', 'print one line of JSON')
+    .action(async (target: string, flags: Flags) => {
+      const isDirectory = (await stat(target).catch(() => null))?.isDirectory() === true;
+      if (!isDirectory && !/:\d+$/.test(target)) {
+        const text = `expected host:port or a data directory, got ${target}`;
+        throw new Failure(Exit.CouldNotAsk, text);
+      }
+      exit(await (isDirectory ? showDirectory : showCluster)(target, flags, terminal));
+    });
+}

@@ -1,0 +1,101 @@
+import { throwInvalid } from '../../internal/checks.ts';
+import { shownText } from '../../internal/log/shown-value.ts';
+import { listOf, readNumber, readString, readText } from '../../internal/readers.ts';
+import { type Comparer, type ComparisonProgress, canCompare } from '../compare/comparer.ts';
+import type { Digest, HashedItem, MachineDigest } from '../compare/digest.ts';
+import { objectOf, orNull, readNothing, readShown } from './bodies.ts';
+import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+
+const MAX_FAILURE_LENGTH = 500;
+
+interface DigestQuestion {
+  readonly name: string;
+  /** The index of the barrier. */
+  readonly index: number;
+}
+
+interface BucketQuestion {
+  readonly name: string;
+  readonly machine: string;
+  readonly bucket: number;
+}
+
+/** The name is sent back in a {@link BucketQuestion}, so it is read unchanged. */
+const readMachine = objectOf<MachineDigest>({
+  name: readString,
+  count: readNumber,
+  sums: listOf(readNumber),
+  order: readNumber,
+});
+
+const readDigest = objectOf<Digest>({ bytes: orNull(readNumber), machines: listOf(readMachine) });
+const readItem = objectOf<HashedItem>({ hash: readNumber, text: readShown, count: readNumber });
+
+/** Tells a server the random name of a comparison. */
+export const OPEN_COMPARISON: AdminRequest<string, null> = {
+  kind: 61,
+  name: 'open a comparison',
+  right: 'admin',
+  question: readText,
+  answer: readNothing,
+};
+
+/** Lets the leader append the barrier of a comparison. The answer is its index. */
+export const MARK_COMPARISON: AdminRequest<string, number> = {
+  kind: 62,
+  name: 'mark a comparison',
+  right: 'admin',
+  question: readText,
+  answer: readNumber,
+};
+
+/** Asks for the hashes of the state at the barrier. It does not wait for them. */
+export const DIGEST: AdminRequest<DigestQuestion, ComparisonProgress> = {
+  kind: 63,
+  name: 'digest',
+  right: 'admin',
+  question: objectOf<DigestQuestion>({ name: readText, index: readNumber }),
+  answer: objectOf<ComparisonProgress>({ digest: orNull(readDigest), failure: orNull(readShown) }),
+};
+
+/** Asks for the items of one bucket. The answer is `null` if the server cannot name them. */
+export const BUCKET: AdminRequest<BucketQuestion, HashedItem[] | null> = {
+  kind: 64,
+  name: 'bucket',
+  right: 'admin',
+  question: objectOf<BucketQuestion>({ name: readText, machine: readString, bucket: readNumber }),
+  answer: orNull(listOf(readItem)),
+};
+
+/** Lets a server release what it holds for a comparison. */
+export const CLOSE_COMPARISON: AdminRequest<string, null> = {
+  kind: 65,
+  name: 'close a comparison',
+  right: 'admin',
+  question: readText,
+  answer: readNothing,
+};
+
+/** Answers the requests of a comparison. */
+export function compareHandlers(target: AdminTarget): Handler[] {
+  const comparer = (): Comparer => {
+    const node = nodeOf(target);
+    return canCompare(node) ? node.comparer() : throwInvalid('node', 'one of newRaft()', node);
+  };
+  return [
+    handlerOf(OPEN_COMPARISON, (name) => {
+      comparer().open(name);
+      return null;
+    }),
+    handlerOf(MARK_COMPARISON, (name) => comparer().mark(name)),
+    handlerOf(DIGEST, ({ name, index }) => {
+      const { digest, failure } = comparer().progress(name, index);
+      return { digest, failure: failure && shownText(failure, MAX_FAILURE_LENGTH) };
+    }),
+    handlerOf(BUCKET, ({ name, machine, bucket }) => comparer().itemsOf(name, machine, bucket)),
+    handlerOf(CLOSE_COMPARISON, (name) => {
+      comparer().close(name);
+      return null;
+    }),
+  ];
+}

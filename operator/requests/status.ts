@@ -1,0 +1,98 @@
+import { throwInvalid } from '../../internal/checks.ts';
+import { listOf, type Reader, readFlag, readNumber } from '../../internal/readers.ts';
+import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
+import {
+  EMPTY_STATUS,
+  type FollowerStatus,
+  type NodeFailure,
+  type NodeStatus,
+} from '../../raft/node-status.ts';
+import { objectOf, orNull, readNothing, readShown } from './bodies.ts';
+import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
+
+const readSuffrage: Reader<ServerSuffrage> = (name, value) =>
+  Object.values(ServerSuffrage).find((suffrage) => suffrage === value) ??
+  throwInvalid(name, 'a suffrage', value);
+
+/** Reads a member of a configuration. */
+export const readServer = objectOf<Server>({
+  id: readShown,
+  address: readShown,
+  suffrage: readSuffrage,
+});
+
+const readFollower = objectOf<FollowerStatus>({
+  id: readShown,
+  matchIndex: readNumber,
+  silenceMs: readNumber,
+  failure: orNull(readShown),
+});
+
+const readFailure = objectOf<NodeFailure>({
+  code: readShown,
+  message: readShown,
+  timeMs: readNumber,
+});
+
+const readStatus = objectOf<NodeStatus>(
+  {
+    id: readShown,
+    address: readShown,
+    isReplica: readFlag,
+    clusterID: readShown,
+    clusterName: readShown,
+    role: readShown,
+    waitsFor: orNull(readShown),
+    leader: readShown,
+    leaderlessMs: orNull(readNumber),
+    term: readNumber,
+    lastIndex: readNumber,
+    lastTerm: readNumber,
+    commitIndex: readNumber,
+    finishedIndex: readNumber,
+    hasData: readFlag,
+    members: listOf(readServer),
+    configurationIndex: readNumber,
+    followers: listOf(readFollower),
+    applyMs: readNumber,
+    applyLagMs: readNumber,
+    commitLatencyMs: orNull(readNumber),
+    eventLoopDelayMs: readNumber,
+    diskFreeBytes: orNull(readNumber),
+    certificateEndMs: orNull(readNumber),
+    failure: orNull(readFailure),
+  },
+  EMPTY_STATUS,
+);
+
+/** Asks a server what it says of itself. It needs no leader. */
+export const STATUS: AdminRequest<null, NodeStatus> = {
+  kind: 32,
+  name: 'status',
+  right: 'status',
+  question: readNothing,
+  answer: readStatus,
+};
+
+/** What follows these words is the error of a state machine, which may quote its data. */
+const BEFORE_DATA = /(failed to (?:apply (?:entry \S+|a batch)|restore)|a command at index \d+).*/s;
+
+/** The status for a caller that may not read data. */
+function withoutData(status: NodeStatus): NodeStatus {
+  const cut = (text: string) => text.replace(BEFORE_DATA, '$1 (its log has the rest)');
+  const { failure, followers } = status;
+  return {
+    ...status,
+    failure: failure && { ...failure, message: cut(failure.message) },
+    followers: followers.map((one) => ({ ...one, failure: one.failure && cut(one.failure) })),
+  };
+}
+
+/** Answers {@link STATUS}. */
+export function statusHandlers(target: Pick<AdminTarget, 'status'>): Handler[] {
+  return [
+    handlerOf(STATUS, (_, { right }) =>
+      right === 'admin' ? target.status() : withoutData(target.status()),
+    ),
+  ];
+}

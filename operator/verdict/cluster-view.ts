@@ -1,0 +1,168 @@
+import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
+import { type FollowerStatus, type NodeStatus, WAITING } from '../../raft/node-status.ts';
+import { type Counts, toleranceOf } from './summary.ts';
+import type { Answer, Asked, Survey } from './survey.ts';
+
+/** A leader that has heard nothing for this long, and has an error, has lost the follower. */
+const SILENCE_LIMIT_MS = 3000;
+
+/** What the answers say of one server. */
+export type Condition =
+  | 'running'
+  /** It runs, but speaks only Raft. */
+  | 'raft-only'
+  | 'down'
+  | 'refused'
+  /** It runs, but the leader does not reach it. */
+  | 'cut-off'
+  | 'empty'
+  /** A replica with data whose node has not started. */
+  | 'starting'
+  | 'other-server'
+  | 'other-cluster';
+
+/** One server, as it and the leader see it. */
+export interface ServerView extends Pick<Asked, 'id' | 'address' | 'answer'> {
+  readonly isMember: boolean;
+  readonly isVoter: boolean;
+  readonly condition: Condition;
+  /** It would count for a majority. */
+  readonly isWorking: boolean;
+  /** What it says of itself; `null` if it says nothing, or another server answers. */
+  readonly status: NodeStatus | null;
+  /** What the leader says of it. */
+  readonly follower: FollowerStatus | null;
+}
+
+/** The answers of a survey, reconciled. */
+export interface ClusterView {
+  readonly timeMs: number;
+  readonly clusterID: string;
+  /** The status that counts: the leader's, or else the one with the newest log. */
+  readonly reference: NodeStatus | null;
+  /** `null` unless a majority can follow it. */
+  readonly leader: ServerView | null;
+  readonly servers: readonly ServerView[];
+  readonly counts: Counts;
+}
+
+const statusIn = (answer: Answer): NodeStatus | null =>
+  answer.kind === 'status' ? answer.status : null;
+
+/** The id that an answer gives; empty if it gives none. */
+export const idIn = (answer: Answer): ServerID =>
+  answer.kind === 'raft' ? answer.id : (statusIn(answer)?.id ?? '');
+
+/** Sorts the newest log first. */
+export const byNewestLog = (one: NodeStatus, other: NodeStatus): number =>
+  other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;
+
+/** The ID that most servers have; among equals, that of the server that was asked first. */
+function commonClusterID(statuses: readonly NodeStatus[]): string {
+  const ids = statuses.map(({ clusterID }) => clusterID).filter((id) => id !== '');
+  const countOf = (id: string): number => ids.filter((other) => other === id).length;
+  return ids.toSorted((one, other) => countOf(other) - countOf(one))[0] ?? '';
+}
+
+/** The claim of the highest term. A follower's counts only for a leader that gives no status. */
+function leaderClaim(survey: Survey, statuses: readonly NodeStatus[]): NodeStatus | undefined {
+  const runsWithoutStatus = (leader: ServerID): boolean =>
+    leader !== '' &&
+    survey.servers.some(
+      ({ id, answer }) =>
+        (idIn(answer) || id) === leader && (answer.kind === 'raft' || answer.kind === 'refused'),
+    );
+  return statuses
+    .filter(({ role, leader }) => role === 'Leader' || runsWithoutStatus(leader))
+    .toSorted((one, other) => other.term - one.term)[0];
+}
+
+/** A server may be asked twice: at the address that the operator gave, and at its own. */
+function askedFor({ servers }: Survey, member: Server): Asked | undefined {
+  return (
+    servers.find(({ id, answer }) => [member.id, ''].includes(id) && idIn(answer) === member.id) ??
+    servers.find(({ id }) => id === member.id) ??
+    servers.find(({ address }) => address === member.address)
+  );
+}
+
+function conditionOf(id: ServerID, answer: Answer, clusterID: string, isLost: boolean): Condition {
+  if (answer.kind === 'silent') return 'down';
+  if (answer.kind === 'refused') return 'refused';
+  if (![id, ''].includes(idIn(answer))) return 'other-server';
+  if (answer.kind === 'raft') {
+    if (answer.last === 0) return 'empty';
+    return isLost ? 'cut-off' : 'raft-only';
+  }
+  const { status } = answer;
+  if (![clusterID, ''].includes(status.clusterID)) return 'other-cluster';
+  if (status.role === 'Shutdown') return 'down';
+  if (!status.hasData) return 'empty';
+  if (status.role === WAITING) return 'starting';
+  return isLost ? 'cut-off' : 'running';
+}
+
+function serverView(
+  { id, address, answer }: Pick<Asked, 'id' | 'address' | 'answer'>,
+  clusterID: string,
+  reference: NodeStatus | null,
+): ServerView {
+  const member = reference?.members.find((one) => one.id === id);
+  const follower = reference?.followers.find((one) => one.id === id) ?? null;
+  const isLost =
+    follower !== null &&
+    follower.silenceMs >= SILENCE_LIMIT_MS &&
+    (follower.failure !== null || statusIn(answer)?.leader === '');
+  const condition = conditionOf(id, answer, clusterID, isLost);
+  // A server that refuses the command may still have its connections to the others.
+  const isHeard = reference?.leader === id || follower?.failure === null;
+  return {
+    id,
+    address,
+    answer,
+    isMember: member !== undefined,
+    isVoter: member?.suffrage === ServerSuffrage.Voter,
+    condition,
+    isWorking: condition === 'refused' ? isHeard : ['running', 'raft-only'].includes(condition),
+    status: condition === 'other-server' ? null : statusIn(answer),
+    follower,
+  };
+}
+
+/** The members, and then the servers that answer although they are none. */
+function serversOf(survey: Survey, clusterID: string, reference: NodeStatus | null): ServerView[] {
+  const members = reference?.members ?? [];
+  const notAsked: Answer = { kind: 'silent', error: 'it was not asked' };
+  const listed = members.map((member) => {
+    const { id, address } = member;
+    return { id, address, answer: askedFor(survey, member)?.answer ?? notAsked };
+  });
+  for (const { id: expected, address, answer } of survey.servers) {
+    const id = idIn(answer) || expected;
+    const isListed = listed.some((one) => one.answer === answer || (id !== '' && one.id === id));
+    if (!isListed && (members.length === 0 || answer.kind === 'status')) {
+      listed.push({ id, address, answer });
+    }
+  }
+  return listed.map((one) => serverView(one, clusterID, reference));
+}
+
+/** Decides which cluster is meant, who leads it, and who works. It trusts no single answer. */
+export function viewOf(survey: Survey): ClusterView {
+  const all = survey.servers.flatMap(({ answer }) => statusIn(answer) ?? []);
+  const clusterID = commonClusterID(all);
+  const own = all.filter((status) => [clusterID, ''].includes(status.clusterID));
+  const claim = leaderClaim(survey, own);
+  const newest = own.toSorted(byNewestLog);
+  const reference = claim ?? newest.find(({ members }) => members.length > 0) ?? newest[0] ?? null;
+  const servers = serversOf(survey, clusterID, reference);
+  const voters = servers.filter(({ isVoter }) => isVoter);
+  const working = voters.filter(({ isWorking }) => isWorking);
+  // A server in a later term refuses this leader, which has not noticed yet.
+  const following = working.filter(({ status }) => (status?.term ?? 0) <= (claim?.term ?? 0));
+  const canCommit = toleranceOf({ voters: voters.length, working: following.length }) >= 0;
+  const leaderID = claim?.role === 'Leader' ? claim.id : claim?.leader;
+  const leader = (canCommit && servers.find(({ id }) => id === leaderID)) || null;
+  const counts = { voters: voters.length, working: working.length, hasLeader: leader !== null };
+  return { timeMs: survey.timeMs, clusterID, reference, leader, servers, counts };
+}

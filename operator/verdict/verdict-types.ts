@@ -1,0 +1,54 @@
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+
+/** The state of a cluster in one word. */
+export type Health = 'HEALTHY' | 'AT RISK' | 'DOWN' | 'UNKNOWN';
+
+/** The facts of one server; `null` where they are not known. */
+export interface ServerRow {
+  readonly id: ServerID;
+  readonly address: ServerAddress;
+  /** In capitals if something is wrong: "leader", "follower", "nonvoter", "DOWN", "EMPTY". */
+  readonly role: string;
+  readonly isVoter: boolean;
+  /** It runs with its data, and so would count for a majority. */
+  readonly isWorking: boolean;
+  readonly lastIndex: number | null;
+  readonly finishedIndex: number | null;
+  /** Milliseconds since the leader has heard of it. */
+  readonly silenceMs: number | null;
+  readonly eventLoopDelayMs: number | null;
+  readonly diskFreeBytes: number | null;
+  readonly certificateEndMs: number | null;
+}
+
+/** One thing that is wrong. */
+export interface Finding {
+  /** A stable name for programs, such as `server-down`. */
+  readonly code: string;
+  /** The server that it is about; empty if it is about the cluster. */
+  readonly id: ServerID;
+  /** One sentence. */
+  readonly cause: string;
+  /** What to do, step by step. */
+  readonly advice: readonly string[];
+}
+
+/** What a person on call needs to know of a cluster. */
+export interface Verdict {
+  readonly health: Health;
+  /** One or two sentences: whether writes work, and how many servers may fail. */
+  readonly summary: string;
+  readonly timeMs: number;
+  readonly clusterID: string;
+  readonly clusterName: string;
+  /** Empty if there is none. */
+  readonly leader: ServerID;
+  readonly term: number;
+  readonly commitIndex: number;
+  readonly configurationIndex: number;
+  readonly commitLatencyMs: number | null;
+  /** How many more voters may fail; `null` if it is not known. */
+  readonly failureTolerance: number | null;
+  readonly servers: readonly ServerRow[];
+  readonly findings: readonly Finding[];
+}

@@ -1,0 +1,115 @@
+import type { Server, ServerAddress, ServerID } from './configuration.ts';
+
+/** What a leader knows of another member. */
+export interface FollowerStatus {
+  /** Its name. */
+  readonly id: ServerID;
+  /** The last entry that it has confirmed to this leader; 0 before the first. */
+  readonly matchIndex: number;
+  /** Milliseconds since its last answer, or since this leadership began. */
+  readonly silenceMs: number;
+  /** The first error since its last success, which often has the cause; `null` if it works. */
+  readonly failure: string | null;
+}
+
+/** Why a server stopped by itself. */
+export interface NodeFailure {
+  /** The code of the error, such as `ERR_STORE_FAILED`; empty if it has none. */
+  readonly code: string;
+  /** The text of the error, with its causes. */
+  readonly message: string;
+  /** When, in milliseconds since 1970. */
+  readonly timeMs: number;
+}
+
+/** What a server says of itself, in `raft.status()` and to `npx quorate status`. Beyond Go. */
+export interface NodeStatus {
+  /** Its name. */
+  readonly id: ServerID;
+  /** Where the others reach it. */
+  readonly address: ServerAddress;
+  /** True if it was started by `startReplica`. */
+  readonly isReplica: boolean;
+  /** Empty while it knows none. */
+  readonly clusterID: string;
+  /** The option `cluster` of a replica, or empty. */
+  readonly clusterName: string;
+  /** As in `stats()`; "Waiting" for a replica whose node has not started. */
+  readonly role: string;
+  /** What a replica waits for before it is ready; `null` if for nothing. */
+  readonly waitsFor: string | null;
+  /** Empty if it knows none. */
+  readonly leader: ServerID;
+  /** Milliseconds since it last knew a leader, or since its start; `null` while it knows one. */
+  readonly leaderlessMs: number | null;
+  /** Rises with each election. */
+  readonly term: number;
+  /** The last entry that it has stored. */
+  readonly lastIndex: number;
+  /** The term of that entry. */
+  readonly lastTerm: number;
+  /** The last entry that it knows to be committed. */
+  readonly commitIndex: number;
+  /** The last entry that its state machine has finished. `appliedIndex()` also counts its queue. */
+  readonly finishedIndex: number;
+  /** It has entries or a snapshot, even if it has not read them yet. */
+  readonly hasData: boolean;
+  /** The latest configuration that it has; a replica without one names those that it expects. */
+  readonly members: readonly Server[];
+  /** The entry of that configuration. */
+  readonly configurationIndex: number;
+  /** The other members if it leads, or else none. */
+  readonly followers: readonly FollowerStatus[];
+  /** Milliseconds that its state machine has recently needed for one entry. */
+  readonly applyMs: number;
+  /**
+   * Milliseconds that the oldest committed entry has waited for its state machine; if that is less,
+   * the wait of the last one that was finished within a second.
+   */
+  readonly applyLagMs: number;
+  /** Milliseconds from append to commit of recent entries; `null` unless it leads and has some. */
+  readonly commitLatencyMs: number | null;
+  /**
+   * The longest delay of one of its timers in the last 5 to 10 s, in milliseconds. A follower has
+   * few timers, and can miss a pause that is shorter than two heartbeat timeouts.
+   */
+  readonly eventLoopDelayMs: number;
+  /** Free bytes on the disk of its log; `null` if its store does not say. */
+  readonly diskFreeBytes: number | null;
+  /** When its certificate ends, in milliseconds since 1970; `null` without TLS. */
+  readonly certificateEndMs: number | null;
+  /** Why it has stopped, or why its last run stopped; `null` if not by a failure. */
+  readonly failure: NodeFailure | null;
+}
+
+/** The role of a replica whose node has not started. */
+export const WAITING = 'Waiting';
+
+/** The status of a server without a node and without data. */
+export const EMPTY_STATUS: NodeStatus = {
+  id: '',
+  address: '',
+  isReplica: false,
+  clusterID: '',
+  clusterName: '',
+  role: WAITING,
+  waitsFor: null,
+  leader: '',
+  leaderlessMs: null,
+  term: 0,
+  lastIndex: 0,
+  lastTerm: 0,
+  commitIndex: 0,
+  finishedIndex: 0,
+  hasData: false,
+  members: [],
+  configurationIndex: 0,
+  followers: [],
+  applyMs: 0,
+  applyLagMs: 0,
+  commitLatencyMs: null,
+  eventLoopDelayMs: 0,
+  diskFreeBytes: null,
+  certificateEndMs: null,
+  failure: null,
+};
