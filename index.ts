@@ -35,17 +35,13 @@ import { supportsAdmin } from './operator/requests/request.ts';
 import { Signals } from './operator/signals/signals.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, clockOf, validateConfig } from './raft/config.ts';
-import { type DurableFSM, isDurable } from './raft/ports/durable-fsm.ts';
+import type { DurableFSM } from './raft/ports/durable-fsm.ts';
 import type { FSM } from './raft/ports/fsm.ts';
 import type { LogStore } from './raft/ports/log.ts';
 import type { SnapshotStore } from './raft/ports/snapshot.ts';
 import type { StableStore } from './raft/ports/stable.ts';
 import type { Transport } from './raft/ports/transport.ts';
 import { type Raft, newRaft as startRaft } from './raft/raft.ts';
-import { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
-import type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
-import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
-import { msgpackCodec } from './snapshot/msgpack-codec.ts';
 
 export { Channel, ChannelClosedError } from './internal/channel.ts';
 export type { LineOutput } from './internal/log/line-logger.ts';
@@ -124,7 +120,6 @@ export type {
   RequestVoteObservation,
   ResumedHeartbeatObservation,
 } from './raft/observation.ts';
-export type { DurableFSM, DurableStorage, Position } from './raft/ports/durable-fsm.ts';
 export type {
   BatchingFSM,
   CheckingFSM,
@@ -200,18 +195,6 @@ export { getConfiguration } from './raft/read-configuration.ts';
 export { recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
-export { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
-export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
-export type { SnapshotItems } from './raft/typed/snapshot-items.ts';
-export {
-  type CommandEncoder,
-  type TypedApplyFuture,
-  TypedFSM,
-  TypedRaft,
-  type TypedStateMachine,
-  typed,
-} from './raft/typed/typed-fsm.ts';
-export type { TypedLog } from './raft/typed/typed-values.ts';
 
 /**
  * Starts a node on its stores; it continues where it stopped. A node that was neither bootstrapped
@@ -256,76 +239,4 @@ export async function newRaft(
     trans.useAdmin({ ...parts, status: () => raft.status(), raft: () => raft });
   }
   return raft;
-}
-
-/**
- * Makes an `FSM` of a state machine that knows commands and state as values: they travel as
- * msgpack, and the user never touches bytes. Give it to {@link newRaft}; propose with
- * {@link typed}. Of a {@link DurableMachine} it makes a {@link TypedDurableFSM}. Beyond Go.
- *
- * A committed entry that cannot be decoded stops the node with `ERR_MALFORMED_COMMAND`, whose text
- * has its index and its first bytes; a snapshot that cannot be, `ERR_MALFORMED_SNAPSHOT`.
- *
- * @param machine applies commands; its `parseCommand`, when there, decides what is one
- * @param codec turns values into bytes; msgpack when absent: null, booleans, numbers, strings,
- *   bigints of 64 bits, `Uint8Array`, `Date`, arrays and plain objects
- * @param snapshots how a snapshot is written and read; on the main thread when absent,
- *   `workerFormat()` of `quorate/snapshot/worker` for large states
- *
- * @example
- * ```ts
- * import { typed, typedFSM } from 'quorate';
- * import { newCowMap } from 'quorate/snapshot';
- * import { makeClusterCustom } from 'quorate/testing';
- *
- * type Command = { op: 'set'; key: string; value: number } | { op: 'delete'; key: string };
- *
- * function counters() {
- *   const state = newCowMap<string, number>();
- *   return typedFSM({
- *     apply(command: Command): number | undefined {
- *       const before = state.get(command.key);
- *       if (command.op === 'set') state.set(command.key, command.value);
- *       else state.delete(command.key);
- *       return before;
- *     },
- *     snapshot: () => state.snapshot(),
- *     immutableItems: true, // later commands change neither that view nor a number
- *     async restore(items: AsyncIterable<[string, number]>) {
- *       state.clear();
- *       for await (const [key, value] of items) state.set(key, value);
- *     },
- *   });
- * }
- *
- * const fsm = counters();
- * await using cluster = await makeClusterCustom({
- *   peers: 1,
- *   bootstrap: true,
- *   makeFSMFunc: () => fsm,
- * });
- * const raft = typed(await cluster.leader(), fsm);
- * await raft.apply({ op: 'set', key: 'visits', value: 1 }, 1000);
- * const before = await raft.apply({ op: 'delete', key: 'visits' }, 1000);
- * console.log(before); // 1
- * ```
- */
-export function typedFSM<Command, Response, Item>(
-  machine: TypedStateMachine<Command, Response, Item>,
-  codec?: Codec,
-  snapshots?: ItemFormat,
-): TypedFSM<Command, Response, Item>;
-/** The same for a state machine whose state is on disk. */
-export function typedFSM<Command, Response, Item>(
-  machine: DurableMachine<Command, Response, Item>,
-  codec?: Codec,
-  snapshots?: ItemFormat,
-): TypedDurableFSM<Command, Response, Item>;
-export function typedFSM<Command, Response, Item>(
-  machine: TypedStateMachine<Command, Response, Item> | DurableMachine<Command, Response, Item>,
-  codec: Codec = msgpackCodec,
-  snapshots?: ItemFormat,
-): TypedFSM<Command, Response, Item> | TypedDurableFSM<Command, Response, Item> {
-  if (isDurable(machine)) return new TypedDurableFSM(machine, codec, snapshots);
-  return new TypedFSM(machine, codec, snapshots);
 }

@@ -90,7 +90,7 @@ export function zoneOf(path: string): string {
   if (FACE.has(path)) return 'face';
   const folders = path.split('/').slice(0, -1);
   const [top, second] = folders;
-  if (top === undefined) return /^(index|browser)\.ts$/.test(path) ? 'front' : 'settings';
+  if (top === undefined) return /^(index|typed|browser)\.ts$/.test(path) ? 'front' : 'settings';
   if (top === 'transport' && (second === 'requests' || second === 'admin')) return 'requests';
   if (top === 'store' && second === 'indexeddb') return second;
   if (top === 'examples' && second === 'playground') return second;

@@ -27,20 +27,18 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Start: `newRaft Raft defaultConfig Config bootstrapCluster hasExistingState validateConfig
       ReloadableConfig RaftNode ShutdownOptions`,
     'Write and read': `Future ApplyFuture IndexFuture ApplyOutcome Log LogInput LogType
-      logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize typedFSM typed Typed* Codec
-      CommandEncoder`,
+      logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize`,
     Members: `Configuration Server ServerID ServerAddress ServerSuffrage serverSuffrageToString
       AddVoterOptions ConfigurationFuture LeadershipTransferFuture getConfiguration recoverCluster
       *ConfigurationChangeCommand configurationChangeCommandToString`,
-    Snapshots: `SnapshotFuture SnapshotMeta OpenSnapshot SnapshotIdentity SnapshotItems ItemFormat
-      SnapshotVersion* CountingReader ReadCloserWrapper`,
+    Snapshots: `SnapshotFuture SnapshotMeta OpenSnapshot SnapshotIdentity SnapshotVersion*
+      CountingReader ReadCloserWrapper`,
     Observe: `Observation* FilterFn *Observation RaftState raftStateToString LeaderInfo Channel
       Logger LogLevel LogFields LineOutput silentLogger`,
     Errors: 'RaftError RaftErrorCode Err* *Error',
     'What you implement': `FSM FSMSnapshot *FSM LogStore StableStore SnapshotStore Transport *Store
       *Sink StableWrite *Transport WithClose WithDisconnectHandler WithPeers WithPreVote
-      AppendPipeline AppendFuture ServerAddressProvider PeerName SendChannel MaybePromise Durable*
-      Position`,
+      AppendPipeline AppendFuture ServerAddressProvider PeerName SendChannel MaybePromise`,
     Wire: `RPC* *Request *Response WithRPCHeader MessageFields ProtocolVersion* encodeConfiguration
       decodeConfiguration`,
     'Time and random numbers': '*Clock Timestamp TimerHandle *Random',
@@ -53,6 +51,10 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Observe: `state leader leaderWithID leaderCh registerObserver deregisterObserver stats
       lastContact *Index currentTerm clusterID toString`,
     'Configure and stop': 'reload* shutdown stopped fatal *Dispose*',
+  },
+  'quorate/typed': {
+    'Commands as values': 'typedFSM typed Typed* Codec CommandEncoder SnapshotItems ItemFormat',
+    'State on disk': 'Durable* Position',
   },
   'quorate/transport': {
     Start: `newTCPTransport* newTLSTransport newNetworkTransport* NetworkTransport* Default*

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { typedFSM } from '../../index.ts';
 import { MAX_RAW_BYTES, Scanner } from '../../internal/msgpack/scan.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { MockFSM } from '../../testing/kit/mock-fsm.ts';
 import { encodeParts } from '../../transport/network/wire.ts';
 import { MAX_ENTRIES } from '../../transport/network/wire-structs.ts';
+import { typedFSM } from '../../typed.ts';
 import { checkedMeta, checkName, copyConfiguration } from '../arguments.ts';
 import { type Config, defaultConfig, validateConfig } from '../config.ts';
 import { Configuration, ConfigurationChangeCommand, nextConfiguration } from '../configuration.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { logOf } from '../../dev/fixtures/runtime.ts';
-import { typedFSM } from '../../index.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
+import { typedFSM } from '../../typed.ts';
 import { copyValue } from './copy-value.ts';
 
 class OutOfStock extends Error {

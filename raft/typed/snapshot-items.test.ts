@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
 import { KeptLog } from '../../dev/fixtures/observer/kept-log.ts';
 import { TestCluster } from '../../dev/fixtures/runtime.ts';
-import { typedFSM } from '../../index.ts';
 import { workerFormat } from '../../snapshot/worker/worker-format.ts';
 import { persisted } from '../../testing/fake/fake-snapshot.ts';
+import { typedFSM } from '../../typed.ts';
 import type { ItemFormat } from './item-frames.ts';
 import type { SnapshotItems } from './snapshot-items.ts';
 import { type TypedStateMachine, typed } from './typed-fsm.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { logOf, TestCluster } from '../../dev/fixtures/runtime.ts';
-import { typedFSM } from '../../index.ts';
 import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
 import { FakeRaft } from '../../testing/fake/fake-raft.ts';
+import { typedFSM } from '../../typed.ts';
 import { Configuration } from '../configuration.ts';
 import { type FSM, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
 import { type Log, LogType } from '../ports/log.ts';

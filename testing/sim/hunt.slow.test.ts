@@ -1,11 +1,11 @@
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { typedFSM } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { asError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import { newCowMap } from '../../snapshot/cow-map.ts';
+import { typedFSM } from '../../typed.ts';
 import { MockFSM } from '../kit/mock-fsm.ts';
 import { type HuntOptions, huntClusters } from './hunt.ts';
 

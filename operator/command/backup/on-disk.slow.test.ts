@@ -11,10 +11,11 @@ import {
 } from '../../../dev/processes/cluster/admin-cluster.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';
-import { Configuration, defaultConfig, newRaft, silentLogger, typedFSM } from '../../../index.ts';
+import { Configuration, defaultConfig, newRaft, silentLogger } from '../../../index.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
+import { typedFSM } from '../../../typed.ts';
 import { END_STREAM, OPEN_BACKUP } from '../../requests/backup.ts';
 import { Connection } from '../connection.ts';
 import { withStream } from './download.ts';

@@ -11,19 +11,13 @@ import {
   replicaCluster,
 } from '../../../dev/processes/cluster/admin-cluster.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
-import {
-  Configuration,
-  defaultConfig,
-  newRaft,
-  silentLogger,
-  typed,
-  typedFSM,
-} from '../../../index.ts';
+import { Configuration, defaultConfig, newRaft, silentLogger } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { replicatedMap } from '../../../replica/index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
+import { typed, typedFSM } from '../../../typed.ts';
 
 /** Stores for each command what `compute` gives on this server. */
 function machineOf(compute: (command: string) => unknown) {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { type Server, startServers } from '../../../dev/fixtures/durable/servers.ts';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';
-import { typedFSM } from '../../../index.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { typedFSM } from '../../../typed.ts';
 import { Configuration } from '../../configuration.ts';
 import { isCheckpoint } from '../../durable/checkpoint-format.ts';
 import type { FSM } from '../../ports/fsm.ts';

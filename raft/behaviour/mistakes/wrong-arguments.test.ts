@@ -12,6 +12,7 @@ import { newInmemStore, newLogCache } from '../../../store/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { checkLinearizable, FakeRaft, MockFSM, makeCluster } from '../../../testing/index.ts';
 import { newInmemTransport, newTLSTransport } from '../../../transport/index.ts';
+import { typed, typedFSM } from '../../../typed.ts';
 
 /** Exports that are not called with wrong arguments, and why. */
 const exempt: Readonly<Record<string, RegExp>> = {
@@ -103,8 +104,8 @@ describe('wrong arguments', () => {
     ['random must have next()', () => start({ config: { ...config, random: 1 } })],
     ['configuration must be a Configuration', () => call(quorate.encodeConfiguration, {})],
     ['servers must be an array', () => call(() => Reflect.construct(quorate.Configuration, [1]))],
-    ['machine must be an object with apply()', () => call(quorate.typedFSM, {})],
-    ['fsm must be an object with encode()', () => call(quorate.typed, new FakeRaft(parts.fsm), {})],
+    ['machine must be an object with apply()', () => call(typedFSM, {})],
+    ['fsm must be an object with encode()', () => call(typed, new FakeRaft(parts.fsm), {})],
     ['fsm must be an object with apply()', () => Reflect.construct(FakeRaft, [])],
     ['store must be an object with firstIndex()', () => call(newLogCache, 1, null)],
     ['options must be an object with path, got undefined', () => call(newWALStore)],

@@ -12,14 +12,13 @@ import {
   newRaft,
   RaftState,
   ServerSuffrage,
-  typed,
-  typedFSM,
 } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import { newInmemTransport, newTCPTransport } from '../../../transport/index.ts';
+import { typed, typedFSM } from '../../../typed.ts';
 import { encodeConfiguration } from '../../configuration-codec.ts';
 import { InstallSnapshotRequest } from '../../ports/messages.ts';
 

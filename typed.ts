@@ -1,0 +1,98 @@
+/**
+ * State machines beyond Go's `FSM`: typed ones, whose commands and state are values instead of
+ * bytes, and durable ones, whose state is on disk.
+ *
+ * @packageDocumentation
+ */
+
+import { isDurable } from './raft/ports/durable-fsm.ts';
+import { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
+import type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
+import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
+import { msgpackCodec } from './snapshot/msgpack-codec.ts';
+
+export type { DurableFSM, DurableStorage, Position } from './raft/ports/durable-fsm.ts';
+export { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
+export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
+export type { SnapshotItems } from './raft/typed/snapshot-items.ts';
+export {
+  type CommandEncoder,
+  type TypedApplyFuture,
+  TypedFSM,
+  TypedRaft,
+  type TypedStateMachine,
+  typed,
+} from './raft/typed/typed-fsm.ts';
+export type { TypedLog } from './raft/typed/typed-values.ts';
+
+/**
+ * Makes an `FSM` of a state machine that knows commands and state as values: they travel as
+ * msgpack, and the user never touches bytes. Give it to `newRaft`; propose with
+ * {@link typed}. Of a {@link DurableMachine} it makes a {@link TypedDurableFSM}. Beyond Go.
+ *
+ * A committed entry that cannot be decoded stops the node with `ERR_MALFORMED_COMMAND`, whose text
+ * has its index and its first bytes; a snapshot that cannot be, `ERR_MALFORMED_SNAPSHOT`.
+ *
+ * @param machine applies commands; its `parseCommand`, when there, decides what is one
+ * @param codec turns values into bytes; msgpack when absent: null, booleans, numbers, strings,
+ *   bigints of 64 bits, `Uint8Array`, `Date`, arrays and plain objects
+ * @param snapshots how a snapshot is written and read; on the main thread when absent,
+ *   `workerFormat()` of `quorate/snapshot/worker` for large states
+ *
+ * @example
+ * ```ts
+ * import { typed, typedFSM } from 'quorate/typed';
+ * import { newCowMap } from 'quorate/snapshot';
+ * import { makeClusterCustom } from 'quorate/testing';
+ *
+ * type Command = { op: 'set'; key: string; value: number } | { op: 'delete'; key: string };
+ *
+ * function counters() {
+ *   const state = newCowMap<string, number>();
+ *   return typedFSM({
+ *     apply(command: Command): number | undefined {
+ *       const before = state.get(command.key);
+ *       if (command.op === 'set') state.set(command.key, command.value);
+ *       else state.delete(command.key);
+ *       return before;
+ *     },
+ *     snapshot: () => state.snapshot(),
+ *     immutableItems: true, // later commands change neither that view nor a number
+ *     async restore(items: AsyncIterable<[string, number]>) {
+ *       state.clear();
+ *       for await (const [key, value] of items) state.set(key, value);
+ *     },
+ *   });
+ * }
+ *
+ * const fsm = counters();
+ * await using cluster = await makeClusterCustom({
+ *   peers: 1,
+ *   bootstrap: true,
+ *   makeFSMFunc: () => fsm,
+ * });
+ * const raft = typed(await cluster.leader(), fsm);
+ * await raft.apply({ op: 'set', key: 'visits', value: 1 }, 1000);
+ * const before = await raft.apply({ op: 'delete', key: 'visits' }, 1000);
+ * console.log(before); // 1
+ * ```
+ */
+export function typedFSM<Command, Response, Item>(
+  machine: TypedStateMachine<Command, Response, Item>,
+  codec?: Codec,
+  snapshots?: ItemFormat,
+): TypedFSM<Command, Response, Item>;
+/** The same for a state machine whose state is on disk. */
+export function typedFSM<Command, Response, Item>(
+  machine: DurableMachine<Command, Response, Item>,
+  codec?: Codec,
+  snapshots?: ItemFormat,
+): TypedDurableFSM<Command, Response, Item>;
+export function typedFSM<Command, Response, Item>(
+  machine: TypedStateMachine<Command, Response, Item> | DurableMachine<Command, Response, Item>,
+  codec: Codec = msgpackCodec,
+  snapshots?: ItemFormat,
+): TypedFSM<Command, Response, Item> | TypedDurableFSM<Command, Response, Item> {
+  if (isDurable(machine)) return new TypedDurableFSM(machine, codec, snapshots);
+  return new TypedFSM(machine, codec, snapshots);
+}
