@@ -3,9 +3,9 @@ import { readFile } from 'node:fs/promises';
 import net from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
+import { example, HTTPService } from '../dev/processes/cluster/http-service.ts';
 import { buildFirst } from '../dev/processes/cluster/program.ts';
 import { waitFor } from '../dev/processes/cluster/wait.ts';
-import { example, HTTPService } from '../dev/processes/service/http-service.ts';
 
 beforeAll(buildFirst);
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { allPaths, readText } from '../lint/source-tree.ts';
-import { userDirectory } from '../processes/service/user-directory.ts';
+import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { ROOT } from '../root.ts';
 import { type CodeBlock, codeBlocks, docCommentBlocks } from './code-blocks.ts';
 import { printedInOneProcess } from './in-one-process.ts';

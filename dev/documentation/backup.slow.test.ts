@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
-import { userDirectory } from '../processes/service/user-directory.ts';
+import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { elsewhere } from './terminals.ts';
 

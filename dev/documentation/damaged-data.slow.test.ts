@@ -7,7 +7,7 @@ import { killChildren } from '../processes/cluster/child-process.ts';
 import { PeerProcess } from '../processes/cluster/peer-process.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { flipBit, recordsOf, runVerify } from '../processes/torture/damage.ts';
+import { flipBit, recordsOf, runVerify } from '../processes/faults/damage.ts';
 import { consoleLines, elsewhere, Terminals } from './terminals.ts';
 
 const LOOK = 'sh$ npx quorate verify ';

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
-import { userDirectory } from '../processes/service/user-directory.ts';
+import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { codeBlocks } from './code-blocks.ts';
 import { examplesOf, javascriptOf } from './programs.ts';
 import { consoleLines, elsewhere } from './terminals.ts';

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
+import { HTTPService, type ServerPlacement } from '../processes/cluster/http-service.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { HTTPService, type ServerPlacement } from '../processes/service/http-service.ts';
 import { requestOf } from './curl.ts';
 import { blocksOf, ofPage } from './page-service.ts';
 

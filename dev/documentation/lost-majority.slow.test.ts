@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { afterEach, beforeAll, expect, it } from 'vitest';
 import { killChildren } from '../processes/cluster/child-process.ts';
+import { example, HTTPService } from '../processes/cluster/http-service.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { example, HTTPService } from '../processes/service/http-service.ts';
 import { blocksOf } from './page-service.ts';
 
 const PAGE = 'docs/when-things-go-wrong.md';

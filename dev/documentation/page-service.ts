@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { readText } from '../lint/source-tree.ts';
-import type { CommandOf, ServerPlacement } from '../processes/service/http-service.ts';
+import type { CommandOf, ServerPlacement } from '../processes/cluster/http-service.ts';
 import { codeBlocks } from './code-blocks.ts';
 
 /** A program that a page shows; `adapt` changes what depends on the machine, such as paths. */

@@ -15,8 +15,8 @@ import { GENEROUS_MS } from '../fixtures/real-world.ts';
 import { killChildren } from '../processes/cluster/child-process.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { buildFirst, startProgram } from '../processes/cluster/program.ts';
+import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { userDirectory } from '../processes/service/user-directory.ts';
 import { blocksOf } from './page-service.ts';
 
 /** Below the ports of the other tests that start services. */

@@ -1,7 +1,7 @@
 import { describe, it } from 'vitest';
 import { SEED } from '../fixtures/tier.ts';
-import { faults } from '../processes/torture/faults.ts';
-import { FREQUENT_SNAPSHOTS, underLoad } from '../processes/torture/under-load.ts';
+import { faults } from '../processes/faults/faults.ts';
+import { FREQUENT_SNAPSHOTS, underLoad } from '../processes/faults/under-load.ts';
 
 const ROUNDS = 5;
 const CHOSEN = ['kill -9', 'SIGSTOP', 'stalled links', 'slow links'];

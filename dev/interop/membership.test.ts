@@ -5,8 +5,8 @@ import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
-import { PeerClients } from '../processes/torture/clients.ts';
-import { settle } from '../processes/torture/under-load.ts';
+import { PeerClients } from '../processes/faults/clients.ts';
+import { settle } from '../processes/faults/under-load.ts';
 
 afterEach(closeClusters);
 

@@ -2,8 +2,8 @@ import { afterEach, expect, it } from 'vitest';
 import { seededRandom } from '../../internal/random.ts';
 import { SEED } from '../fixtures/tier.ts';
 import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
-import { PeerClients } from '../processes/torture/clients.ts';
-import { settle } from '../processes/torture/under-load.ts';
+import { PeerClients } from '../processes/faults/clients.ts';
+import { settle } from '../processes/faults/under-load.ts';
 
 afterEach(closeClusters);
 

@@ -4,8 +4,8 @@ import { checkLinearizable, keyValueModel } from '../../testing/check/index.ts';
 import { doubtfulHistory, goodHistory } from '../fixtures/random-history.ts';
 import { SEED } from '../fixtures/tier.ts';
 import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
-import { PeerClients } from '../processes/torture/clients.ts';
-import { askPorcupine, checkWithPorcupine } from '../processes/torture/porcupine.ts';
+import { PeerClients } from '../processes/faults/clients.ts';
+import { askPorcupine, checkWithPorcupine } from '../processes/faults/porcupine.ts';
 
 afterEach(closeClusters);
 

@@ -6,9 +6,9 @@ import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { requestOf } from '../../dev/documentation/curl.ts';
 import { blocksOf } from '../../dev/documentation/page-service.ts';
 import { killChildren } from '../../dev/processes/cluster/child-process.ts';
+import { example, HTTPService } from '../../dev/processes/cluster/http-service.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
-import { example, HTTPService } from '../../dev/processes/service/http-service.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);

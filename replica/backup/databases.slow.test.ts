@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { beforeEach, expect, expectTypeOf, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { flipBit, recordsOf } from '../../dev/processes/torture/damage.ts';
+import { flipBit, recordsOf } from '../../dev/processes/faults/damage.ts';
 import { SimulatedDatabase } from '../../dev/sim/durable/simulated-database.ts';
 import { silentLogger as logger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { waitFor } from '../../dev/processes/cluster/wait.ts';
-import { flipBit, recordsOf, snapshotsOf } from '../../dev/processes/torture/damage.ts';
+import { flipBit, recordsOf, snapshotsOf } from '../../dev/processes/faults/damage.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { replicatedMap, startReplica } from '../index.ts';

@@ -3,8 +3,8 @@ import { seededRandom } from '../../../internal/random.ts';
 import { importDirectory } from '../../../operator/command/import/import.ts';
 import type { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { closeClusters, startCluster } from '../../processes/cluster/steady-cluster.ts';
-import { PeerClients } from '../../processes/torture/clients.ts';
-import { settle } from '../../processes/torture/under-load.ts';
+import { PeerClients } from '../../processes/faults/clients.ts';
+import { settle } from '../../processes/faults/under-load.ts';
 
 afterEach(closeClusters);
 

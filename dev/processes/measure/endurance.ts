@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { check, numbersOf, runCheck } from '../command-line.ts';
-import { bytesBelow } from '../torture/small-disk.ts';
+import { bytesBelow } from '../faults/small-disk.ts';
 
 const LOOKS = 20;
 const KEYS = 10_000;

@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from 'vitest';
 import { SEED } from '../../fixtures/tier.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { catchUp } from '../torture/fault-context.ts';
-import { FREQUENT_SNAPSHOTS, underLoad } from '../torture/under-load.ts';
+import { catchUp } from '../faults/fault-context.ts';
+import { FREQUENT_SNAPSHOTS, underLoad } from '../faults/under-load.ts';
 
 const IDS = ['n1', 'n2', 'n3'];
 

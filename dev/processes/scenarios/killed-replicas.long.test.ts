@@ -1,9 +1,9 @@
 import { beforeAll, it } from 'vitest';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import { SEED } from '../../fixtures/tier.ts';
+import { example, HTTPService } from '../cluster/http-service.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { example, HTTPService } from '../service/http-service.ts';
-import { compare, HTTPWriters } from '../service/http-writers.ts';
+import { compare, HTTPWriters } from '../cluster/writers.ts';
 
 const KILLS = 10;
 const WRITERS = 64;
@@ -13,7 +13,7 @@ beforeAll(buildFirst);
 
 it('replicas that are killed under writes lose no command, and apply none twice', async () => {
   const random = seededRandom(SEED);
-  await using service = await HTTPService.start(example('dev/processes/service/replica-server.js'));
+  await using service = await HTTPService.start(example('dev/processes/peer/replica-server.js'));
   const { names } = service;
   const writers = new HTTPWriters(service, WRITERS);
   const writing = writers.run();

@@ -1,12 +1,12 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
+import { example, HTTPService } from '../cluster/http-service.ts';
 import { buildFirst } from '../cluster/program.ts';
 import { waitFor } from '../cluster/wait.ts';
-import { example, HTTPService } from '../service/http-service.ts';
-import { compare, HTTPWriters } from '../service/http-writers.ts';
+import { compare, HTTPWriters } from '../cluster/writers.ts';
 
-const PROGRAM = 'dev/processes/service/replica-server.js';
+const PROGRAM = 'dev/processes/peer/replica-server.js';
 const WRITERS = 8;
 const PAUSE_MS = 50;
 /** Commands that are applied before the machine is lost, and after another one has its place. */

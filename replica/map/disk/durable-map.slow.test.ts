@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../../dev/processes/cluster/ports.ts';
-import { flipBit, recordsOf } from '../../../dev/processes/torture/damage.ts';
+import { flipBit, recordsOf } from '../../../dev/processes/faults/damage.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { seededRandom } from '../../../internal/random.ts';
 import { durableMap, replicatedMap, startReplica } from '../../index.ts';

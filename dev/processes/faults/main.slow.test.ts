@@ -5,7 +5,7 @@ import { buildFirst, runProgram } from '../cluster/program.ts';
 beforeAll(buildFirst);
 afterEach(killChildren);
 
-const torture = (...args: string[]) => runProgram('dist/dev/processes/torture/main.js', args);
+const torture = (...args: string[]) => runProgram('dist/dev/processes/faults/main.js', args);
 
 describe('torture', () => {
   it.each([

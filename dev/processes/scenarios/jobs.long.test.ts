@@ -1,7 +1,7 @@
 import { beforeAll, it } from 'vitest';
 import { SEED } from '../../fixtures/tier.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { runJobsUnderFaults } from './faults.ts';
+import { runJobsUnderFaults } from './jobs.ts';
 
 beforeAll(buildFirst);
 

@@ -1,8 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { beforeAll, expect, it } from 'vitest';
 import { needs } from '../../fixtures/needs.ts';
-import { buildFirst } from '../cluster/program.ts';
-import { userDirectory } from '../service/user-directory.ts';
+import { buildFirst } from '../../processes/cluster/program.ts';
+import { userDirectory } from '../../processes/cluster/user-directory.ts';
 import { loopback } from './network.ts';
 import { printedWalks, TOURS, takeWalks } from './walks.ts';
 

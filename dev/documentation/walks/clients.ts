@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { waitFor } from '../cluster/wait.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
 import type { Pod } from './pod.ts';
 import type { StatefulSet } from './stateful-set.ts';
 

@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
 import process from 'node:process';
 import { findPorts } from '../../../examples/kv/servers.ts';
-import { type Program, startProgram } from '../cluster/program.ts';
-import { waitFor } from '../cluster/wait.ts';
+import { type Program, startProgram } from './program.ts';
 import { userDirectory } from './user-directory.ts';
+import { waitFor } from './wait.ts';
 
 /** HTTP is 1000 above: `fetch` refuses some ports, but none from 4200 to 5059. */
 const FIRST_PORT = 3200;

@@ -1,5 +1,5 @@
 import { DEFAULT_TIMEOUT_MS } from '../../../replica/replica-limits.ts';
-import { type Line, linesOf } from './journal.ts';
+import { type Line, linesOf } from '../peer/journal.ts';
 
 /** One run of a job, from its `began` on. */
 type Run = Extract<Line, { kind: 'began' }> & {

@@ -2,12 +2,12 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../../../operator/command/run.ts';
 import type { Terminal } from '../../../operator/command/terminal/terminal.ts';
+import { example, HTTPService } from '../cluster/http-service.ts';
 import { waitFor } from '../cluster/wait.ts';
-import { example, HTTPService } from '../service/http-service.ts';
-import type { Settings } from './settings.ts';
+import type { Settings } from '../peer/replica-settings.ts';
 
 export const NAMES = ['a', 'b', 'c'];
-const SERVER = example('dev/processes/drills/server.js');
+const SERVER = example('dev/processes/peer/replica.js');
 
 /** Three replicas in processes of their own, a client, and an operator with the command. */
 export class Drill implements AsyncDisposable {

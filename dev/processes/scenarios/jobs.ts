@@ -8,9 +8,9 @@ import { freeAddress } from '../cluster/ports.ts';
 import { type Ended, type Program, startProgram } from '../cluster/program.ts';
 import { waitFor } from '../cluster/wait.ts';
 import { check } from '../command-line.ts';
-import { type Line, linesOf, nowMs, readJournal } from './journal.ts';
-import { judge, summaryOf } from './judge.ts';
-import type { ServiceOptions } from './service.ts';
+import type { ServiceOptions } from '../peer/jobs.ts';
+import { type Line, linesOf, nowMs, readJournal } from '../peer/journal.ts';
+import { judge, summaryOf } from './jobs-judge.ts';
 
 const IDS = ['a', 'b', 'c'];
 const LOCKS = ['leader', 'account', 'table'];
@@ -57,7 +57,7 @@ class Service {
     this.#ended = null;
     const seed = randomInteger(this.#random, 1, 2 ** 30);
     const options: ServiceOptions = { ...this.#options, name: this.#name, seed };
-    const program = startProgram('dist/dev/processes/jobs/service.js', [JSON.stringify(options)]);
+    const program = startProgram('dist/dev/processes/peer/jobs.js', [JSON.stringify(options)]);
     void program.ended.then((ended) => {
       this.#ended = ended;
     });

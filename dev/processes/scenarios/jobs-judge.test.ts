@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { LockMode } from '../../../replica/index.ts';
-import type { Line, Note } from './journal.ts';
-import { judge } from './judge.ts';
+import type { Line, Note } from '../peer/journal.ts';
+import { judge } from './jobs-judge.ts';
 
 /** The run with token N is in process N. */
 function line(token: number, atMs: number, note: Note): Line {

@@ -10,7 +10,7 @@ import process from 'node:process';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { startReplica } from '../../../replica/index.ts';
-import type { Settings } from './settings.ts';
+import type { Settings } from './replica-settings.ts';
 
 const SLOW_APPLY_MS = 300;
 

@@ -3,7 +3,7 @@ import { beforeAll, expect, it } from 'vitest';
 import { TestAuthority } from '../../fixtures/certificates.ts';
 import { buildFirst } from '../cluster/program.ts';
 import { waitFor } from '../cluster/wait.ts';
-import { SmallDisk } from '../torture/small-disk.ts';
+import { SmallDisk } from '../faults/small-disk.ts';
 import { Drill, NAMES } from './drill.ts';
 
 // Each drill breaks a cluster, expects the cause and the advice, and does what the advice says.
