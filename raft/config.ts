@@ -99,8 +99,8 @@ export interface Config {
   noLegacyTelemetry: boolean;
   /**
    * Applies all that is known to be committed before `newRaft` resolves, so that this node's copy
-   * is not far behind after a restart. Needs a log store that keeps the commit index, such as
-   * `newWALStore`, else fails with `ErrIncompatibleLogStore`. Default false: with such a store, the
+   * is not far behind after a restart. Needs a log store that keeps the commit index, as ours on
+   * disk do, else fails with `ErrIncompatibleLogStore`. Default false: with such a store, the
    * node applies them after `newRaft` has resolved. In Go after v1.7.3.
    */
   restoreCommittedLogs?: boolean;

@@ -41,7 +41,7 @@ for (const bit of bits) {
     for (let i = store.firstIndex() || 1; i <= store.lastIndex(); i += 1) {
       found.push((await store.getLog(i)).index);
     }
-    console.log(bit, found.join());
+    console.log(bit, [...found, store.getCommitIndex(), ...store.getTrackedIndexes()].join());
   } catch (error) {
     console.log(bit, error.code);
   }
@@ -58,7 +58,8 @@ afterAll(() => rm(directory, { recursive: true }));
 async function killedStore(opener: keyof typeof OPENERS): Promise<string> {
   const path = await mkdtemp(join(directory, opener));
   const store = await OPENERS[opener]({ path });
-  const entry = { term: 7, type: LogType.LogCommand, data: null, extensions: null };
+  const entry = { term: 7, type: LogType.LogNoop, data: null, extensions: null };
+  store.stageCommitIndex(1);
   await store.storeLogs([1, 2].map((index) => ({ ...entry, index, appendedAt: ZERO_TIME })));
   for (const key of KEYS) await store.setUint64(utf8(key), 7);
   await cp(path, `${path}-killed`, { recursive: true });
@@ -102,8 +103,10 @@ it.each(['newWALStore', 'newLMDBStore'] as const)(
     const { stdout, signal } = spawnSync(process.execPath, args, options);
     const lines = stdout.trim().split('\n');
     expect(lines.length, `${signal} at bit ${bits[lines.length]}`).toBe(bits.length);
-    expect(lines.filter((line) => !/ (7,7,7,1,2|ERR_(STORE|LOG)_\w+)$/.test(line))).toEqual([]);
-    expect(stdout).toContain('7,7,7,1,2');
+    expect(lines.filter((line) => !/ (7,7,7,1,2,1,1,2|ERR_(STORE|LOG)_\w+)$/.test(line))).toEqual(
+      [],
+    );
+    expect(stdout).toContain('7,7,7,1,2,1,1,2');
     if (opener === 'newWALStore') expect(await readdir(join(path, 'log'))).toHaveLength(1);
   },
   TEST_MS,

@@ -15,8 +15,9 @@ import { newWALStore } from './wal/index.ts';
 
 /**
  * A process of its own, which can be killed. Batch k has k % 7 + 1 entries that say
- * "k:position:size"; every fifth one takes the place of the batch before. A line is printed once a
- * batch was answered.
+ * "k:position:size"; every fifth one takes the place of the batch before. Every third one begins
+ * with a no-op, and each has the index before it as commit index. A line is printed once a batch
+ * was answered.
  */
 const PROGRAM = `
 import { writeSync } from 'node:fs';
@@ -35,7 +36,8 @@ const batchOf = (k, index) => {
   const size = (k % 7) + 1;
   return Array.from({ length: size }, (_, i) => {
     const data = utf8(k + ':' + i + ':' + size + ':' + ' '.repeat(Number(padding)));
-    return { index: index + i, term: 1, type: 0, data, extensions: null, appendedAt: ZERO_TIME };
+    const type = i === 0 && k % 3 === 0 ? 1 : 0;
+    return { index: index + i, term: 1, type, data, extensions: null, appendedAt: ZERO_TIME };
   });
 };
 let start = store.lastIndex() + 1;
@@ -44,6 +46,7 @@ const write = async (k) => {
   const from = k % 5 === 0 ? start : next;
   const logs = batchOf(k, from);
   say('call ' + k);
+  store.stageCommitIndex(from - 1);
   const stored = from === next ? store.storeLogs(logs) : store.replaceTail(from, logs);
   const pair = [{ key: utf8('A'), value: k }, { key: utf8('B'), value: k }];
   await Promise.all([stored, store.setMany(pair)]);
@@ -113,26 +116,29 @@ function lastDone(lines: readonly string[]): number {
 const openers = [newWALStore, newLMDBStore] as const;
 type OpenStore = (typeof openers)[number];
 
-/** Fails unless every batch up to `acknowledged` is there, and every batch whole. */
+/** Fails unless every batch up to `acknowledged` is there, whole, and with its indexes. */
 async function verify(acknowledged: number, openStore: OpenStore): Promise<void> {
   const store = await openStore({ path });
   try {
     const term = store.getUint64(utf8('A'));
     expect(store.getUint64(utf8('B'))).toBe(term);
     expect(term).toBeGreaterThanOrEqual(acknowledged);
-    const batches: { k: number; missing: number }[] = [];
+    const batches: { k: number; index: number; missing: number }[] = [];
     for (let index = store.firstIndex(); index <= store.lastIndex(); index += 1) {
       const said = utf8ToString((await store.getLog(index)).data)
         .split(':')
         .map(Number);
       const [k = 0, position = 0, size = 0] = said;
-      if (position === 0) batches.push({ k, missing: size });
+      if (position === 0) batches.push({ k, index, missing: size });
       const batch = batches.at(-1);
       expect(batch?.k).toBe(k);
       if (batch !== undefined) batch.missing -= 1;
     }
     expect(batches.filter(({ missing }) => missing !== 0)).toEqual([]);
     expect(batches.at(-1)?.k ?? 0).toBeGreaterThanOrEqual(acknowledged);
+    expect(store.getCommitIndex()).toBe((batches.at(-1)?.index ?? 1) - 1);
+    const noops = batches.filter(({ k }) => k % 3 === 0).map(({ index }) => index);
+    expect(store.getTrackedIndexes()).toEqual(noops);
     const present = new Set(batches.map(({ k }) => k));
     const absent = Array.from({ length: acknowledged }, (_, i) => i + 1).filter(
       (k) => !present.has(k) && k % 5 !== 4,
@@ -245,7 +251,7 @@ function eventsIn(trace: string): string[] {
 
 /** What a store does for a batch, and then for two keys. A new file is named before it is used. */
 function expectedOf(openStore: OpenStore, isNewFile: boolean): RegExp {
-  if (openStore === newLMDBStore) return /^(sync meta ?)+$/;
+  if (openStore === newLMDBStore) return /^sync meta sync meta$/;
   return isNewFile ? /^new-file entries names (sync meta ?){2}$/ : /^entries sync meta$/;
 }
 

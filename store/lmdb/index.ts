@@ -1,6 +1,5 @@
 /**
- * Log and stable keys in one LMDB environment: the counterpart of raft-boltdb in Go. Small and
- * simple; `quorate/store/wal` is faster.
+ * Log and stable keys in one LMDB environment: the counterpart of raft-boltdb in Go.
  *
  * @example
  * ```ts
@@ -11,14 +10,30 @@
  *
  * @packageDocumentation
  */
+import { utf8 } from '../../internal/bytes.ts';
 import { checkObject } from '../../internal/checks.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
-import type { Log, RangeReadingLogStore, TailReplacingLogStore } from '../../raft/ports/log.ts';
+import type {
+  CommitTrackingLogStore,
+  ConfigurationTrackingLogStore,
+  Log,
+  RangeReadingLogStore,
+  TailReplacingLogStore,
+} from '../../raft/ports/log.ts';
 import { checkInteger, checkLogs, checkRange, collectRange } from '../arguments.ts';
 import { decodeRecord, decodeUint64, encodeLog, encodeUint64, type Pair } from '../entry-codec.ts';
 import { StableKeys } from '../stable-keys.ts';
+import { StagedCommitIndex } from '../staged-commit-index.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
 import { readBinary, readError } from './lmdb-errors.ts';
+import {
+  decodeSummary,
+  EMPTY_SUMMARY,
+  encodeSummary,
+  type LogChange,
+  type LogSummary,
+  summaryAfter,
+} from './log-summary.ts';
 
 /** How to open an {@link LMDBStore}. */
 export interface LMDBStoreOptions {
@@ -43,8 +58,17 @@ export interface LMDBStoreOptions {
  *
  * Open it with {@link newLMDBStore}.
  */
-export class LMDBStore extends StableKeys implements TailReplacingLogStore, RangeReadingLogStore {
+export class LMDBStore
+  extends StableKeys
+  implements
+    CommitTrackingLogStore,
+    ConfigurationTrackingLogStore,
+    TailReplacingLogStore,
+    RangeReadingLogStore
+{
   readonly #environment: LMDBEnvironment;
+  readonly #staged: StagedCommitIndex;
+  #summary: LogSummary;
   #first = 0;
   #last = 0;
 
@@ -53,6 +77,10 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
     super(environment);
     this.#environment = environment;
     this.#readEnds();
+    const { root, path } = environment;
+    const recordOf = (key: string) => readBinary(root, utf8(key), `the key "${key}"`, path);
+    this.#summary = this.#last === 0 ? EMPTY_SUMMARY : decodeSummary(recordOf);
+    this.#staged = new StagedCommitIndex(this.getCommitIndex());
   }
 
   /** The first index on the disk, 0 for an empty log. */
@@ -85,6 +113,23 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
     return logs;
   }
 
+  /** Entries up to `index` are committed; the next write of entries stores that, too. */
+  stageCommitIndex(index: number): void {
+    this.#staged.stage(index);
+  }
+
+  /** The commit index that was stored with the last entry, 0 if there is none. */
+  getCommitIndex(): number {
+    this.assertOpen();
+    return Math.min(this.#summary.commitIndex, this.#last);
+  }
+
+  /** The indexes of configurations and of the first entries of leaders. */
+  getTrackedIndexes(): readonly number[] {
+    this.assertOpen();
+    return [...this.#summary.tracked];
+  }
+
   /** Stores one entry. */
   storeLog(log: Log): Promise<void> {
     return this.storeLogs([log]);
@@ -93,36 +138,44 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
   /** Stores entries in one transaction: all of them or none. They are copied during the call. */
   async storeLogs(logs: readonly Log[]): Promise<void> {
     checkLogs(logs);
-    const pairs = logs.map(encodeLog);
-    await this.writeLogs(logs, () => this.#commit(null, pairs));
+    await this.writeLogs(logs, this.#replace(1, 0, logs));
   }
 
   /** Deletes from `min` to `max`, both included, in one transaction. */
   async deleteRange(min: number, max: number): Promise<void> {
     checkRange(min, max);
-    await this.write(() => this.#commit([min, max], []));
+    await this.write(this.#replace(min, max, []));
   }
 
   /** Deletes everything from `from` on and stores `logs` there, in one transaction. */
   async replaceTail(from: number, logs: readonly Log[]): Promise<void> {
     checkInteger('start of the tail', from, 1);
     checkLogs(logs, from);
-    const pairs = logs.map(encodeLog);
-    await this.writeLogs(logs, () => this.#commit([from, Number.MAX_SAFE_INTEGER], pairs));
+    await this.writeLogs(logs, this.#replace(from, Number.MAX_SAFE_INTEGER, logs));
   }
 
-  async #commit(
-    cut: readonly [min: number, max: number] | null,
-    pairs: readonly Pair[],
-  ): Promise<void> {
+  /** Copies `logs` now, and returns the transaction that deletes `min` to `max` and stores them. */
+  #replace(min: number, max: number, logs: readonly Log[]): () => Promise<void> {
+    const pairs = logs.map(encodeLog);
+    const stored = new Map(logs.map(({ index, type }) => [index, type]));
+    this.#staged.forget(min, max);
+    const change = { min, max, stored, commitIndex: this.#staged.takeFor(logs) };
+    return () => this.#commit(change, pairs);
+  }
+
+  async #commit(change: LogChange, pairs: readonly Pair[]): Promise<void> {
     this.#environment.checkOwner();
-    const { logs } = this.#environment;
-    const gone = cut === null ? [] : this.#keys(...cut);
+    const { logs, root } = this.#environment;
+    const gone = this.#keys(change.min, change.max);
     if (gone.length === 0 && pairs.length === 0) return;
+    const summary = summaryAfter(this.#summary, change);
+    const changed = encodeSummary(summary, this.#last === 0 ? null : this.#summary);
     await this.#environment.commit(() => {
       for (const key of gone) logs.remove(key);
       for (const { key, record } of pairs) logs.put(key, record);
+      for (const { key, record } of changed) root.put(key, record);
     }, pairs);
+    this.#summary = summary;
     this.#readEnds();
   }
 
@@ -162,7 +215,7 @@ export class LMDBStore extends StableKeys implements TailReplacingLogStore, Rang
  *
  * Rejects with `ERR_INVALID_ARGUMENT` for bad options, `ERR_STORE_LOCKED` when the directory is
  * open already, `ERR_STORE_FORMAT` when it holds something else, `ERR_STORE_VERSION` when another
- * release made it, `ERR_STORE_CORRUPT` or `ERR_STORE_READ` when its index or a stable key is
+ * release made it, `ERR_STORE_CORRUPT` or `ERR_STORE_READ` when anything but an entry is
  * damaged, `ERR_STORE_OPEN` for anything else.
  */
 export async function newLMDBStore(options: LMDBStoreOptions): Promise<LMDBStore> {

@@ -33,7 +33,7 @@ const NUMBER_BYTES = 8;
 const INTEGER_KEYS = 8;
 /** The first two pages are meta pages. */
 const FIRST_PAGE = 2;
-/** The keys of the main tree of a store. */
+/** The keys of the main tree of a store that have no checksum. */
 const NAMES = ['format', 'logs', 'stable'];
 
 interface Visit {
@@ -64,8 +64,10 @@ class PageCheck {
     const named: Tree[] = [];
     const names: string[] = [];
     await this.#tree(main, ({ key, flags, sizeBytes, dataAt }, page) => {
-      names.push(utf8ToString(key).replace(/\0$/, ''));
-      if ((flags & NODE_TREE) !== 0 && sizeBytes === TREE_BYTES) named.push(treeAt(page, dataAt));
+      const name = utf8ToString(key).replace(/\0$/, '');
+      const isTree = (flags & NODE_TREE) !== 0 && sizeBytes === TREE_BYTES;
+      if (isTree || NAMES.includes(name)) names.push(name);
+      if (isTree) named.push(treeAt(page, dataAt));
     });
     for (const tree of named) await this.#tree(tree, () => {});
     // LMDB would create an empty database in the place of one with a damaged name.

@@ -115,6 +115,8 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
  */
 export class LMDBEnvironment implements KeyDatabase {
   readonly path: string;
+  /** The unnamed database: the format, and the summary of the log. */
+  readonly root: BinaryDatabase;
   readonly logs: BinaryDatabase;
   readonly diskReport: FailureFile;
   readonly #values: Bytes;
@@ -136,6 +138,7 @@ export class LMDBEnvironment implements KeyDatabase {
     this.#file = file;
     this.#lock = lock;
     this.#root = root;
+    this.root = root;
     this.logs = root.openDB<Uint8Array, Uint8Array>('logs', BINARY);
     this.#values = root.openDB<Uint8Array, Uint8Array>('stable', BINARY);
     checkKeys(this, [...this.#values.getKeys()]);

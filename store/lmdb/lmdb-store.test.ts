@@ -93,6 +93,15 @@ describe('LMDBStore', () => {
     expect(store.getLogRange(6, 8, 1e6).map(({ data }) => data?.[0])).toEqual([0, 0, 0]);
   });
 
+  it('tracks entries that are stored over others, or into a gap', async () => {
+    const store = await openStore();
+    const noop = (log: Log): Log => ({ ...log, type: LogType.LogNoop });
+    await store.storeLogs([...entries(1, 2), ...entries(9, 10)].map(noop));
+    await store.storeLogs([...entries(2, 2), ...entries(3, 3).map(noop)]);
+    await opened.pop()?.close();
+    expect((await openStore()).getTrackedIndexes()).toEqual([1, 3, 9, 10]);
+  });
+
   it('shows a number as eight bytes, and refuses to read other bytes as a number', async () => {
     const store = await openStore();
     await store.setUint64(KEY_CURRENT_TERM, 258);
@@ -198,6 +207,15 @@ describe('opening an LMDBStore', () => {
     await expect(opening()).rejects.toEqual(
       coded('ERR_STORE_CORRUPT', /: stable key "CurrentTerm" is damaged/),
     );
+  });
+
+  it.each(['commit', 'tracked'])('refuses a log whose key %s is damaged or gone', async (key) => {
+    await (await openStore()).storeLogs(entries(1, 3));
+    await opened.pop()?.close();
+    await tamper('', (db) => db.put(utf8(key), Uint8Array.of(1, 0, 0, 0, 0, 91, 93)));
+    await expect(opening()).rejects.toEqual(coded('ERR_STORE_CORRUPT', /expected checksum/));
+    await tamper('', (db) => db.remove(utf8(key)));
+    await expect(opening()).rejects.toEqual(coded('ERR_STORE_CORRUPT', /is missing/));
   });
 
   it('refuses a log whose last entry cannot be told', async () => {

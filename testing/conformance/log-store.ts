@@ -280,6 +280,9 @@ const abilities: Checks<LogStore> = {
     await store.deleteRange(16, 17);
     const expected = '5,7,8,9,11,13,14,15';
     assertSame('getTrackedIndexes', String(await store.getTrackedIndexes()), expected);
+    if (!isTailReplacing(store)) return;
+    await store.replaceTail(8, entries(8, 9, 2));
+    assertSame('after replaceTail', String(await store.getTrackedIndexes()), '5,7');
   },
 };
 
@@ -336,6 +339,17 @@ function reopenCases(
       const committed = isCommitTracking(store) ? await store.getCommitIndex() : 0;
       await factory.close(store);
       assertSame('getCommitIndex', committed, isTracking ? 3 : 0);
+    },
+
+    'tracked indexes (when there) are as they were when the store is opened again': async () => {
+      const before = await factory.open();
+      await before.storeLogs(entries(1, 3).map((log) => ({ ...log, type: LogType.LogNoop })));
+      await before.deleteRange(1, 1);
+      await before.storeLog(entry(4));
+      const store = await reopen(before);
+      const tracked = isConfigurationTracking(store) ? await store.getTrackedIndexes() : [2, 3];
+      await factory.close(store);
+      assertSame('getTrackedIndexes', String(tracked), '2,3');
     },
   };
   return Object.entries(checks).map(([name, run]) => ({ name, neededForSafety: true, run }));

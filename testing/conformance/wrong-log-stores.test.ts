@@ -170,6 +170,8 @@ const amnesia: Record<string, (store: LogStore) => MaybePromise<LogStore>> = {
   'what was answered is there when the store is opened again': () => new InmemStore(),
   'the commit index (when there) is as it was when the store is opened again': () =>
     new InmemCommitTrackingStore(),
+  'tracked indexes (when there) are as they were when the store is opened again': () =>
+    new IgnorantStore(),
 };
 
 const close = () => {};

@@ -1,0 +1,70 @@
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { isTracked } from '../../raft/ports/log.ts';
+import {
+  corrupt,
+  decodeUint64,
+  decodeValue,
+  encodeUint64,
+  encodeValue,
+  type Pair,
+} from '../entry-codec.ts';
+
+/**
+ * What a start needs to know of a log without reading it. It is in the root database, whose page
+ * LMDB writes in each transaction anyway.
+ */
+export interface LogSummary {
+  /** Entries up to here were known to be committed when the last ones were stored. */
+  readonly commitIndex: number;
+  /** The indexes of the entries that {@link isTracked} names, in order. */
+  readonly tracked: readonly number[];
+}
+
+/** One transaction: deletes the entries from `min` to `max`, then stores others. */
+export interface LogChange {
+  readonly min: number;
+  readonly max: number;
+  /** The types of the stored entries, by index. */
+  readonly stored: ReadonlyMap<number, number>;
+  readonly commitIndex: number;
+}
+
+export const EMPTY_SUMMARY: LogSummary = { commitIndex: 0, tracked: [] };
+
+/** The summary after a change. It has the same `tracked` array if that did not change. */
+export function summaryAfter(before: LogSummary, change: LogChange): LogSummary {
+  const { min, max, stored } = change;
+  const kept = before.tracked.filter((index) => (index < min || index > max) && !stored.has(index));
+  const added: number[] = [];
+  for (const [index, type] of stored) if (isTracked(type)) added.push(index);
+  const isSame = added.length === 0 && kept.length === before.tracked.length;
+  return {
+    commitIndex: stored.size > 0 ? change.commitIndex : before.commitIndex,
+    tracked: isSame ? before.tracked : [...kept, ...added].sort((a, b) => a - b),
+  };
+}
+
+/** The records to write. The list may be long, so it is left out if `stored` has the same. */
+export function encodeSummary(summary: LogSummary, stored: LogSummary | null): Pair[] {
+  const commit = encodeValue(utf8('commit'), encodeUint64(summary.commitIndex));
+  if (summary.tracked === stored?.tracked) return [commit];
+  return [commit, encodeValue(utf8('tracked'), utf8(JSON.stringify(summary.tracked)))];
+}
+
+/**
+ * Decodes the summary of a log that has entries. Throws `ERR_STORE_CORRUPT` if a record is damaged
+ * or missing.
+ *
+ * @param recordOf reads a key of the root database
+ */
+export function decodeSummary(recordOf: (key: string) => Uint8Array | undefined): LogSummary {
+  const read = (key: string, what: string): Uint8Array => {
+    const record = recordOf(key);
+    if (record === undefined) throw corrupt(what, `the key "${key}" is missing`);
+    return decodeValue(utf8(key), record, what);
+  };
+  return {
+    commitIndex: decodeUint64(read('commit', 'the commit index'), 'the commit index'),
+    tracked: JSON.parse(utf8ToString(read('tracked', 'the list of tracked indexes'))),
+  };
+}
