@@ -9,7 +9,7 @@ import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../../../store/data-files.ts';
 import { dataBytes } from '../../../store/store-telemetry.ts';
 import { newWALStore, type WALStore } from '../../../store/wal/index.ts';
-import { copySnapshot } from '../backup/copy-snapshot.ts';
+import { copySnapshot } from '../backup/from-disk.ts';
 import { NotADataDirectory } from '../places.ts';
 import { type BadSnapshot, readSnapshots } from '../read-snapshots.ts';
 import { verify } from '../verify.ts';

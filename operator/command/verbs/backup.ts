@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
-import { backUp } from '../backup/copy-snapshot.ts';
 import { download, reach } from '../backup/download.ts';
+import { backUp } from '../backup/from-disk.ts';
 import { PIPE } from '../backup/pipes.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { isAddress, refuseBareHost } from '../places.ts';

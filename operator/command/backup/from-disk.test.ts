@@ -9,7 +9,7 @@ import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-
 import { newWALStore } from '../../../store/wal/index.ts';
 import { addressTransport } from '../../../testing/conformance/snapshot-store.ts';
 import { verify } from '../verify.ts';
-import { backUp } from './copy-snapshot.ts';
+import { backUp } from './from-disk.ts';
 
 let base = '';
 let node = '';
