@@ -38,7 +38,7 @@ it('the walks print what the page says, and the start deletes the request', asyn
   expect(await readdir(join(cwd, 'new/a'))).not.toContain('restore.tar.gz');
 });
 
-it('restore takes the directory that backup has filled', async () => {
+it('restore takes what backup has saved from a disk', async () => {
   await run('rm -r new; npx quorate backup old/b copy; npx quorate restore copy new/c');
   expect(await run('node start.mjs')).toBe('limit: 10 10 10\n');
 });

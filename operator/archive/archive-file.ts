@@ -1,15 +1,21 @@
 import { createReadStream } from 'node:fs';
-import { open, rename, rm, writeFile } from 'node:fs/promises';
+import { open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { readArchive } from './archive.ts';
 import type { Backup } from './backup.ts';
 
 async function* chunksOf(path: string): AsyncGenerator<Uint8Array, void> {
+  if ((await stat(path)).isDirectory()) {
+    const advice = `make one of a data directory with "npx quorate backup ${path} FILE"`;
+    const text = `expected the file of a backup, got the directory ${path}: ${advice}`;
+    throw new RaftError('ERR_INVALID_ARGUMENT', text);
+  }
   yield* createReadStream(path);
 }
 
-/** {@link readArchive} for a file. */
+/** {@link readArchive} for a file. Rejects with `ERR_INVALID_ARGUMENT` for a directory. */
 export function readArchiveFile<T>(path: string, use: (backup: Backup) => Promise<T>): Promise<T> {
   return readArchive(chunksOf(path), use);
 }

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { pipeline, Readable, type Transform } from 'node:stream';
 import { createGunzip, createGzip } from 'node:zlib';
 import { RaftError } from '../../internal/raft-error.ts';
+import { Configuration } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
 import type { Backup, BackupInfo } from './backup.ts';
@@ -34,18 +35,6 @@ export async function readArchive<T>(
   const unpacked = gunzip(source);
   try {
     return await use(await backupIn(new TarReader(unpacked)));
-  } finally {
-    await unpacked.return();
-  }
-}
-
-/** Only the state in an archive. Rejects as {@link readArchive} does. */
-export async function* stateIn(
-  source: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void> {
-  const unpacked = gunzip(source);
-  try {
-    yield* (await backupIn(new TarReader(unpacked))).state;
   } finally {
     await unpacked.return();
   }
@@ -117,9 +106,11 @@ async function* checkedState(
   await tar.skipRest();
 }
 
-/** Go's `SnapshotMeta` as JSON, with a few more keys that Go skips. */
+/** Go's `SnapshotMeta` as JSON, without members, and with a few more keys that Go skips. */
 function encodeInfo({ meta, cluster, time, isStale }: BackupInfo): string {
-  const { CRC: _, MetaCRC: __, ...fields } = JSON.parse(encodeSnapshotMeta({ meta, crc: null }));
+  const members = { peers: null, configuration: new Configuration(), configurationIndex: 0 };
+  const text = encodeSnapshotMeta({ meta: { ...meta, ...members }, crc: null });
+  const { CRC: _, MetaCRC: __, ...fields } = JSON.parse(text);
   const stale = isStale === true && { Stale: true };
   return `${JSON.stringify({ ...fields, ClusterName: cluster, Time: time, ...stale })}\n`;
 }

@@ -3,7 +3,7 @@ import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 /** What a backup says of itself. */
 export interface BackupInfo {
   /** Its `size` is that of the state. */
-  readonly meta: SnapshotMeta;
+  readonly meta: Omit<SnapshotMeta, 'peers' | 'configuration' | 'configurationIndex'>;
   /** The name of the cluster; '' if it has none. */
   readonly cluster: string;
   /** It has all that was written before this time. */

@@ -4,7 +4,7 @@ import { codeOf, hasCode } from '../../raft/errors.ts';
 const DAMAGE_CODES = ['ENOENT', 'ENOTDIR', 'EISDIR', 'EIO'];
 
 /** What an operator must do about damage. */
-export type Remedy = 'replace-node' | 'drop-snapshot' | 'other-backup' | 'newer-release' | 'none';
+export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none';
 
 /** A problem in a data directory. */
 export interface Finding {
@@ -30,7 +30,6 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
   'drop-snapshot':
     'Move the directory of that snapshot away: the node starts from its log, and from an older ' +
     'snapshot if there is one.',
-  'other-backup': 'If this is a backup, use another one or make a new one.',
   none:
     'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
     'place. Check the disk.',

@@ -14,9 +14,6 @@ import { LOST_AND_FOUND } from './places.ts';
 
 const META_LIMIT_BYTES = 16 * 1024 * 1024;
 
-/** What a checkpoint is, for an operator who takes it for a backup. */
-export const ONLY_A_CHECKPOINT = 'a checkpoint, which lacks the data of the state machine on disk';
-
 /** A snapshot that cannot be used. */
 export interface BadSnapshot {
   /** The file that is damaged. */
@@ -52,8 +49,11 @@ export async function readMeta(path: string, name: string): Promise<StoredSnapsh
   }
 }
 
-/** Throws unless length and checksum of a file match its metadata. */
-export async function checkState(path: string, { meta, crc }: StoredSnapshotMeta): Promise<void> {
+/** Throws unless length and checksum of a file match its metadata. Returns the checksum. */
+export async function checkState(
+  path: string,
+  { meta, crc }: StoredSnapshotMeta,
+): Promise<Uint8Array> {
   const file = await nodeFileSystem.open(path);
   try {
     const sizeBytes = await file.size();
@@ -64,7 +64,7 @@ export async function checkState(path: string, { meta, crc }: StoredSnapshotMeta
       );
     }
     const computed = await checksumOf(file);
-    if (crc !== null && bytesEqual(crc, computed)) return;
+    if (crc !== null && bytesEqual(crc, computed)) return crc;
     const hex = (bytes: Uint8Array | null) => Buffer.from(bytes ?? []).toString('hex');
     const text = `expected checksum ${hex(crc)}, its bytes have ${hex(computed)}`;
     throw new RaftError('ERR_SNAPSHOT_CORRUPT', text);

@@ -37,7 +37,7 @@ export async function withStores<T>(
   work: (stores: Stores) => Promise<T>,
 ): Promise<T> {
   if (store === null) {
-    throw new NotADataDirectory('expected the log of a server, got only snapshots, as in a backup');
+    throw new NotADataDirectory('expected the log of a server, got only snapshots');
   }
   const first = await openStore(store);
   let second = first;

@@ -351,7 +351,7 @@ describe('verify', () => {
     expect(await verify(directory)).toEqual({
       isGood: true,
       lines: [
-        expect.stringMatching(/^log: none, as in a backup/),
+        expect.stringMatching(/^log: none;/),
         'snapshots: 0 whole, 0 damaged, 1 unfinished',
         'ok',
       ],

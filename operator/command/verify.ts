@@ -6,10 +6,9 @@ import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
 import { readFailure } from './read-failure.ts';
 import { readLog, type StoredLog } from './read-log.ts';
-import { ONLY_A_CHECKPOINT, readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
+import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
-const NO_STORE =
-  'log: none, as in a backup; a server does not start without its log, term and vote';
+const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =
   'state: in a database, which only a start checks; the snapshots are checkpoints without its ' +
   'data. Keep, move or delete the database together with the log';
@@ -128,7 +127,7 @@ function describe(log: StoredLog | null, snapshots: StoredSnapshots): string[] {
       ? []
       : [`log: ${log.entries} entries, ${first} to ${last}; current term ${term}`]),
     `snapshots: ${good.length} whole, ${bad.length} damaged, ${unfinished.length} unfinished`,
-    ...(hasCheckpoint && log !== null ? [IN_A_DATABASE] : []),
+    ...(hasCheckpoint ? [IN_A_DATABASE] : []),
   ];
 }
 
@@ -199,13 +198,7 @@ export async function verify(directory: string): Promise<Verdict> {
     );
   }
   for (const { path: where, error } of snapshots.bad) {
-    const isBackup = store === null && remedyFor(error) !== 'newer-release';
-    const remedy = isBackup ? 'other-backup' : remedyOfSnapshot(error, log, snapshots);
-    findings.push({ where, what: error.message, remedy });
-  }
-  if (store === null && snapshots.hasCheckpoint) {
-    const what = `expected a snapshot, got ${ONLY_A_CHECKPOINT}`;
-    findings.push({ where: directory, what, remedy: 'other-backup' });
+    findings.push({ where, what: error.message, remedy: remedyOfSnapshot(error, log, snapshots) });
   }
   const covered = snapshots.good[0]?.index ?? 0;
   if (path !== null && log !== null) {

@@ -150,6 +150,7 @@ it('a restore that fails or is killed leaves no data, and can be repeated', asyn
   const failureOf = async (machine: StateMachine, file: string) =>
     (await (await start('a', machine, { restore: file })).stopped)?.message;
   expect(await failureOf(list(fail, 2), join(directory, 'none'))).toContain('ENOENT');
+  expect(await failureOf(list(fail, 2), directory)).toContain('npx quorate backup');
   expect(await failureOf(list(fail, 2), cut)).toContain('expected a whole backup');
   expect(await failureOf(list(fail, 1), restore)).toContain('version 2 is in force');
   expect(await failureOf(list(fail, 2), restore)).toContain('not mine');

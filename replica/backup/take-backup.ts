@@ -1,11 +1,8 @@
 import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import type { Backup } from '../../operator/archive/backup.ts';
 import { clockOf } from '../../raft/config.ts';
-import { Configuration } from '../../raft/configuration.ts';
 import { openState } from '../../raft/durable/open-state.ts';
 import { hasCode } from '../../raft/errors.ts';
-import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { RunnerParts } from '../runner-parts.ts';
@@ -36,21 +33,14 @@ export async function takeBackup(
     // The members changed after the sync; the next one waits until that is applied.
     if (!hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) throw error;
   }
-  const open = () => openState(replica.raft, snapshots, { convert: backupState });
-  return archiveOf(open, (backup) => writeArchive({ ...backup, cluster, time }));
-}
-
-/** Makes an archive of a snapshot, without its members. Opens it when the first bytes are read. */
-export async function* archiveOf(
-  open: () => Promise<OpenSnapshot>,
-  write: (backup: Pick<Backup, 'meta' | 'state'>) => AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void> {
-  const { meta, reader } = await open();
-  const state = new HeldReader(reader);
-  try {
-    const members = { peers: null, configuration: new Configuration(), configurationIndex: 0 };
-    yield* write({ meta: { ...meta, ...members }, state });
-  } finally {
-    await state.release();
-  }
+  // The snapshot is opened only when the first bytes are read.
+  return (async function* () {
+    const { meta, reader } = await openState(replica.raft, snapshots, { convert: backupState });
+    const state = new HeldReader(reader);
+    try {
+      yield* writeArchive({ meta, cluster, time, state });
+    } finally {
+      await state.release();
+    }
+  })();
 }

@@ -1,26 +1,19 @@
 import { randomUUID } from 'node:crypto';
-import { stat } from 'node:fs/promises';
-import process from 'node:process';
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
-import { Configuration } from '../../../raft/configuration.ts';
 import { asError, hasCode } from '../../../raft/errors.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
 import { ageOf } from '../../../snapshot/snapshot-name.ts';
-import { nullIfMissing } from '../../../store/data-files.ts';
-import { writeArchive } from '../../archive/archive.ts';
-import { writeArchiveFile } from '../../archive/archive-file.ts';
 import { BARRIER, END_STREAM, OPEN_BACKUP, READ_BACKUP } from '../../requests/backup.ts';
 import { STATUS } from '../../requests/status.ts';
 import { STREAM_EXPIRY_MS } from '../../requests/stream-slot.ts';
 import type { Connection, Recipient } from '../connection.ts';
 import { survey } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
-import { expectPipe, PIPE, withProgress, writeArchiveToPipe } from './pipes.ts';
+import { PIPE, saveBackup, withProgress } from './pipes.ts';
 
 /** How long a server may need to write or load its whole state. */
 export const WHOLE_STATE_MS = 30 * 60_000;
 const END_STREAM_MS = 2000;
-const NO_MEMBERS = { peers: null, configuration: new Configuration(), configurationIndex: 0 };
 
 /** A server, and what it has said of itself. */
 export interface Reached extends Recipient {
@@ -91,14 +84,6 @@ async function* pull(
   }
 }
 
-/** The rename at the end would replace a device such as /dev/stdout. */
-async function expectPlaceForFile(file: string): Promise<void> {
-  if (file === PIPE) return expectPipe(process.stdout);
-  if ((await stat(file).catch(nullIfMissing))?.isFile() !== false) return;
-  const text = `expected the name of a file or "${PIPE}", got ${file}, which is no file`;
-  throw new Failure(Exit.CouldNotAsk, text);
-}
-
 /** A server applies no entry before it knows that it is committed, so its log may have more. */
 function unsavedOf({ id, status }: Reached, index: number): string {
   if (index >= status.lastIndex) return '';
@@ -119,7 +104,6 @@ export async function download(
   file: string,
   isStale = false,
 ): Promise<string> {
-  await expectPlaceForFile(file);
   const startMs = Date.now();
   const index = isStale ? null : await commitBarrier(connection, server);
   const { clusterID, clusterName: cluster } = server.status;
@@ -132,14 +116,13 @@ export async function download(
       });
     // A stale backup may be a snapshot of long ago.
     const takenMs = isStale ? ageOf(opened.id)?.wallMs : undefined;
-    const archive = writeArchive({
-      meta: { ...opened, ...NO_MEMBERS, ...(clusterID !== '' && { clusterID }) },
+    await saveBackup(file, {
+      meta: { ...opened, ...(clusterID !== '' && { clusterID }) },
       cluster,
       time: new Date(takenMs ?? startMs),
       isStale,
       state: withProgress('saving', opened.size, pull(connection, server, stream)),
     });
-    await (file === PIPE ? writeArchiveToPipe(archive) : writeArchiveFile(file, archive));
     const what = `${shownBytes(opened.size)} of state up to entry ${shownCount(opened.index)}`;
     const where = file === PIPE ? 'standard output' : file;
     const age = isStale ? `STALE: it may lack writes that ${server.id} has not seen` : 'checked';

@@ -1,5 +1,6 @@
-import { mkdir, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -8,7 +9,7 @@ import { Configuration } from '../../../raft/configuration.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { addressTransport } from '../../../testing/conformance/snapshot-store.ts';
-import { verify } from '../verify.ts';
+import { readArchiveFile } from '../../archive/archive-file.ts';
 import { backUp } from './from-disk.ts';
 
 let base = '';
@@ -27,55 +28,39 @@ async function snapshot(index: number): Promise<string> {
   return sink.id();
 }
 
-it('copies the newest snapshot of a node that has its store open', async () => {
+const saved = () =>
+  readArchiveFile(target, async (one) => ({ ...one, state: await text(one.state) }));
+
+it('saves the newest snapshot of a node that has its store open', async () => {
   const store = await newWALStore({ path: join(node, 'raft') });
-  try {
-    await snapshot(4);
-    const id = await snapshot(7);
-    const told = `copied snapshot ${id}: the state up to entry 7, 10 bytes`;
-    expect(await backUp(node, target)).toMatch(told);
-    expect(await backUp(node, target)).toMatch(/\nit was taken 2\S+Z \(.+ ago\); later writes/);
-    expect(await backUp(join(node, 'raft'), target)).toMatch(told);
-    expect(await readdir(join(target, 'snapshots'))).toEqual([id]);
-    expect((await verify(target)).isGood).toBe(true);
-    const [found] = await (await newFileSnapshotStoreWithLogger(target, 1, silentLogger)).list();
-    expect(found).toMatchObject({ id, index: 7 });
-  } finally {
-    await store.close();
-  }
-});
-
-it('verify does not tell the owner of a damaged backup to remove a server', async () => {
+  onTestFinished(() => store.close());
+  await snapshot(4);
   const id = await snapshot(7);
-  await backUp(node, target);
-  await writeFile(join(target, 'snapshots', id, 'state.bin'), 'state of 8');
-  expect((await verify(target)).lines.at(-1)).toMatch(/^do: If this is a backup, use another/);
+  const told = `saved snapshot ${id}: 10 B of state up to entry 7`;
+  expect(await backUp(join(node, 'raft'), target)).toMatch(told);
+  expect(await backUp(node, target)).toMatch(/\nit was taken 2\S+Z \(.+ ago\); later writes/);
+  expect(await saved()).toMatchObject({
+    meta: { id, index: 7 },
+    isStale: true,
+    state: 'state of 7',
+  });
 });
 
-it('takes the one before when the newest is damaged, and leaves nothing half', async () => {
+it('takes the one before when the newest is damaged', async () => {
   const [whole, damaged] = [await snapshot(4), await snapshot(7)];
   const file = join(node, 'snapshots', damaged, 'state.bin');
   expect(await readFile(file, 'utf8')).toBe('state of 7');
   await writeFile(file, 'state of 8');
-  expect(await backUp(node, target)).toMatch(`copied snapshot ${whole}`);
-  expect(await readdir(join(target, 'snapshots'))).toEqual([whole]);
+  expect(await backUp(node, target)).toMatch(`saved snapshot ${whole}`);
+  expect((await saved()).state).toBe('state of 4');
   await writeFile(join(node, 'snapshots', whole, 'state.bin'), '');
   await expect(backUp(node, target)).rejects.toThrow(/expected a whole snapshot in .*has 0/);
 });
 
-it('says what to do without a snapshot, and writes to no data of a node', async () => {
+it('says what to do without a snapshot', async () => {
   const store = await newWALStore({ path: join(node, 'raft') });
   await store.close();
   await expect(backUp(node, target)).rejects.toThrow(/there is none yet; let the node take one/);
-  await snapshot(4);
-  await expect(backUp(node, node)).rejects.toThrow(/expected a directory for backups, got /);
-});
-
-it('writes to a directory with subdirectories that it cannot read', async () => {
-  await snapshot(4);
-  await mkdir(target);
-  await symlink('theirs', join(target, 'theirs'));
-  expect(await backUp(node, target)).toMatch('copied snapshot');
 });
 
 it('does not take an older snapshot because it cannot open the newest', async () => {
@@ -89,16 +74,5 @@ it('does not take an older snapshot because it cannot open the newest', async ()
 it('names the target if it cannot write there', async () => {
   await snapshot(4);
   await writeFile(target, '');
-  await expect(backUp(node, target)).rejects.toThrow(/^ENOTDIR.*backups/);
-});
-
-it('writes to no directory that has several stores, or one that cannot be read', async () => {
-  await snapshot(4);
-  for (const name of ['a', 'b']) await (await newWALStore({ path: join(target, name) })).close();
-  await expect(backUp(node, target)).rejects.toThrow(/expected a directory for backups, got /);
-  const unreadable = join(base, 'unreadable');
-  await mkdir(unreadable);
-  await symlink('data.mdb', join(unreadable, 'data.mdb'));
-  await expect(backUp(node, unreadable)).rejects.toThrow('ELOOP');
-  expect([await readdir(target), await readdir(unreadable)]).toEqual([['a', 'b'], ['data.mdb']]);
+  await expect(backUp(node, join(target, 'x'))).rejects.toThrow(/^ENOTDIR.*backups/);
 });

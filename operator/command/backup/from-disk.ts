@@ -1,21 +1,22 @@
-import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
+import { HeldReader } from '../../../internal/held-reader.ts';
+import { shownBytes, shownCount } from '../../../internal/log/units.ts';
 import { asError } from '../../../raft/errors.ts';
-import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
+import type { OpenSnapshot, SnapshotMeta } from '../../../raft/ports/snapshot.ts';
+import { FileSnapshotReader } from '../../../snapshot/file/file-snapshot-reader.ts';
 import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
-import { syncDirectory } from '../../../store/data-files.ts';
 import { throwUnlessDamage } from '../findings.ts';
-import { findPlaces, findStores, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
-import { checkState, isStoredCheckpoint, ONLY_A_CHECKPOINT, readMeta } from '../read-snapshots.ts';
+import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
+import { checkState, isStoredCheckpoint, readMeta } from '../read-snapshots.ts';
 import { shownAge } from './inspect.ts';
+import { saveBackup } from './pipes.ts';
 
-/** A running node may delete a snapshot during the copy; then there is a newer one. */
+/** A running node may delete a snapshot before it is open; then there is a newer one. */
 const MAX_ATTEMPTS = 3;
-
-async function syncFile(path: string): Promise<void> {
-  const file = await open(path, 'r+');
-  await file.sync().finally(() => file.close());
-}
+const A_CHECKPOINT = `a checkpoint, which lacks the data of the state machine on disk
+do: start the server, and run: npx quorate backup ADDRESS FILE (--stale without a leader)`;
 
 /** The snapshots of a directory, newest first, by what their names and descriptions say. */
 async function list(directory: string): Promise<SnapshotMeta[]> {
@@ -31,62 +32,28 @@ async function list(directory: string): Promise<SnapshotMeta[]> {
   return metas.sort(newestFirst);
 }
 
-/** Copies a snapshot completely or not at all: it gets its name after its checksum was verified. */
-export async function copySnapshot(from: string, to: string, id: string): Promise<void> {
-  const temporary = join(to, `${id}.tmp`);
-  try {
-    await rm(temporary, { recursive: true, force: true });
-    await cp(join(from, id), temporary, { recursive: true });
-    const stored = await readMeta(join(temporary, 'meta.json'), id);
-    await checkState(join(temporary, 'state.bin'), stored);
-    for (const name of await readdir(temporary)) await syncFile(join(temporary, name));
-    await syncDirectory(temporary);
-    await rm(join(to, id), { recursive: true, force: true });
-    await rename(temporary, join(to, id));
-    await syncDirectory(to);
-  } catch (error) {
-    await rm(temporary, { recursive: true, force: true });
-    throw error;
-  }
+async function openWhole(snapshot: string, id: string): Promise<OpenSnapshot> {
+  const stored = await readMeta(join(snapshot, 'meta.json'), id);
+  const path = join(snapshot, 'state.bin');
+  const crc = await checkState(path, stored);
+  return {
+    meta: stored.meta,
+    reader: new FileSnapshotReader(await nodeFileSystem.open(path), crc),
+  };
 }
 
-async function refuseCheckpoint(directory: string, snapshot: string): Promise<void> {
-  // The copy reports a file that is missing or damaged.
-  if (!(await isStoredCheckpoint(snapshot).catch(throwUnlessDamage))) return;
-  throw new NotADataDirectory(
-    `expected a snapshot in ${directory}, got ${ONLY_A_CHECKPOINT}\n` +
-      'do: start the server, and run: npx quorate backup ADDRESS FILE (--stale without a leader)',
-  );
-}
-
-/**
- * Copies the newest whole snapshot of a node into `target`/snapshots. The node may run: the files
- * of its store are not touched.
- *
- * @returns what was copied, and how old it is
- * @throws NotADataDirectory when there is no snapshot but a checkpoint or nothing, or `target` has
- *   the store of a node; the error of the system if a file may not be read or written
- */
-export async function backUp(directory: string, target: string): Promise<string> {
+async function openNewestWhole(directory: string): Promise<OpenSnapshot> {
   const { snapshots, unreadable } = await findPlaces(directory);
   if (snapshots === null && unreadable.length > 0) throw unreadable[0];
-  // A directory for backups may also have subdirectories of other users.
-  const [store] = await findStores(target, []);
-  if (store !== undefined) {
-    throw new NotADataDirectory(`expected a directory for backups, got ${target} with ${store}`);
-  }
-  const to = join(target, 'snapshots');
   let failure = 'there is none yet';
   for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
-    for (const { id, index, size } of await list(snapshots)) {
-      await refuseCheckpoint(directory, join(snapshots, id));
-      await mkdir(to, { recursive: true });
+    for (const { id } of await list(snapshots)) {
+      const snapshot = join(snapshots, id);
+      if (await isStoredCheckpoint(snapshot).catch(throwUnlessDamage)) {
+        throw new NotADataDirectory(`expected a snapshot in ${directory}, got ${A_CHECKPOINT}`);
+      }
       try {
-        await copySnapshot(snapshots, to, id);
-        const takenMs = ageOf(id)?.wallMs;
-        const taken = takenMs === undefined ? 'at an unknown time' : shownAge(takenMs);
-        const copied = `copied snapshot ${id}: the state up to entry ${index}, ${size} bytes`;
-        return `${copied}\nit was taken ${taken}; later writes are not in it`;
+        return await openWhole(snapshot, id);
       } catch (error) {
         throwUnlessDamage(error);
         failure = asError(error).message;
@@ -95,4 +62,23 @@ export async function backUp(directory: string, target: string): Promise<string>
   }
   const advice = 'let the node take one (raft.snapshot())';
   throw new NotADataDirectory(`expected a whole snapshot in ${directory}: ${failure}; ${advice}`);
+}
+
+/**
+ * Saves the newest whole snapshot of a node as an archive. The node may run: the files of its store
+ * are not touched.
+ *
+ * @returns what was saved, and how old it is
+ * @throws NotADataDirectory when there is no snapshot but a checkpoint or nothing; the error of the
+ *   system if a file may not be read or written
+ */
+export async function backUp(directory: string, file: string): Promise<string> {
+  const { meta, reader } = await openNewestWhole(directory);
+  const takenMs = ageOf(meta.id)?.wallMs;
+  const state = new HeldReader(reader);
+  const backup = { meta, cluster: '', time: new Date(takenMs ?? 0), isStale: true, state };
+  await saveBackup(file, backup).finally(() => state.release());
+  const what = `${shownBytes(meta.size)} of state up to entry ${shownCount(meta.index)}`;
+  const taken = takenMs === undefined ? 'at an unknown time' : shownAge(takenMs);
+  return `saved snapshot ${meta.id}: ${what}\nit was taken ${taken}; later writes are not in it`;
 }

@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs';
-import { cp } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
@@ -145,13 +144,8 @@ it('no verb takes the checkpoint in a directory for the data', async () => {
   expect(refused.err).toMatch(/got a checkpoint, .*\ndo: start the server, .*--stale/);
   expect([refused.code, existsSync(file)]).toEqual([2, false]);
   expect((await quorate('verify', data)).out).toMatch(/state: in a database, .*\nok$/);
-  expect((await quorate('inspect', data)).err).toMatch('expected an archive');
+  expect((await quorate('inspect', data)).err).toMatch('expected the file of a backup');
   expect((await quorate('status', data)).out).toMatch('No failure is recorded');
-  const copy = join(directory, 'copy');
-  await cp(join(data, 'snapshots'), join(copy, 'snapshots'), { recursive: true });
-  const checkpoint = expect.stringContaining('got a checkpoint');
-  expect(await quorate('verify', copy)).toMatchObject({ code: 1, out: checkpoint });
-  expect(await quorate('restore', copy, join(directory, 'new'))).toMatchObject({ err: checkpoint });
 
   await cluster.start(leader);
   expect(await quorate('backup', address, file, '--stale')).toMatchObject({ code: 0 });

@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { pipeline } from 'node:stream/promises';
 import { shownBytes } from '../../../internal/log/units.ts';
-import { readArchive } from '../../archive/archive.ts';
-import { checkBackup } from '../../archive/archive-file.ts';
+import { readArchive, writeArchive } from '../../archive/archive.ts';
+import { checkBackup, writeArchiveFile } from '../../archive/archive-file.ts';
+import type { Backup } from '../../archive/backup.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 
 /** In place of a file: standard input or output. */
@@ -20,7 +21,7 @@ export function expectPipe(stream: { readonly isTTY?: boolean }): void {
 }
 
 /** Writes an archive to standard output, and checks the bytes that were written. */
-export async function writeArchiveToPipe(archive: AsyncIterable<Uint8Array>): Promise<void> {
+async function writeArchiveToPipe(archive: AsyncIterable<Uint8Array>): Promise<void> {
   // The callback of `write` gets the same error.
   process.stdout.once('error', () => {});
   async function* written(): AsyncGenerator<Uint8Array, void> {
@@ -32,6 +33,12 @@ export async function writeArchiveToPipe(archive: AsyncIterable<Uint8Array>): Pr
     }
   }
   await readArchive(written(), checkBackup);
+}
+
+/** Writes the archive of a backup to a file or to standard output. */
+export function saveBackup(file: string, backup: Backup): Promise<void> {
+  const archive = writeArchive(backup);
+  return file === PIPE ? writeArchiveToPipe(archive) : writeArchiveFile(file, archive);
 }
 
 /** Calls `use` with a path that can be read several times: standard input is copied to a file. */

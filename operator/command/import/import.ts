@@ -1,5 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs';
-import { mkdir, rename, rm } from 'node:fs/promises';
+import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import { utf8 } from '../../../internal/bytes.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
@@ -9,7 +9,6 @@ import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../../../store/data-files.ts';
 import { dataBytes } from '../../../store/store-telemetry.ts';
 import { newWALStore, type WALStore } from '../../../store/wal/index.ts';
-import { copySnapshot } from '../backup/from-disk.ts';
 import { NotADataDirectory } from '../places.ts';
 import { type BadSnapshot, readSnapshots } from '../read-snapshots.ts';
 import { verify } from '../verify.ts';
@@ -44,6 +43,17 @@ function hasFileOfGo({ path }: BadSnapshot): boolean {
   return ['meta.json', 'state.bin'].some((name) => existsSync(join(dirname(path), name)));
 }
 
+/** Copies the directory of one snapshot durably. */
+async function copySnapshot(from: string, to: string): Promise<void> {
+  await cp(from, to, { recursive: true });
+  for (const name of await readdir(to)) {
+    const file = await open(join(to, name), 'r+');
+    await file.sync().finally(() => file.close());
+  }
+  await syncDirectory(to);
+  await syncDirectory(dirname(to));
+}
+
 /** Copies the snapshots, and returns the newest. */
 async function copySnapshots(from: string, to: string, report: Report) {
   const { good, bad } = await readSnapshots(from);
@@ -60,7 +70,7 @@ async function copySnapshots(from: string, to: string, report: Report) {
   }
   for (const { id, size } of good) {
     report(`copying snapshot ${id}, ${size} bytes`);
-    await copySnapshot(from, to, id);
+    await copySnapshot(join(from, id), join(to, id));
   }
   return good[0];
 }

@@ -10,7 +10,9 @@ it.each([
   ['backup localhost FILE', 2, 'expected HOST:PORT, got localhost'],
   ['backup 127.0.0.1:1 FILE', 2, 'exists.\nthere is no terminal to ask: add --yes'],
   ['restore FILE FILE', 2, 'expected a directory, got a file'],
-  ['inspect DIR', 2, 'do: npx quorate verify'],
+  ['backup DIR DIR', 2, 'expected the name of a file'],
+  ['inspect DIR', 2, 'make one of a data directory with "npx quorate backup'],
+  ['restore DIR DIR', 2, 'expected the file of a backup, got the directory'],
   ['status DIR', 0, 'A backup waits in this directory'],
 ])('quorate %s ends with %i, and says: %s', async (line, code, expected) => {
   const directory = await temporaryDirectory(onTestFinished);

@@ -1,11 +1,9 @@
-import { statSync } from 'node:fs';
 import process from 'node:process';
 import { readArchive } from '../../archive/archive.ts';
 import { readArchiveFile } from '../../archive/archive-file.ts';
 import { failOnDamage } from '../backup/damage.ts';
 import { inspect, linesOf } from '../backup/inspect.ts';
 import { expectPipe, PIPE } from '../backup/pipes.ts';
-import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate inspect`. */
@@ -15,10 +13,6 @@ export function addInspect({ command, terminal }: Program): void {
   addVerb(command, 'inspect <file>', description, ...examples).action(async (file) => {
     const isPipe = file === PIPE;
     if (isPipe) expectPipe(process.stdin);
-    if (!isPipe && statSync(file).isDirectory()) {
-      const text = `expected an archive, got the directory ${file}`;
-      throw new Failure(Exit.CouldNotAsk, `${text}\ndo: npx quorate verify ${file}`);
-    }
     const reading = isPipe ? readArchive(process.stdin, inspect) : readArchiveFile(file, inspect);
     const backup = await failOnDamage(file, 'do: copy it again, or use another backup', reading);
     for (const line of linesOf(backup)) terminal.print(line);
