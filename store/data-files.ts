@@ -5,7 +5,7 @@ import { RaftError } from '../internal/raft-error.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
 import { checkPages } from './lmdb/lmdb-check.ts';
-import { readMeta } from './lmdb/lmdb-pages.ts';
+import { PageReader } from './lmdb/page-reader.ts';
 import { isSegmentName, LOG_DIRECTORY } from './wal/segment-list.ts';
 import { checkTransaction, readWatermark, type Watermark } from './watermark.ts';
 
@@ -39,15 +39,12 @@ async function usableSize(path: string): Promise<number> {
 }
 
 /** @param wasOurs the directory has other files of a store, so the file is damaged and not foreign */
-async function lastTransaction(path: string, wasOurs: boolean): Promise<number> {
-  const file = await open(path, 'r');
+async function openDataFile(path: string, wasOurs: boolean): Promise<PageReader> {
   try {
-    return (await readMeta(file)).transaction;
+    return await PageReader.open(path);
   } catch (error) {
     if (!(error instanceof RaftError)) throw error;
     throw (wasOurs ? corrupt : foreign)(path, error.message);
-  } finally {
-    await file.close();
   }
 }
 
@@ -80,12 +77,9 @@ export async function checkDirectory(path: string): Promise<Watermark> {
   const file = join(path, DATA_FILE);
   const sizeBytes = await usableSize(file);
   if (sizeBytes > 0) {
-    const transaction = await lastTransaction(
-      file,
-      watermark.transaction > 0 || (await hasSegments(path)),
-    );
-    await checkPages(file);
-    checkTransaction(file, transaction, watermark.transaction);
+    const reader = await openDataFile(file, watermark.transaction > 0 || (await hasSegments(path)));
+    await checkPages(reader).finally(() => reader.close());
+    checkTransaction(file, reader.meta.transaction, watermark.transaction);
     return watermark;
   }
   await checkNothingLost(path, watermark);
@@ -106,7 +100,7 @@ export async function checkRoom(path: string): Promise<void> {
 export async function checkFile(path: string, lockPath: string): Promise<void> {
   if ((await usableSize(lockPath)) === 0) await checkRoom(dirname(path));
   await usableSize(path);
-  await lastTransaction(path, false);
+  await (await openDataFile(path, false)).close();
 }
 
 /**

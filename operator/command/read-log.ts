@@ -20,6 +20,8 @@ import {
   encodeUint64,
 } from '../../store/entry-codec.ts';
 import { checkPages } from '../../store/lmdb/lmdb-check.ts';
+import { decodeSummary } from '../../store/lmdb/log-summary.ts';
+import { PageReader } from '../../store/lmdb/page-reader.ts';
 import type { SegmentEnd } from '../../store/stable-keys.ts';
 import { frameAt, nextSector, readSegment, seedOf } from '../../store/wal/segment-frame.ts';
 import {
@@ -33,7 +35,6 @@ import {
 } from '../../store/wal/segment-list.ts';
 import { checkTransaction, readWatermark, type Watermark } from '../../store/watermark.ts';
 import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
-import { LMDBFile } from './lmdb-file.ts';
 import { NotADataDirectory } from './places.ts';
 
 /** Indexes of one term without a gap, both ends included. */
@@ -63,29 +64,35 @@ export interface StoredLog {
 type Report = (where: string, error: unknown, index?: number) => void;
 
 /**
- * @param path of the file when its pages fit together, else `null`
+ * Checks the format, and the summary of a log in LMDB.
+ *
+ * @param fits the pages of the file fit together
  * @throws NotADataDirectory when such a file is of another program
  */
-async function checkFormat(file: LMDBFile, path: string | null, report: Report): Promise<void> {
-  let isWhole = true;
-  let isEmpty = true;
-  const damaged = (text: string) => {
-    isWhole = false;
-    report('', text);
-  };
-  for await (const { key, value } of file.root(damaged)) {
-    isEmpty = false;
-    if (utf8ToString(key) !== 'format') continue;
-    const found = utf8ToString(value);
-    const known: readonly string[] = Object.values(STORE_FORMATS);
-    if (known.includes(found)) return;
+async function checkRoot(file: PageReader, fits: boolean, report: Report): Promise<void> {
+  const records = new Map<string, Uint8Array>();
+  for await (const { key, record } of file.root((error) => report('', error))) {
+    records.set(utf8ToString(key), record);
+  }
+  const format = records.get('format');
+  if (format === undefined) {
+    // A node that writes meanwhile may have used the page again.
+    if (!fits || records.size === 0 || (await file.hasChanged())) return;
+    const text = `${file.path} is a database of another program, not a store of quorate`;
+    throw new NotADataDirectory(text);
+  }
+  const found = utf8ToString(format);
+  const known: readonly string[] = Object.values(STORE_FORMATS);
+  if (!known.includes(found)) {
     const code = found.startsWith('quorate ') ? 'ERR_STORE_VERSION' : 'ERR_STORE_FORMAT';
     const text = `its format is ${JSON.stringify(found)}, expected "${known.join('" or "')}"`;
     return report('', new RaftError(code, text));
   }
-  // A node that writes meanwhile may have used the page again.
-  if (path !== null && isWhole && !isEmpty && !(await file.hasChanged())) {
-    throw new NotADataDirectory(`${path} is a database of another program, not a store of quorate`);
+  try {
+    const { done: hasNoEntries } = await file.database('logs', () => {}).next();
+    if (!hasNoEntries) decodeSummary((key) => records.get(key));
+  } catch (error) {
+    report('', error);
   }
 }
 
@@ -128,20 +135,19 @@ export interface EntryOnDisk {
 
 /** Reads the entries of a store, in LMDB or in separate files. */
 export async function* entriesOnDisk(
-  file: LMDBFile,
-  path: string,
+  file: PageReader,
   report: Report,
   acknowledged: SegmentEnd = { segment: '', last: 0 },
 ): AsyncGenerator<EntryOnDisk, void> {
-  for await (const { key, value } of file.database('logs', (text) => report('', text))) {
-    yield { file: path, key, record: value, seed: 0 };
+  for await (const { key, record } of file.database('logs', (error) => report('', error))) {
+    yield { file: file.path, key, record, seed: 0 };
   }
-  for await (const { key, value } of file.database('stable', () => {})) {
+  for await (const { key, record } of file.database('stable', () => {})) {
     if (!bytesEqual(key, KEY_SEGMENTS)) continue;
     try {
-      const list = decodeSegmentList(decodeValue(key, value, 'the list of segments'));
+      const list = decodeSegmentList(decodeValue(key, record, 'the list of segments'));
       for (const segment of list)
-        yield* entriesOf(join(dirname(path), LOG_DIRECTORY), segment, acknowledged, report);
+        yield* entriesOf(join(dirname(file.path), LOG_DIRECTORY), segment, acknowledged, report);
     } catch (error) {
       report('', error);
     }
@@ -191,7 +197,7 @@ async function* entriesOf(
   );
 }
 
-async function readNumbers(file: LMDBFile, report: Report) {
+async function readNumbers(file: PageReader, report: Report) {
   const numbers: { CurrentTerm: number | null; LastVoteTerm: number; LogSegmentCount: number } = {
     CurrentTerm: 0,
     LastVoteTerm: 0,
@@ -199,11 +205,11 @@ async function readNumbers(file: LMDBFile, report: Report) {
   };
   let neededSnapshot = decodeNeededSnapshot(null);
   let hasList = false;
-  for await (const { key, value } of file.database('stable', (text) => report('', text))) {
+  for await (const { key, record } of file.database('stable', (error) => report('', error))) {
     const name = utf8ToString(key);
     const what = `stable key ${JSON.stringify(name)}`;
     try {
-      const bytes = decodeValue(key, value, what);
+      const bytes = decodeValue(key, record, what);
       if (bytesEqual(key, KEY_NEEDED_SNAPSHOT)) neededSnapshot = decodeNeededSnapshot(bytes);
       hasList ||= bytesEqual(key, KEY_SEGMENTS);
       if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
@@ -218,15 +224,10 @@ async function readNumbers(file: LMDBFile, report: Report) {
   return { currentTerm, voteTerm, neededSnapshot, segments: { hasList, count } };
 }
 
-/** Throws if the watermark or the files of the log are newer than the data file at `path`. */
-async function checkIsNewest(
-  path: string,
-  file: LMDBFile,
-  mark: Watermark,
-  segments: SegmentCount,
-) {
-  checkTransaction(path, file.transaction, mark.transaction);
-  const directory = join(dirname(path), LOG_DIRECTORY);
+/** Throws if the watermark or the files of the log are newer than the data file. */
+async function checkIsNewest(file: PageReader, mark: Watermark, segments: SegmentCount) {
+  checkTransaction(file.path, file.meta.transaction, mark.transaction);
+  const directory = join(dirname(file.path), LOG_DIRECTORY);
   const names = await readdir(directory).catch(() => []);
   await checkListIsNewest(nodeFileSystem, directory, names, segments);
 }
@@ -252,28 +253,28 @@ export async function readLog(
     found({ where: where === '' ? file : `${file}, ${where}`, what: error.message, remedy, index });
   };
   const watermark = await readWatermark(dirname(path));
-  let file: LMDBFile;
+  let file: PageReader;
   try {
     const sizeBytes = (await stat(path).catch(nullIfMissing))?.size ?? 0;
     if (sizeBytes === 0) await checkNothingLost(dirname(path), watermark);
     // A node that was killed when it began to make its store has left an empty file.
     if ((await stat(path)).size === 0) return null;
-    file = await LMDBFile.open(path);
+    file = await PageReader.open(path);
   } catch (error) {
     report('', error);
     return null;
   }
   try {
-    const damage = await checkPages(path).then(
+    const damage = await checkPages(file).then(
       () => null,
       (thrown: unknown) => asError(asError(thrown).cause ?? thrown),
     );
-    await checkFormat(file, damage === null ? path : null, report);
+    await checkRoot(file, damage === null, report);
     const found = new EntriesRead(report);
-    for await (const entry of entriesOnDisk(file, path, report, watermark)) found.add(entry);
+    for await (const entry of entriesOnDisk(file, report, watermark)) found.add(entry);
     const { entries, runs, unreadable } = found;
     const { segments, ...terms } = await readNumbers(file, report);
-    await checkIsNewest(path, file, watermark, segments).catch((error) => report('', error));
+    await checkIsNewest(file, watermark, segments).catch((error) => report('', error));
     // What a store refuses to open must not be called good here.
     if (isWhole && damage !== null) report('', damage);
     const isInUse = await file.hasChanged();

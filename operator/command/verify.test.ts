@@ -183,6 +183,13 @@ describe('verify', () => {
     expect(await text()).toMatch(/^do: A replica .* repairs itself.* Do not start a plain node/m);
   });
 
+  it('finds a damaged list of tracked indexes, with which the store does not open', async () => {
+    await store(range(1, 5));
+    await damage(dataFile(), utf8('tracked'));
+    expect(await text()).toMatch(/^bad: .*the list of tracked indexes is damaged/m);
+    await expect(store([])).rejects.toMatchObject({ code: 'ERR_STORE_CORRUPT' });
+  });
+
   it('reads what was written last', async () => {
     await store(range(1, 5));
     for (const last of [6, 7, 8]) {

@@ -9,6 +9,7 @@ import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { LogType } from '../../raft/ports/log.ts';
 import { type LMDBStore, newLMDBStore } from './index.ts';
 import { checkPages } from './lmdb-check.ts';
+import { PageReader } from './page-reader.ts';
 
 /** Uses a store for each path that it is given, and says how that ended: a crash says nothing. */
 const PROGRAM = `
@@ -63,6 +64,11 @@ beforeAll(async () => {
 });
 afterAll(() => rm(directory, { recursive: true }));
 
+async function check(path: string): Promise<void> {
+  const file = await PageReader.open(path);
+  await checkPages(file).finally(() => file.close());
+}
+
 /** What a slow copy has: its beginning is of one time, its end of a later one. */
 function tornCopy(): Buffer {
   const older = randomInteger(random, 0, moments.length - 2);
@@ -80,7 +86,7 @@ it('takes every state of a store that it reads between two writes', async () => 
   for (const moment of moments) {
     const path = join(directory, 'moment.mdb');
     await writeFile(path, moment);
-    await checkPages(path);
+    await check(path);
   }
 });
 
@@ -102,7 +108,7 @@ it('answers for each file that was copied while it changed, and does not crash',
 it('says what is wrong, and what to do', async () => {
   const path = join(directory, 'torn.mdb');
   await writeFile(path, tornCopy());
-  await expect(checkPages(path)).rejects.toMatchObject({
+  await expect(check(path)).rejects.toMatchObject({
     code: 'ERR_STORE_CORRUPT',
     message: expect.stringMatching(/copied while a node wrote to it: .*; .*quorate verify/),
   });
@@ -115,7 +121,5 @@ it('knows pages that are newer than the beginning of the file', async () => {
   const copy = Buffer.from(newer);
   older.copy(copy, 0, 0, 2 * PAGE_BYTES);
   await writeFile(path, copy);
-  await expect(checkPages(path)).rejects.toThrow(
-    /page \d+ is newer than the beginning of the file/,
-  );
+  await expect(check(path)).rejects.toThrow(/page \d+ is newer than the beginning of the file/);
 });

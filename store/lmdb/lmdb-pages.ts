@@ -1,5 +1,6 @@
 import type { FileHandle } from 'node:fs/promises';
 import { endianness } from 'node:os';
+import { utf8ToString } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 
 /** The page format of LMDB's data file, in the release that lmdb-js includes. */
@@ -141,6 +142,11 @@ export function headOf(bytes: Uint8Array): PageHead {
     kind: view.getUint16(18, isLittle) & 0x7f,
     overflowPages: view.getUint32(20, isLittle),
   };
+}
+
+/** A key of the root database. lmdb-js ends the names of databases with a zero. */
+export function nameOf(key: Uint8Array): string {
+  return utf8ToString(key).replace(/\0$/, '');
 }
 
 /** The entries of a branch or leaf; throws when one of them lies outside. */

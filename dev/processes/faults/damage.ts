@@ -2,10 +2,10 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
-import { LMDBFile } from '../../../operator/command/lmdb-file.ts';
 import { entriesOnDisk, readLog } from '../../../operator/command/read-log.ts';
 import { readSnapshots } from '../../../operator/command/read-snapshots.ts';
 import { decodeUint64 } from '../../../store/entry-codec.ts';
+import { PageReader } from '../../../store/lmdb/page-reader.ts';
 import { readSegment, seedOf } from '../../../store/wal/segment-frame.ts';
 import { runProgram } from '../cluster/program.ts';
 
@@ -22,8 +22,8 @@ export interface DamageTarget {
 
 const DATABASE = 'raft/data.mdb';
 
-function refuse(text: string): never {
-  throw new Error(`this was good before it was damaged: ${text}`);
+function refuse(error: unknown): never {
+  throw new Error(`this was good before it was damaged: ${String(error)}`);
 }
 
 function refuseAt(where: string, error: unknown): never {
@@ -53,19 +53,19 @@ async function firstOfLastWrite(file: string): Promise<number> {
 export async function recordsOf(directory: string): Promise<DamageTarget[]> {
   const covered = await newestSnapshot(directory);
   const path = join(directory, DATABASE);
-  const file = await LMDBFile.open(path);
+  const file = await PageReader.open(path);
   const targets: DamageTarget[] = [];
   let newest = path;
   try {
-    for await (const { file: where, key, record } of entriesOnDisk(file, path, refuseAt)) {
+    for await (const { file: where, key, record } of entriesOnDisk(file, refuseAt)) {
       const index = decodeUint64(key, 'a key of the log');
       const bytes = record.slice();
       newest = where;
       targets.push({ name: `log ${index}`, file: where, bytes, isNeeded: index > covered });
     }
-    for await (const { key, value } of file.database('stable', refuse)) {
+    for await (const { key, record } of file.database('stable', refuse)) {
       const name = `"${utf8ToString(key)}"`;
-      targets.push({ name, file: path, bytes: value.slice(), isNeeded: true });
+      targets.push({ name, file: path, bytes: record.slice(), isNeeded: true });
     }
   } finally {
     await file.close();

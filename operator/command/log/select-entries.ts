@@ -2,10 +2,10 @@ import { findGoFiles } from '../../../internal/files/go-stores.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import { decodeRecord, decodeUint64 } from '../../../store/entry-codec.ts';
+import { PageReader } from '../../../store/lmdb/page-reader.ts';
 import { type EntryExcerpt, excerptOf, type LogPage, READ_LOG } from '../../requests/read-log.ts';
 import type { Connection } from '../connection.ts';
 import { GO_DEPTH, GoDirectory } from '../import/go-directory.ts';
-import { LMDBFile } from '../lmdb-file.ts';
 import { findPlaces, findStores, NotADataDirectory } from '../places.ts';
 import { entriesOnDisk } from '../read-log.ts';
 
@@ -40,9 +40,9 @@ export async function selectFromServer(
 
 async function* entriesOfStore(path: string, damaged: Damaged): AsyncGenerator<Log, void> {
   const report = (_: string, error: unknown): void => damaged(asError(error).message);
-  const file = await LMDBFile.open(path);
+  const file = await PageReader.open(path);
   try {
-    for await (const { key, record, seed } of entriesOnDisk(file, path, report)) {
+    for await (const { key, record, seed } of entriesOnDisk(file, report)) {
       try {
         yield decodeRecord(decodeUint64(key, 'a key of the log'), record, seed);
       } catch (error) {

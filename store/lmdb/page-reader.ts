@@ -1,0 +1,182 @@
+import { readSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import { setImmediate as turn } from 'node:timers/promises';
+import type { Pair } from '../entry-codec.ts';
+import {
+  damaged,
+  HEADER_BYTES,
+  headOf,
+  type Meta,
+  NODE_BIG,
+  NODE_TREE,
+  nameOf,
+  nodesOf,
+  numberAt,
+  PAGE_BRANCH,
+  PAGE_LEAF,
+  PAGE_OVERFLOW,
+  type PageHead,
+  type PageNode,
+  readMeta,
+  TREE_BYTES,
+  type Tree,
+  treeAt,
+} from './lmdb-pages.ts';
+
+/** Pages read before yielding to the event loop: about a millisecond. */
+const READS_PER_TURN = 256;
+
+/** Gets the error of a page or a value. If it does not throw, the reading goes on without that. */
+export type OnDamage = (error: unknown) => void;
+
+/** A page of a tree. */
+export interface Page {
+  readonly number: number;
+  readonly bytes: Uint8Array;
+  /** None if it is a branch. */
+  readonly entries: readonly PageNode[];
+}
+
+/** The named database that an entry of the root database holds; `null` for any other entry. */
+export function databaseOf({ flags, sizeBytes, dataAt }: PageNode, page: Page): Tree | null {
+  const isTree = (flags & NODE_TREE) !== 0 && sizeBytes === TREE_BYTES;
+  return isTree && dataAt + sizeBytes <= page.bytes.length ? treeAt(page.bytes, dataAt) : null;
+}
+
+/**
+ * Reads the data file of LMDB without LMDB: never writes, takes no lock, and reports a damaged page
+ * instead of crashing the process.
+ */
+export class PageReader {
+  readonly path: string;
+  /** The newer meta page, as it was when the file was opened. */
+  readonly meta: Meta & { readonly older: Meta };
+  readonly sizeBytes: number;
+  readonly #file: FileHandle;
+  #reads = 0;
+
+  private constructor(path: string, file: FileHandle, meta: PageReader['meta'], sizeBytes: number) {
+    this.path = path;
+    this.#file = file;
+    this.meta = meta;
+    this.sizeBytes = sizeBytes;
+  }
+
+  /** Opens a data file. Throws `ERR_STORE_CORRUPT` when it is none, or the disk's error. */
+  static async open(path: string): Promise<PageReader> {
+    const file = await open(path, 'r');
+    try {
+      return new PageReader(path, file, await readMeta(file), (await file.stat()).size);
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#file.close();
+  }
+
+  /** True when the file was changed since it was opened. */
+  async hasChanged(): Promise<boolean> {
+    return (await readMeta(this.#file)).transaction !== this.meta.transaction;
+  }
+
+  /** The records of the root database, named databases left out. */
+  root(onDamage: OnDamage): AsyncGenerator<Pair, void> {
+    return this.#records(this.meta.main, onDamage);
+  }
+
+  /** The records of a named database in the order of keys, none when there is no such database. */
+  async *database(name: string, onDamage: OnDamage): AsyncGenerator<Pair, void> {
+    for await (const page of this.pages(this.meta.main, onDamage)) {
+      const entry = page.entries.find(({ key }) => nameOf(key) === name);
+      const tree = entry === undefined ? null : databaseOf(entry, page);
+      if (tree !== null) yield* this.#records(tree, onDamage);
+    }
+  }
+
+  /** The pages of a tree, the leaves in the order of their keys. */
+  async *pages(tree: Tree, onDamage: OnDamage): AsyncGenerator<Page, void> {
+    const visits = tree.root === null ? [] : [{ number: tree.root, depth: 1 }];
+    for (let next = visits.pop(); next !== undefined; next = visits.pop()) {
+      if (this.#reads >= READS_PER_TURN) {
+        this.#reads = 0;
+        await turn();
+      }
+      const { number, depth } = next;
+      try {
+        const isLeaf = depth === tree.depth;
+        const bytes = this.read(number, this.meta.pageBytes);
+        this.#checkHead(bytes, number, isLeaf ? PAGE_LEAF : PAGE_BRANCH);
+        const nodes = nodesOf(bytes, number);
+        if (!isLeaf && nodes.length === 0) throw damaged(`page ${number} leads nowhere`);
+        const below = isLeaf ? [] : nodes.map(({ child }) => ({ number: child, depth: depth + 1 }));
+        visits.push(...below.reverse());
+        yield { number, bytes, entries: isLeaf ? nodes : [] };
+      } catch (error) {
+        onDamage(error);
+      }
+    }
+  }
+
+  /** The pages that a large value has of its own; `null` for a whole value inside its leaf. */
+  pagesOf({ flags, sizeBytes, dataAt }: PageNode, page: Page) {
+    if ((flags & NODE_BIG) === 0) {
+      if (dataAt + sizeBytes <= page.bytes.length) return null;
+      throw damaged(`page ${page.number} is damaged: a value is cut off`);
+    }
+    const first = numberAt(page.bytes, dataAt);
+    const count = Math.ceil((HEADER_BYTES + sizeBytes) / this.meta.pageBytes);
+    this.checkEnd(first, count);
+    // LMDB trusts this header when it frees the pages, and would free pages in use.
+    const { overflowPages } = this.#checkHead(this.read(first, HEADER_BYTES), first, PAGE_OVERFLOW);
+    if (overflowPages === count) return { first, count };
+    throw damaged(`page ${first} is damaged: it begins ${overflowPages} pages, not ${count}`);
+  }
+
+  /** The value of an entry. */
+  readValue(entry: PageNode, page: Page): Uint8Array {
+    const own = this.pagesOf(entry, page);
+    if (own === null) return page.bytes.subarray(entry.dataAt, entry.dataAt + entry.sizeBytes);
+    return this.read(own.first, HEADER_BYTES + entry.sizeBytes).subarray(HEADER_BYTES);
+  }
+
+  /** Bytes from the beginning of a page on. */
+  read(number: number, sizeBytes: number): Uint8Array {
+    this.checkEnd(number, 1);
+    const bytes = new Uint8Array(sizeBytes);
+    this.#reads += 1;
+    readSync(this.#file.fd, bytes, 0, sizeBytes, number * this.meta.pageBytes);
+    return bytes;
+  }
+
+  /** Throws unless the file has `count` pages from `first` on. */
+  checkEnd(first: number, count: number): void {
+    if ((first + count) * this.meta.pageBytes <= this.sizeBytes) return;
+    throw damaged(`page ${first} is missing: the file ends at ${this.sizeBytes} bytes`);
+  }
+
+  async *#records(tree: Tree, onDamage: OnDamage): AsyncGenerator<Pair, void> {
+    for await (const page of this.pages(tree, onDamage)) {
+      for (const entry of page.entries) {
+        if (databaseOf(entry, page) !== null) continue;
+        try {
+          yield { key: entry.key, record: this.readValue(entry, page) };
+        } catch (error) {
+          onDamage(error);
+        }
+      }
+    }
+  }
+
+  #checkHead(page: Uint8Array, number: number, kind: number): PageHead {
+    const head = headOf(page);
+    if (head.number !== number || head.kind !== kind) {
+      const text = `it says that it is page ${head.number} of kind ${head.kind}`;
+      throw damaged(`page ${number} is damaged: ${text}`);
+    }
+    if (head.transaction <= this.meta.transaction) return head;
+    throw damaged(`page ${number} is newer than the beginning of the file`);
+  }
+}
