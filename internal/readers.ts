@@ -9,27 +9,47 @@ export type Reader<T> = (name: string, value: unknown) => T;
 /** A reader for each key; the compiler so tells of an option that has none. */
 export type Readers<T> = { readonly [Key in keyof T]-?: Reader<Exclude<T[Key], undefined>> };
 
+/** Reads a value as it is, if `accepts` does. The error says that it must be `expected`. */
+export function guarded<T>(expected: string, accepts: (value: unknown) => value is T): Reader<T> {
+  return (name, value) => (accepts(value) ? value : throwInvalid(name, expected, value));
+}
+
 /** Reads a string that is not empty. */
 export const readText: Reader<string> = (name, value) =>
   typeof value === 'string' && value !== '' ? value : throwInvalid(name, 'a string', value);
 
 /** Reads a string that may be empty. */
-export const readString: Reader<string> = (name, value) =>
-  typeof value === 'string' ? value : throwInvalid(name, 'a string', value);
+export const readString = guarded('a string', (value) => typeof value === 'string');
+
+/** Reads true or false. */
+export const readFlag = guarded('true or false', (value) => typeof value === 'boolean');
+
+/** Reads bytes, without a copy. */
+export const readBytes = guarded('a Uint8Array', (value) => value instanceof Uint8Array);
 
 /** Reads a finite number. */
 export const readNumber: Reader<number> = (name, value) =>
   Number.isFinite(value) ? Number(value) : throwInvalid(name, 'a finite number', value);
 
-/** Reads a whole number from 1. */
-export const readCount: Reader<number> = (name, value) =>
-  Number.isSafeInteger(value) && Number(value) >= 1
-    ? Number(value)
-    : throwInvalid(name, 'a whole number from 1', value);
+/** Reads a whole number from `min` to `max`. */
+export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): Reader<number> {
+  const end = max === Number.MAX_SAFE_INTEGER ? '' : ` to ${max}`;
+  return (name, value) =>
+    Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max
+      ? Number(value)
+      : throwInvalid(name, `a whole number from ${min}${end}`, value);
+}
 
-/** Reads true or false. */
-export const readFlag: Reader<boolean> = (name, value) =>
-  typeof value === 'boolean' ? value : throwInvalid(name, 'true or false', value);
+/** Reads a whole number from 0, such as an index or a term. */
+export const readIndex = wholeNumber(0);
+
+/** Reads a whole number from 1. */
+export const readCount = wholeNumber(1);
+
+/** Reads `null`, or what `read` accepts. */
+export function orNull<T>(read: Reader<T>): Reader<T | null> {
+  return (name, value) => (value === null ? null : read(name, value));
+}
 
 /** Reads one of these strings. */
 export function oneOf<const T extends string>(...choices: readonly T[]): Reader<T> {
@@ -69,6 +89,25 @@ export function fieldsOf<T>(readers: Readers<T>, required: readonly (keyof T)[] 
     const fields = entries
       .filter(([key]) => given[key] !== undefined || required.some((one) => one === key))
       .map(([key, read]) => [key, read(prefix + key, given[key])]);
+    return Object.fromEntries(fields);
+  };
+}
+
+/**
+ * Reads an object that another process has written. Another release may know other fields: those
+ * without a reader are left out, and missing ones come from `defaults`.
+ */
+export function objectOf<T>(
+  readers: { readonly [Key in keyof T]-?: Reader<T[Key]> },
+  defaults: Partial<T> = {},
+): Reader<T> {
+  const entries = Object.entries<Reader<unknown>>(readers);
+  return (name, value) => {
+    if (typeof value !== 'object' || value === null) throwInvalid(name, 'an object', value);
+    const fields = entries.map(([key, read]) => {
+      const field = Reflect.get(key in value ? value : defaults, key);
+      return [key, read(`${name}.${key}`, field)];
+    });
     return Object.fromEntries(fields);
   };
 }

@@ -9,7 +9,7 @@ import type { SnapshotStore } from './ports/snapshot.ts';
 import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
-  readBytes,
+  readStoredBytes,
   readUint64,
   type StableStore,
 } from './ports/stable.ts';
@@ -21,7 +21,7 @@ import { CheckedLogs } from './runtime/log/checked-stores.ts';
  * crash interrupted the bootstrap, and it can be repeated. In Go such a node is lost.
  */
 async function isBeyondBootstrap(stable: StableStore, term: number): Promise<boolean> {
-  return term > 1 || (await readBytes(stable, KEY_LAST_VOTE_CANDIDATE)) !== null;
+  return term > 1 || (await readStoredBytes(stable, KEY_LAST_VOTE_CANDIDATE)) !== null;
 }
 
 /**

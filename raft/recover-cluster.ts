@@ -14,22 +14,19 @@ import type { FSM } from './ports/fsm.ts';
 import { copyLog, type Log, type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import {
+  DATABASES,
+  IDENTITY,
   KEY_CURRENT_TERM,
-  KEY_DATABASES,
-  readIdentity,
+  NEEDED_SNAPSHOT,
+  readRecord,
   readUint64,
   type SnapshotEnd,
   type StableStore,
-  writeIdentity,
-  writeNeededSnapshot,
+  writeRecord,
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { DurableState } from './runtime/durable/durable-state.ts';
-import {
-  checkDatabaseMark,
-  DatabaseMark,
-  DatabaseStart,
-} from './runtime/durable/start-databases.ts';
+import { checkDatabaseMark, DatabaseStart } from './runtime/durable/start-databases.ts';
 import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
@@ -44,11 +41,11 @@ async function readOldClusterID(
   stable: StableStore,
   snapshots: readonly SnapshotMeta[],
 ): Promise<ClusterID> {
-  const { clusterID: kept, serverID } = await readIdentity(stable);
+  const { clusterID: kept, serverID } = await readRecord(stable, IDENTITY);
   const named = newestWithClusterID(snapshots);
   const newest = named?.clusterID ?? '';
   if (named === undefined || newest === recoveredClusterID(kept, named.configuration)) return kept;
-  if (newest !== kept) await writeIdentity(stable, { clusterID: newest, serverID });
+  if (newest !== kept) await writeRecord(stable, IDENTITY, { clusterID: newest, serverID });
   return newest;
 }
 
@@ -152,9 +149,9 @@ export async function recoverCluster(
   const durable = DurableState.of(runnable, clockOf(conf), log);
   await step('failed to check the state machine', () => checkDatabaseMark(stable, durable, true));
   const databases = durable && new DatabaseStart(durable);
-  const mark = async (value: number): Promise<void> => {
+  const mark = async (value: 'recovering' | 'used'): Promise<void> => {
     if (durable === null) return;
-    await step('failed to mark the recovery', () => stable.setUint64(KEY_DATABASES, value));
+    await step('failed to mark the recovery', () => writeRecord(stable, DATABASES, value));
   };
   const snapshots = await step('failed to list snapshots', () =>
     restoreNewestSnapshot({ fsm: databases ?? runnable, snaps, log, clock: clockOf(conf) }),
@@ -166,7 +163,7 @@ export async function recoverCluster(
   const [snapshot = null] = snapshots;
   const last = await replay(runnable, checkedLogs, snaps, snapshot, skipped, async (terms) => {
     await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
-    await mark(DatabaseMark.Recovering);
+    await mark('recovering');
   });
   const old = await step('failed to read cluster ID', () => readOldClusterID(stable, snapshots));
   const clusterID = recoveredClusterID(old, members);
@@ -174,7 +171,7 @@ export async function recoverCluster(
   await raiseTerm(stable, last.term);
   await allowCampaigns(stable);
   await forgetFormerMembers(stable);
-  await step('failed to note the snapshot', () => writeNeededSnapshot(stable, last));
+  await step('failed to note the snapshot', () => writeRecord(stable, NEEDED_SNAPSHOT, last));
   await dropLog(checkedLogs);
-  await mark(DatabaseMark.InUse);
+  await mark('used');
 }

@@ -7,7 +7,7 @@ import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import { readRecoveryRequest, type StableStore } from '../raft/ports/stable.ts';
+import { RECOVERY, readRecord, type StableStore } from '../raft/ports/stable.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
@@ -179,7 +179,7 @@ function loggerOf({ logger, config }: AnyOptions): PartLogger {
  * found a second cluster without waiting for this replica.
  */
 async function refuseRecovery(stable: StableStore): Promise<void> {
-  if ((await readRecoveryRequest(stable)) === null) return;
+  if ((await readRecord(stable, RECOVERY)) === null) return;
   throw invalid(
     'expected peers or discover.expect for a recovery, got a replica that only joins: the empty ' +
       'ones could found a second cluster. Give all replicas the same peers, or move expect from ' +

@@ -6,7 +6,7 @@ import {
   type ServerID,
   serverOf,
 } from '../raft/configuration.ts';
-import { readIdentity, writeIdentity } from '../raft/ports/stable.ts';
+import { IDENTITY, readRecord, writeRecord } from '../raft/ports/stable.ts';
 import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
 import { foundFromBackup, refuseRestore } from './backup/restore.ts';
@@ -23,8 +23,8 @@ export async function bindIfEmpty(
   clusterID: string,
 ): Promise<void> {
   if (await hasExistingState(logs, stable, snapshots)) return;
-  if ((await readIdentity(stable)).clusterID === clusterID) return;
-  await writeIdentity(stable, { clusterID, serverID: clusterID === '' ? '' : id });
+  if ((await readRecord(stable, IDENTITY)).clusterID === clusterID) return;
+  await writeRecord(stable, IDENTITY, { clusterID, serverID: clusterID === '' ? '' : id });
 }
 
 /**

@@ -5,7 +5,7 @@ import { voters } from '../../dev/fixtures/core.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { writeNeededSnapshot } from '../../raft/ports/stable.ts';
+import { NEEDED_SNAPSHOT, writeRecord } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
@@ -62,7 +62,7 @@ it.each([
 it('finds that the snapshot is gone for which the whole log was deleted', async () => {
   const directory = await temporaryDirectory(onTestFinished);
   const store = await newWALStore({ path: join(directory, 'raft') });
-  await writeNeededSnapshot(store, { index: 7, term: 2 });
+  await writeRecord(store, NEEDED_SNAPSHOT, { index: 7, term: 2 });
   await store.close();
   const { lines } = await verify(directory);
   expect(lines.join('\n')).toMatch(/^bad: .*expected a snapshot up to entry 7 of term 2/m);

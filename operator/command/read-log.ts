@@ -6,11 +6,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { asError } from '../../raft/errors.ts';
 import { LogType } from '../../raft/ports/log.ts';
-import {
-  decodeNeededSnapshot,
-  KEY_NEEDED_SNAPSHOT,
-  type SnapshotEnd,
-} from '../../raft/ports/stable.ts';
+import { NEEDED_SNAPSHOT, parseRecord, type SnapshotEnd } from '../../raft/ports/stable.ts';
 import { checkNothingLost, nullIfMissing, STORE_FORMATS } from '../../store/data-files.ts';
 import {
   corrupt,
@@ -203,14 +199,14 @@ async function readNumbers(file: PageReader, report: Report) {
     LastVoteTerm: 0,
     LogSegmentCount: 0,
   };
-  let neededSnapshot = decodeNeededSnapshot(null);
-  let hasList = false;
+  let neededSnapshot = NEEDED_SNAPSHOT.initial;
+  const hasList = false;
   for await (const { key, record } of file.database('stable', (error) => report('', error))) {
     const name = utf8ToString(key);
     const what = `stable key ${JSON.stringify(name)}`;
     try {
       const bytes = decodeValue(key, record, what);
-      if (bytesEqual(key, KEY_NEEDED_SNAPSHOT)) neededSnapshot = decodeNeededSnapshot(bytes);
+      if (name === NEEDED_SNAPSHOT.name) neededSnapshot = parseRecord(NEEDED_SNAPSHOT, bytes);
       hasList ||= bytesEqual(key, KEY_SEGMENTS);
       if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
         numbers[name] = decodeUint64(bytes, what);

@@ -2,11 +2,11 @@ import { randomBytes } from 'node:crypto';
 import { printable } from '../../internal/log/printable.ts';
 import {
   CLUSTER_ID_LENGTH,
-  KEY_DATABASES,
-  readRecoveryRequest,
-  readUint64,
+  DATABASES,
+  RECOVERY,
+  readRecord,
   type StableStore,
-  writeRecoveryRequest,
+  writeRecord,
 } from '../../raft/ports/stable.ts';
 import type { ConnectionFlags } from './connection.ts';
 import { REMEDIES } from './findings.ts';
@@ -54,9 +54,9 @@ async function confirm(terminal: Terminal, silent: readonly string[]): Promise<v
 }
 
 async function cancel(terminal: Terminal, stable: StableStore): Promise<void> {
-  const request = await readRecoveryRequest(stable);
+  const request = await readRecord(stable, RECOVERY);
   if (request === null) throw refusal('no recovery waits for a start here');
-  await writeRecoveryRequest(stable, null);
+  await writeRecord(stable, RECOVERY, null);
   terminal.print('ok: the server starts as a member of its old cluster');
 }
 
@@ -82,9 +82,9 @@ async function request(
   const silent = others.map(({ member }) => member.id).filter((name) => !heard.includes(name));
   if (!flags.yes && silent.length > 0) await confirm(terminal, silent);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
-  await writeRecoveryRequest(stores.stable, { clusterID, hasBegun: false });
+  await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
   for (const line of NEXT_STEPS) terminal.print(line);
-  if ((await readUint64(stores.stable, KEY_DATABASES)) > 0) terminal.print(EMPTY_DATABASES);
+  if ((await readRecord(stores.stable, DATABASES)) !== 'none') terminal.print(EMPTY_DATABASES);
 }
 
 /**
@@ -105,7 +105,7 @@ export async function recover(
   }
   const places = await findPlaces(directory);
   return withStores(places, async (stores) => {
-    if ((await readRecoveryRequest(stores.stable))?.hasBegun) {
+    if ((await readRecord(stores.stable, RECOVERY))?.hasBegun) {
       throw refusal('a recovery has begun here: start the server to complete it');
     }
     return flags.cancel

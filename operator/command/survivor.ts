@@ -3,7 +3,12 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { defaultConfig } from '../../raft/config.ts';
 import { hasCode } from '../../raft/errors.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
-import { KEY_CURRENT_TERM, readIdentity, type StableStore } from '../../raft/ports/stable.ts';
+import {
+  IDENTITY,
+  KEY_CURRENT_TERM,
+  readRecord,
+  type StableStore,
+} from '../../raft/ports/stable.ts';
 import { readTermsAtStart } from '../../raft/runtime/log/read-term-index.ts';
 import { selfOf } from '../../raft/runtime/parts.ts';
 import { logAfter, readConfigurations } from '../../raft/runtime/startup.ts';
@@ -62,7 +67,7 @@ export async function readSurvivor(
   const terms = await logAfter(snapshot, stored, { list: async () => [] });
   const self = selfOf(defaultConfig(), newInmemTransport('')[1]);
   const { latest } = await readConfigurations({ logs, self }, terms, snapshot);
-  const { clusterID, serverID } = await readIdentity(stable);
+  const { clusterID, serverID } = await readRecord(stable, IDENTITY);
   const last = terms.lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(terms.lastIndex) : null;
   return {
     id: serverID,

@@ -8,6 +8,7 @@ import type {
   RPCReply,
 } from '../ports/messages.ts';
 import type { PeerName } from '../ports/transport.ts';
+import type { FormerMember } from './admit/former-members.ts';
 import type { Candidacy } from './election/candidacy.ts';
 import type { MainInput, Proposal } from './input.ts';
 import type { RequestID } from './request-id.ts';
@@ -30,7 +31,7 @@ export type DurableEffect =
   /** Saves the ID of the cluster that this server belongs to. */
   | { readonly kind: 'persistClusterID'; readonly clusterID: ClusterID }
   /** Saves the encoded list of the servers that were removed. */
-  | { readonly kind: 'persistFormerMembers'; readonly list: Uint8Array }
+  | { readonly kind: 'persistFormerMembers'; readonly list: readonly FormerMember[] }
   /** Saves the index that a server with an empty log must reach before it may campaign. */
   | { readonly kind: 'persistCampaignIndex'; readonly index: number }
   /** Appends new entries to a follower's log. */

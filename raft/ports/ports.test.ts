@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { ChannelClosedError } from '../../internal/channel.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
+import { InmemStore } from '../../store/inmem-store.ts';
 import { ErrKeyNotFound } from '../errors.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import { type FSM, isBatchingFSM, isConfigurationStore } from './fsm.ts';
@@ -11,9 +12,12 @@ import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-  readBytes,
+  NEEDED_SNAPSHOT,
+  readRecord,
+  readStoredBytes,
   readUint64,
   type StableStore,
+  writeRecord,
 } from './stable.ts';
 import {
   RPC,
@@ -72,18 +76,18 @@ describe('a stable store', () => {
   it('may say in three ways that it has no value (S116)', async () => {
     for (const error of [ErrKeyNotFound, new Error('not found')]) {
       expect(await readUint64(failing(error), KEY_CURRENT_TERM)).toBe(0);
-      expect(await readBytes(failing(error), KEY_CURRENT_TERM)).toBeNull();
+      expect(await readStoredBytes(failing(error), KEY_CURRENT_TERM)).toBeNull();
     }
-    expect(await readBytes(holding(new Uint8Array(), 0), KEY_CURRENT_TERM)).toBeNull();
+    expect(await readStoredBytes(holding(new Uint8Array(), 0), KEY_CURRENT_TERM)).toBeNull();
     expect(await readUint64(holding(new Uint8Array(), 0), KEY_CURRENT_TERM)).toBe(0);
   });
 
   it('gives what it has, and every other error', async () => {
     expect(await readUint64(holding(utf8('x'), 7), KEY_CURRENT_TERM)).toBe(7);
-    expect(await readBytes(holding(utf8('x'), 7), KEY_CURRENT_TERM)).toEqual(utf8('x'));
+    expect(await readStoredBytes(holding(utf8('x'), 7), KEY_CURRENT_TERM)).toEqual(utf8('x'));
     const broken = new Error('disk on fire');
     await expect(readUint64(failing(broken), KEY_CURRENT_TERM)).rejects.toBe(broken);
-    await expect(readBytes(failing(broken), KEY_CURRENT_TERM)).rejects.toBe(broken);
+    await expect(readStoredBytes(failing(broken), KEY_CURRENT_TERM)).rejects.toBe(broken);
   });
 
   it('writes several keys at once only when it says so', () => {
@@ -140,4 +144,27 @@ describe('the silent logger', () => {
     }
     expect(Object.isFrozen(silentLogger)).toBe(true);
   });
+});
+
+describe('a record of the stable store', () => {
+  it('is JSON, and has only the fields that its reader knows', async () => {
+    const store = new InmemStore();
+    expect(await readRecord(store, NEEDED_SNAPSHOT)).toEqual({ index: 0, term: 0 });
+    const entry = { index: 7, term: 2, data: utf8('large') };
+    await writeRecord(store, NEEDED_SNAPSHOT, entry);
+    expect(utf8ToString(store.get(utf8('NeededSnapshot')))).toBe('{"index":7,"term":2}');
+    expect(await readRecord(store, NEEDED_SNAPSHOT)).toEqual({ index: 7, term: 2 });
+  });
+
+  it.each(['2-7', 'null', '{"index":7}', '{"index":"7","term":2}', '{"index":-1,"term":2}'])(
+    'is refused if it is %s',
+    async (text) => {
+      const store = new InmemStore();
+      store.set(NEEDED_SNAPSHOT.key, utf8(text));
+      await expect(readRecord(store, NEEDED_SNAPSHOT)).rejects.toMatchObject({
+        code: 'ERR_STATE_DAMAGED',
+        message: expect.stringContaining('failed to read NeededSnapshot of the stable store: '),
+      });
+    },
+  );
 });

@@ -1,7 +1,17 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import { hasMethod } from '../../internal/has-method.ts';
+import {
+  objectOf,
+  oneOf,
+  orNull,
+  type Reader,
+  readFlag,
+  readIndex,
+  readString,
+  readText,
+} from '../../internal/readers.ts';
 import { invalidAnswer, isIndex } from '../arguments.ts';
-import { isKeyNotFound } from '../errors.ts';
+import { isKeyNotFound, wrapError } from '../errors.ts';
 import type { MaybePromise } from './log.ts';
 
 /**
@@ -55,40 +65,6 @@ export const KEY_CURRENT_TERM = encoder.encode('CurrentTerm');
 export const KEY_LAST_VOTE_TERM = encoder.encode('LastVoteTerm');
 /** Key of the candidate of the last vote (its encoded address). */
 export const KEY_LAST_VOTE_CANDIDATE = encoder.encode('LastVoteCand');
-/** Key of the ids of the cluster and of the server. Beyond Go. */
-export const KEY_CLUSTER_ID = encoder.encode('ClusterID');
-/**
- * Key of the index that a server with an empty log must reach before it may campaign. Beyond Go.
- * Its name on disk is fixed.
- */
-export const KEY_CAMPAIGN_INDEX = encoder.encode('CatchUpIndex');
-
-/** Key of the list of the servers that were removed. Beyond Go. */
-export const KEY_FORMER_MEMBERS = encoder.encode('FormerMembers');
-
-/** Key of the {@link RestoreMark}. Beyond Go. */
-export const KEY_RESTORING = encoder.encode('Restoring');
-
-/** How far a running node is in replacing the state of its FSM by a snapshot. */
-export const RestoreMark = {
-  None: 0,
-  /** The state of the FSM may fit no snapshot and no log. */
-  Restoring: 1,
-  /** The store may have the snapshot already, and the FSM has not changed. */
-  Storing: 2,
-} as const;
-
-/** A value of {@link RestoreMark}. */
-export type RestoreMark = (typeof RestoreMark)[keyof typeof RestoreMark];
-
-/** Key that is above 0 once a durable state machine has used these stores. Beyond Go. */
-export const KEY_DATABASES = encoder.encode('Databases');
-
-/** Key of the last entry of the snapshot for which the log was last shortened. Beyond Go. */
-export const KEY_NEEDED_SNAPSHOT = encoder.encode('NeededSnapshot');
-
-/** Key of the request that `quorate recover` leaves for the next start. Beyond Go. */
-export const KEY_RECOVERY = encoder.encode('Recovery');
 
 /** Reads a number; a missing key is 0. */
 export async function readUint64(store: StableStore, key: Uint8Array): Promise<number> {
@@ -103,7 +79,10 @@ export async function readUint64(store: StableStore, key: Uint8Array): Promise<n
 }
 
 /** Reads bytes; a missing key is `null`. */
-export async function readBytes(store: StableStore, key: Uint8Array): Promise<Uint8Array | null> {
+export async function readStoredBytes(
+  store: StableStore,
+  key: Uint8Array,
+): Promise<Uint8Array | null> {
   try {
     const value = await store.get(key);
     if (!(value instanceof Uint8Array)) throw invalidAnswer('get()', 'bytes', value);
@@ -112,6 +91,48 @@ export async function readBytes(store: StableStore, key: Uint8Array): Promise<Ui
     if (isKeyNotFound(error)) return null;
     throw error;
   }
+}
+
+/** A key that Go does not have. Its value is JSON. */
+export interface StableRecord<T> {
+  readonly name: string;
+  readonly key: Uint8Array;
+  readonly read: Reader<T>;
+  /** The value while the store has none. */
+  readonly initial: T;
+}
+
+/** Describes the record under the key `name`. */
+export function stableRecord<T>(
+  name: string,
+  read: Reader<T>,
+  initial: NoInfer<T>,
+): StableRecord<T> {
+  return { name, key: encoder.encode(name), read, initial };
+}
+
+/** The value in the bytes of a record. Throws `ERR_STATE_DAMAGED` if they have anything else. */
+export function parseRecord<T>({ name, read }: StableRecord<T>, bytes: Uint8Array): T {
+  try {
+    return read(name, JSON.parse(utf8ToString(bytes)));
+  } catch (error) {
+    throw wrapError('ERR_STATE_DAMAGED', `failed to read ${name} of the stable store`, error);
+  }
+}
+
+/** Reads a record; see {@link parseRecord}. */
+export async function readRecord<T>(store: StableStore, record: StableRecord<T>): Promise<T> {
+  const bytes = await readStoredBytes(store, record.key);
+  return bytes === null ? record.initial : parseRecord(record, bytes);
+}
+
+/** Saves a record in one write. The value passes the reader, so that a start can read it. */
+export function writeRecord<T>(
+  store: StableStore,
+  { name, key, read }: StableRecord<T>,
+  value: NoInfer<T>,
+): MaybePromise<void> {
+  return store.set(key, encoder.encode(JSON.stringify(read(name, value))));
 }
 
 /** The cluster and the server that data belong to; '' if unknown. */
@@ -125,17 +146,28 @@ export interface Identity {
 /** Length of a cluster ID in hex digits. */
 export const CLUSTER_ID_LENGTH = 16;
 
-/** Reads the ids of the cluster and the server that the data belong to. */
-export async function readIdentity(store: StableStore): Promise<Identity> {
-  const text = utf8ToString(await readBytes(store, KEY_CLUSTER_ID));
-  const clusterID = text.slice(0, CLUSTER_ID_LENGTH);
-  return { clusterID, serverID: text.slice(CLUSTER_ID_LENGTH) };
-}
+/** Whose data these are. */
+export const IDENTITY = stableRecord(
+  'ClusterID',
+  objectOf<Identity>({ clusterID: readString, serverID: readString }),
+  { clusterID: '', serverID: '' },
+);
 
-/** Saves the ids of the cluster and the server, in one write. */
-export function writeIdentity(store: StableStore, identity: Identity): MaybePromise<void> {
-  return store.set(KEY_CLUSTER_ID, encoder.encode(identity.clusterID + identity.serverID));
-}
+/** The index that a server with an empty log must reach before it may campaign. */
+export const CAMPAIGN_INDEX = stableRecord('CampaignIndex', readIndex, 0);
+
+/**
+ * How far a running node is in replacing the state of its FSM by a snapshot. `storing`: the store
+ * may have the snapshot already, and the FSM has not changed. `restoring`: the state of the FSM may
+ * fit no snapshot and no log.
+ */
+export type RestoreMark = 'none' | 'storing' | 'restoring';
+
+/** The {@link RestoreMark} of the last run. */
+export const RESTORING = stableRecord('Restoring', oneOf('none', 'storing', 'restoring'), 'none');
+
+/** Whether a durable state machine has used these stores, and `recoverCluster` is changing it. */
+export const DATABASES = stableRecord('Databases', oneOf('none', 'used', 'recovering'), 'none');
 
 /** The last entry of a snapshot. */
 export interface SnapshotEnd {
@@ -145,21 +177,15 @@ export interface SnapshotEnd {
   readonly term: number;
 }
 
-/** Reads how far snapshot and log must reach together; index 0 if no entry was ever deleted. */
-export async function readNeededSnapshot(store: StableStore): Promise<SnapshotEnd> {
-  return decodeNeededSnapshot(await readBytes(store, KEY_NEEDED_SNAPSHOT));
-}
-
-/** Reads the value of {@link KEY_NEEDED_SNAPSHOT}. */
-export function decodeNeededSnapshot(value: Uint8Array | null): SnapshotEnd {
-  const [term = 0, index = 0] = utf8ToString(value).split('-').map(Number);
-  return { index, term };
-}
-
-/** Saves the end of a durable snapshot, before entries are deleted for it. */
-export function writeNeededSnapshot(store: StableStore, end: SnapshotEnd): MaybePromise<void> {
-  return store.set(KEY_NEEDED_SNAPSHOT, encoder.encode(`${end.term}-${end.index}`));
-}
+/**
+ * The end of the snapshot for which entries were last deleted: snapshot and log together must reach
+ * it. It is written after the snapshot is durable, and before the entries are deleted.
+ */
+export const NEEDED_SNAPSHOT = stableRecord(
+  'NeededSnapshot',
+  objectOf<SnapshotEnd>({ index: readIndex, term: readIndex }),
+  { index: 0, term: 0 },
+);
 
 /** Asks the next start to make this server the only voter of a new cluster. */
 export interface RecoveryRequest {
@@ -169,17 +195,9 @@ export interface RecoveryRequest {
   readonly hasBegun: boolean;
 }
 
-/** Reads the request for a recovery; `null` if there is none. */
-export async function readRecoveryRequest(store: StableStore): Promise<RecoveryRequest | null> {
-  const [clusterID = '', mark] = utf8ToString(await readBytes(store, KEY_RECOVERY)).split(' ');
-  return clusterID === '' ? null : { clusterID, hasBegun: mark !== undefined };
-}
-
-/** Saves the request for a recovery; `null` clears it. */
-export function writeRecoveryRequest(
-  store: StableStore,
-  request: RecoveryRequest | null,
-): MaybePromise<void> {
-  const text = request === null ? '' : request.clusterID + (request.hasBegun ? ' begun' : '');
-  return store.set(KEY_RECOVERY, encoder.encode(text));
-}
+/** The request that `quorate recover` leaves for the next start. */
+export const RECOVERY = stableRecord(
+  'Recovery',
+  orNull(objectOf<RecoveryRequest>({ clusterID: readText, hasBegun: readFlag })),
+  null,
+);

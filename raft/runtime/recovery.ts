@@ -2,6 +2,7 @@ import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { applyFailure, SkippedEntries } from '../apply-failure.ts';
 import { Configuration } from '../configuration.ts';
 import { decodeConfiguration, encodeConfiguration } from '../configuration-codec.ts';
+import { FORMER_MEMBERS } from '../core/admit/former-members.ts';
 import type { InitialState } from '../core/node-state.ts';
 import type { ClusterID } from '../core/state-parts.ts';
 import { performStep } from '../errors.ts';
@@ -9,16 +10,14 @@ import { checkSnapshot, isBatchingFSM, isConfigurationStore } from '../ports/fsm
 import { copyLog, type Log, LogType, type MaybePromise } from '../ports/log.ts';
 import { type SnapshotStore, SnapshotVersionMax } from '../ports/snapshot.ts';
 import {
-  KEY_CAMPAIGN_INDEX,
+  CAMPAIGN_INDEX,
+  IDENTITY,
   KEY_CURRENT_TERM,
-  KEY_FORMER_MEMBERS,
-  readBytes,
-  readRecoveryRequest,
-  readUint64,
+  RECOVERY,
+  readRecord,
   type SnapshotEnd,
   type StableStore,
-  writeIdentity,
-  writeRecoveryRequest,
+  writeRecord,
 } from '../ports/stable.ts';
 import type { Transport } from '../ports/transport.ts';
 import { checkDatabaseMark } from './durable/start-databases.ts';
@@ -73,16 +72,16 @@ export async function writeSnapshot(
 /** The recovered snapshot is the whole state, so the node may campaign at once. */
 export async function allowCampaigns(stable: StableStore): Promise<void> {
   await step('failed to end catching up', async () => {
-    if ((await readUint64(stable, KEY_CAMPAIGN_INDEX)) === 0) return;
-    await stable.setUint64(KEY_CAMPAIGN_INDEX, 0);
+    if ((await readRecord(stable, CAMPAIGN_INDEX)) === 0) return;
+    await writeRecord(stable, CAMPAIGN_INDEX, 0);
   });
 }
 
 /** A server that was not recovered may have applied entries that the recovered cluster lacks. */
 export async function forgetFormerMembers(stable: StableStore): Promise<void> {
   await step('failed to forget former members', async () => {
-    if ((await readBytes(stable, KEY_FORMER_MEMBERS)) === null) return;
-    await stable.set(KEY_FORMER_MEMBERS, new Uint8Array());
+    if ((await readRecord(stable, FORMER_MEMBERS)).length === 0) return;
+    await writeRecord(stable, FORMER_MEMBERS, []);
   });
 }
 
@@ -95,17 +94,17 @@ export async function readRecoveredState(sources: RecoverySources): Promise<Init
   const { stable, config, self, log } = sources;
   await checkDatabaseMark(stable, sources.durable ?? null, false);
   const before = await readInitialState(sources);
-  const request = await readRecoveryRequest(stable);
+  const request = await readRecord(stable, RECOVERY);
   if (request === null) return before;
   const { clusterID } = request;
   if (before.clusterID !== clusterID) {
-    await writeRecoveryRequest(stable, { clusterID, hasBegun: true });
+    await writeRecord(stable, RECOVERY, { clusterID, hasBegun: true });
     await writeRecoveredSnapshot(sources, before, clusterID);
-    await writeIdentity(stable, { clusterID, serverID: self.id });
+    await writeRecord(stable, IDENTITY, { clusterID, serverID: self.id });
   }
   await allowCampaigns(stable);
   await forgetFormerMembers(stable);
-  await writeRecoveryRequest(stable, null);
+  await writeRecord(stable, RECOVERY, null);
   log.warn({ 'cluster-id': clusterID }, 'recovered: this server is the only one of a new cluster');
   // The FSM has the state of the new snapshot already.
   return readInitialState({ ...sources, config: { ...config, noSnapshotRestoreOnStart: true } });

@@ -90,7 +90,7 @@ describe('a node that starts', () => {
       return restore(reader);
     };
     await read();
-    expect(order).toEqual(['CurrentTerm=7', 'restore', 'NeededSnapshot=1-1']);
+    expect(order).toEqual(['CurrentTerm=7', 'restore', 'NeededSnapshot={"index":1,"term":1}']);
   });
 
   it('writes the last entry of a separate log store again, if it takes one twice', async () => {

@@ -3,7 +3,7 @@ import type { Config } from '../config.ts';
 import { inConfiguration } from '../configuration.ts';
 import { decodePeers } from '../configuration-codec.ts';
 import { proposedIn } from '../core/admit/cluster-id.ts';
-import { FormerMembers } from '../core/admit/former-members.ts';
+import { FORMER_MEMBERS, FormerMembers } from '../core/admit/former-members.ts';
 import { noteConfiguration } from '../core/membership/configuration-entries.ts';
 import {
   type Configurations,
@@ -32,20 +32,19 @@ import {
 } from '../ports/log.ts';
 import { newestSnapshot, type SnapshotIdentity, type SnapshotMeta } from '../ports/snapshot.ts';
 import {
+  CAMPAIGN_INDEX,
+  IDENTITY,
   type Identity,
-  KEY_CAMPAIGN_INDEX,
   KEY_CURRENT_TERM,
-  KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-  readBytes,
-  readIdentity,
-  readNeededSnapshot,
+  NEEDED_SNAPSHOT,
+  readRecord,
+  readStoredBytes,
   readUint64,
   type SnapshotEnd,
   type StableStore,
-  writeIdentity,
-  writeNeededSnapshot,
+  writeRecord,
 } from '../ports/stable.ts';
 import type { DurableState } from './durable/durable-state.ts';
 import { DatabaseStart } from './durable/start-databases.ts';
@@ -104,11 +103,11 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
         'not awaited',
     );
   }
-  const identity = await readIdentity(stable);
+  const identity = await readRecord(stable, IDENTITY);
   const clusterID = await readClusterID(stable, identity, snapshots);
   if (clusterID !== '') log.info({ 'cluster-id': clusterID }, 'server belongs to cluster');
   let proposedClusterID: ProposedClusterID | null = null;
-  const formerMembers = new FormerMembers(await readBytes(stable, KEY_FORMER_MEMBERS));
+  const formerMembers = new FormerMembers(await readRecord(stable, FORMER_MEMBERS));
   const configurations = await step('failed to read configurations', () =>
     readConfigurations(sources, terms, snapshot, formerMembers, (entry) => {
       proposedClusterID ??= proposedIn(entry);
@@ -129,7 +128,7 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     clusterID,
     proposedClusterID,
     formerMembers,
-    campaignIndex: await readUint64(stable, KEY_CAMPAIGN_INDEX),
+    campaignIndex: await readRecord(stable, CAMPAIGN_INDEX),
   };
 }
 
@@ -151,7 +150,8 @@ async function readClusterID(
   snapshots: readonly SnapshotMeta[],
 ): Promise<ClusterID> {
   const clusterID = newestWithClusterID(snapshots)?.clusterID ?? identity.clusterID;
-  if (clusterID !== identity.clusterID) await writeIdentity(stable, { ...identity, clusterID });
+  if (clusterID !== identity.clusterID)
+    await writeRecord(stable, IDENTITY, { ...identity, clusterID });
   return clusterID;
 }
 
@@ -173,7 +173,7 @@ async function checkServer(
         'data directories swapped or copied? Start each server with its own',
     );
   }
-  await writeIdentity(stable, { clusterID, serverID: id });
+  await writeRecord(stable, IDENTITY, { clusterID, serverID: id });
 }
 
 /** The newest snapshot with a cluster ID: those from Go leaders have none. */
@@ -195,7 +195,7 @@ async function readHardState(
 ): Promise<{ readonly currentTerm: number; readonly vote: Vote | null }> {
   const currentTerm = await readUint64(stable, KEY_CURRENT_TERM);
   const term = await readUint64(stable, KEY_LAST_VOTE_TERM);
-  const candidate = await readBytes(stable, KEY_LAST_VOTE_CANDIDATE);
+  const candidate = await readStoredBytes(stable, KEY_LAST_VOTE_CANDIDATE);
   const vote = term > 0 && candidate !== null ? { term, candidate, id: '' } : null;
   // A vote is saved with its term or after it, so this node never gave a vote of a later term.
   if (vote !== null && vote.term > currentTerm) {
@@ -262,7 +262,7 @@ async function renewNeededSnapshot(
   used: SnapshotEnd,
   terms: TermIndex,
 ): Promise<void> {
-  const { index, term } = await readNeededSnapshot(stable);
+  const { index, term } = await readRecord(stable, NEEDED_SNAPSHOT);
   const ahead = used.term - term || used.index - index;
   if (ahead === 0) return;
   if (ahead < 0 && terms.termAt(index) !== term) {
@@ -272,7 +272,7 @@ async function renewNeededSnapshot(
         'deleted or replaced by older ones? Put them back, or replace this server',
     );
   }
-  await writeNeededSnapshot(stable, used);
+  await writeRecord(stable, NEEDED_SNAPSHOT, used);
 }
 
 /** The snapshots that are newer than the one that is used, because they could not be read. */

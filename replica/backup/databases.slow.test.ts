@@ -7,7 +7,7 @@ import { flipBit, recordsOf } from '../../dev/processes/faults/damage.ts';
 import { SimulatedDatabase } from '../../dev/sim/durable/simulated-database.ts';
 import { silentLogger as logger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
-import { writeRecoveryRequest } from '../../raft/ports/stable.ts';
+import { RECOVERY, writeRecord } from '../../raft/ports/stable.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { type Machine, startReplica } from '../index.ts';
 
@@ -92,7 +92,7 @@ it('a request for a recovery goes on from the position', async () => {
   const database = await filled('a', ['kept', 'cut']);
   database.powerCut(1);
   const store = await newWALStore({ path: join(directory, 'a', 'raft') });
-  await writeRecoveryRequest(store, { clusterID: '0123456789abcdef', hasBegun: false });
+  await writeRecord(store, RECOVERY, { clusterID: '0123456789abcdef', hasBegun: false });
   await store.close();
   const replica = await start('a', database.machine());
   await replica.apply('next', GENEROUS_MS);

@@ -1,4 +1,5 @@
 import { copyBytes } from '../../internal/bytes.ts';
+import { guarded } from '../../internal/readers.ts';
 import { readValue } from '../../snapshot/value/read-value.ts';
 import type { ValueLimits } from '../../snapshot/value/value-format.ts';
 import { writeValue } from '../../snapshot/value/write-value.ts';
@@ -17,6 +18,9 @@ export function isVersionList(value: unknown): value is VersionList {
     Array.isArray(pair) && pair.length === 2 && typeof pair[0] === 'string' && isVersion(pair[1]);
   return Array.isArray(value) && value.every(isPair);
 }
+
+/** Reads a {@link VersionList}. */
+export const readVersions = guarded('a list of names and versions', isVersionList);
 
 const LIST_LIMITS: ValueLimits = { maxDepth: 2, maxParts: 4096 };
 

@@ -1,10 +1,13 @@
-import { utf8 } from '../../internal/bytes.ts';
-import { RaftError } from '../../internal/raft-error.ts';
-import { readBytes, type StableStore } from '../../raft/ports/stable.ts';
+import {
+  readRecord,
+  type StableStore,
+  stableRecord,
+  writeRecord,
+} from '../../raft/ports/stable.ts';
 import { LOCKS } from '../locks/lock-command.ts';
-import { decodeVersions, encodeVersions, type VersionList } from './version-list.ts';
+import { readVersions, type VersionList } from './version-list.ts';
 
-const KEY_VERSIONS = utf8('MachineVersions');
+const VERSIONS = stableRecord('MachineVersions', readVersions, []);
 
 /**
  * Keeps the highest versions that this replica has seen in force, in its stable store. A replica
@@ -25,12 +28,7 @@ export class VersionRecord {
 
   /** Reads the record. Rejects with `ERR_STATE_DAMAGED` if the key has anything else. */
   async load(): Promise<VersionList> {
-    const bytes = await readBytes(this.#stable, KEY_VERSIONS);
-    const stored = bytes === null ? [] : decodeVersions(bytes);
-    if (stored === null) {
-      const text = 'expected a list of versions under the key MachineVersions of the stable store';
-      throw new RaftError('ERR_STATE_DAMAGED', text);
-    }
+    const stored = await readRecord(this.#stable, VERSIONS);
     for (const [machine, version] of stored) this.#versions.set(machine, version);
     return stored;
   }
@@ -40,6 +38,6 @@ export class VersionRecord {
     const higher = inForce.filter(([name, version]) => version > (this.#versions.get(name) ?? 0));
     if (higher.length === 0) return;
     for (const [machine, version] of higher) this.#versions.set(machine, version);
-    await this.#stable.set(KEY_VERSIONS, encodeVersions([...this.#versions]));
+    await writeRecord(this.#stable, VERSIONS, [...this.#versions]);
   }
 }

@@ -1,8 +1,13 @@
-import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { readBytes, type StableStore } from '../../raft/ports/stable.ts';
+import { readString } from '../../internal/readers.ts';
+import {
+  readRecord,
+  type StableStore,
+  stableRecord,
+  writeRecord,
+} from '../../raft/ports/stable.ts';
 
-const KEY_CLUSTER_NAME = utf8('ClusterName');
+const CLUSTER_NAME = stableRecord('ClusterName', readString, '');
 
 /** True for a text that the option `cluster` may have. */
 export function isClusterName(text: string): boolean {
@@ -16,9 +21,9 @@ export function isClusterName(text: string): boolean {
  * @param name '' for a replica that was started without a name
  */
 export async function keepClusterName(stable: StableStore, name: string): Promise<void> {
-  const stored = utf8ToString(await readBytes(stable, KEY_CLUSTER_NAME));
+  const stored = await readRecord(stable, CLUSTER_NAME);
   if (stored === name) return;
-  if (stored === '') return await stable.set(KEY_CLUSTER_NAME, utf8(name));
+  if (stored === '') return await writeRecord(stable, CLUSTER_NAME, name);
   const got = name === '' ? 'none' : `"${name}"`;
   throw new RaftError(
     'ERR_INVALID_CONFIG',

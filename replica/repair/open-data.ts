@@ -3,7 +3,7 @@ import { type Damage, findDamage, saysDamaged } from '../../raft/check-stores.ts
 import type { Config } from '../../raft/config.ts';
 import { votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
-import { readIdentity } from '../../raft/ports/stable.ts';
+import { IDENTITY, readRecord } from '../../raft/ports/stable.ts';
 import { VersionRecord } from '../commands/version-record.ts';
 import type { PhaseSettings } from '../membership/phase-types.ts';
 import type { ReplicaStore } from '../options.ts';
@@ -77,7 +77,7 @@ async function openIntact({
   let damage: Damage | null;
   try {
     store = await open();
-    ({ clusterID } = await readIdentity(store));
+    ({ clusterID } = await readRecord(store, IDENTITY));
     damage = await findDamage(config, store, store.snapshots);
     if (damage === null) {
       await new VersionRecord(store).load();

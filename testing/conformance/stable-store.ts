@@ -4,7 +4,7 @@ import {
   KEY_CURRENT_TERM,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-  readBytes,
+  readStoredBytes,
   readUint64,
   type StableStore,
 } from '../../raft/ports/stable.ts';
@@ -25,7 +25,7 @@ function nameOf(key: Uint8Array): string {
 }
 
 async function assertBytes(store: StableStore, key: Uint8Array, expected: Uint8Array | null) {
-  assertEqual(`get(${nameOf(key)})`, await readBytes(store, key), expected);
+  assertEqual(`get(${nameOf(key)})`, await readStoredBytes(store, key), expected);
 }
 
 async function assertNumber(store: StableStore, key: Uint8Array, expected: number) {

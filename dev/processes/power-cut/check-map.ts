@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type Logger, silentLogger } from '../../../index.ts';
 import { verify } from '../../../operator/command/verify.ts';
-import { CLUSTER_ID_LENGTH, writeRecoveryRequest } from '../../../raft/ports/stable.ts';
+import { CLUSTER_ID_LENGTH, RECOVERY, writeRecord } from '../../../raft/ports/stable.ts';
 import { durableMap, startReplica } from '../../../replica/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { freeAddress } from '../cluster/ports.ts';
@@ -39,7 +39,7 @@ async function requestRecovery(directory: string): Promise<void> {
   const store = await newWALStore({ path: join(directory, 'raft') });
   const request = { clusterID: 'f'.repeat(CLUSTER_ID_LENGTH), hasBegun: false };
   try {
-    await writeRecoveryRequest(store, request);
+    await writeRecord(store, RECOVERY, request);
   } finally {
     await store.close();
   }

@@ -1,3 +1,4 @@
+import { parseRecord, RESTORING } from '../../../raft/ports/stable.ts';
 import type { NodeParts } from '../../../testing/sim/world/plain-node.ts';
 import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 
@@ -9,6 +10,8 @@ import type { SimNode } from '../../../testing/sim/world/sim-node.ts';
 export function withOwnState({ id, disk, stableDisk }: SimNode, parts: NodeParts): NodeParts {
   if (!/[02468]$/.test(id)) return parts;
   const hasNoSnapshot = disk.visible.snapshotIndex === 0 && !disk.isDamaged;
-  const noSnapshotRestoreOnStart = hasNoSnapshot || stableDisk.visible.number('Restoring') > 0;
+  const mark = stableDisk.visible.bytes(RESTORING.name);
+  const wasRestoring = mark !== null && parseRecord(RESTORING, mark) !== 'none';
+  const noSnapshotRestoreOnStart = hasNoSnapshot || wasRestoring;
   return { ...parts, config: { ...parts.config, noSnapshotRestoreOnStart } };
 }

@@ -6,7 +6,7 @@ import { typedFSM } from '../../../typed.ts';
 import { Configuration } from '../../configuration.ts';
 import { isCheckpoint } from '../../durable/checkpoint-format.ts';
 import type { FSM } from '../../ports/fsm.ts';
-import { writeRecoveryRequest } from '../../ports/stable.ts';
+import { RECOVERY, writeRecord } from '../../ports/stable.ts';
 import { getConfiguration } from '../../read-configuration.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
@@ -134,7 +134,7 @@ describe('a recovery goes on from the position', () => {
 
   it.each(STEPS)('a start ends a requested recovery that has crashed: %s', async (step) => {
     const { servers, server } = await lastOfThree();
-    await writeRecoveryRequest(server.store, { clusterID: 'ab'.repeat(16), hasBegun: false });
+    await writeRecord(server.store, RECOVERY, { clusterID: 'ab'.repeat(16), hasBegun: false });
     server.at(step, () => server.crash(1));
     await expect(server.restart()).rejects.toThrow();
     server.onStep = () => {};

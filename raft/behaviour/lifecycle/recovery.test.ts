@@ -63,7 +63,7 @@ describe('recoverCluster', () => {
     const [meta] = await snaps.list();
     expect(meta).toMatchObject({ version: 1, index: 4, term: 2, configurationIndex: 1 });
     expect(meta?.configuration).toEqual(voters('a', 'c'));
-    expect(store.writes).toEqual(['NeededSnapshot=2-4', 'delete 1-4']);
+    expect(store.writes).toEqual(['NeededSnapshot={"index":4,"term":2}', 'delete 1-4']);
     expect(node.fsm instanceof ListFSM && node.fsm.released).toBe(1);
   });
 
@@ -160,7 +160,7 @@ describe('recoverCluster', () => {
     await keep(snaps, 4, 2, ['four']);
     store.inner.deleteRange(1, 4);
     await recover(node, voters('a'));
-    expect(store.writes).toEqual(['NeededSnapshot=2-4']);
+    expect(store.writes).toEqual(['NeededSnapshot={"index":4,"term":2}']);
     expect([store.firstIndex(), store.lastIndex()]).toEqual([0, 0]);
   });
 

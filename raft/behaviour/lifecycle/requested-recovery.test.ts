@@ -4,13 +4,13 @@ import { diskSnapshots } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM, TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import type { Configuration } from '../../configuration.ts';
+import { FORMER_MEMBERS } from '../../core/admit/former-members.ts';
 import {
-  KEY_CAMPAIGN_INDEX,
-  KEY_FORMER_MEMBERS,
-  KEY_RESTORING,
-  readBytes,
-  readRecoveryRequest,
-  writeRecoveryRequest,
+  CAMPAIGN_INDEX,
+  RECOVERY,
+  RESTORING,
+  readRecord,
+  writeRecord,
 } from '../../ports/stable.ts';
 
 const NEW_ID = '0123456789abcdef';
@@ -40,7 +40,7 @@ async function afterRequest() {
   await nodes.close();
   const { store } = survivor;
   if (!(store instanceof HookedStore)) throw new Error('expected a store that can fail');
-  await writeRecoveryRequest(store, { clusterID: NEW_ID, hasBegun: false });
+  await writeRecord(store, RECOVERY, { clusterID: NEW_ID, hasBegun: false });
   return { nodes, survivor, store };
 }
 
@@ -77,32 +77,35 @@ describe('a start that finds a request for a recovery', () => {
       expect(survivor.applied).toEqual(ALL);
       expect(survivor.raft.clusterID()).toBe(NEW_ID);
       expect(survivor.raft.getConfiguration().index()).toBe(lastIndex + 1);
-      expect(await readRecoveryRequest(store)).toBeNull();
+      expect(await readRecord(store, RECOVERY)).toBeNull();
     }
     await nodes.close();
   });
 
   it.each([
-    [0, ['kept', ...ALL.slice(1)]],
-    [1, ALL],
-  ])('treats a machine with its own state as always, if Restoring is %i', async (mark, all) => {
-    const { nodes, survivor, store } = await afterRequest();
-    survivor.config = { ...survivor.config, noSnapshotRestoreOnStart: true };
-    await store.setUint64(KEY_RESTORING, mark);
-    const fsm = Object.assign(new ListFSM(), { applied: ['kept'] });
-    await restart(nodes, survivor, fsm);
-    await nodes.leader([survivor]);
-    expect(fsm).toMatchObject({ applied: all, restores: mark });
-    await nodes.close();
-  });
+    ['none', 0, ['kept', ...ALL.slice(1)]],
+    ['restoring', 1, ALL],
+  ] as const)(
+    'treats a machine with its own state as always, if Restoring is %s',
+    async (mark, restores, all) => {
+      const { nodes, survivor, store } = await afterRequest();
+      survivor.config = { ...survivor.config, noSnapshotRestoreOnStart: true };
+      await writeRecord(store, RESTORING, mark);
+      const fsm = Object.assign(new ListFSM(), { applied: ['kept'] });
+      await restart(nodes, survivor, fsm);
+      await nodes.leader([survivor]);
+      expect(fsm).toMatchObject({ applied: all, restores });
+      await nodes.close();
+    },
+  );
 
   it('campaigns although it was catching up, and forgets former members', async () => {
     const { nodes, survivor, store } = await afterRequest();
-    await store.setUint64(KEY_CAMPAIGN_INDEX, 1000);
-    await store.set(KEY_FORMER_MEMBERS, utf8('former-members=[["x","x:1",2,0]]'));
+    await writeRecord(store, CAMPAIGN_INDEX, 1000);
+    await writeRecord(store, FORMER_MEMBERS, [{ id: 'x', address: 'x:1', removedAt: 2, held: 1 }]);
     await restart(nodes, survivor);
-    expect(store.getUint64(KEY_CAMPAIGN_INDEX)).toBe(0);
-    expect(await readBytes(store, KEY_FORMER_MEMBERS)).toBeNull();
+    expect(await readRecord(store, CAMPAIGN_INDEX)).toBe(0);
+    expect(await readRecord(store, FORMER_MEMBERS)).toEqual([]);
     await nodes.leader([survivor]);
     await nodes.close();
   });
@@ -112,7 +115,7 @@ describe('a start that finds a request for a recovery', () => {
     const fsm = new ListFSM();
     fsm.onApply = () => Promise.reject(new Error('a bug'));
     await expect(restart(nodes, survivor, fsm)).rejects.toThrow('a bug');
-    expect(await readRecoveryRequest(store)).toEqual({ clusterID: NEW_ID, hasBegun: true });
+    expect(await readRecord(store, RECOVERY)).toEqual({ clusterID: NEW_ID, hasBegun: true });
   });
 
   it('sends new members a snapshot, and keeps servers with old disks out', async () => {

@@ -10,7 +10,7 @@ import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts
 import { encodeSnapshotMeta } from '../../../snapshot/file/snapshot-meta-codec.ts';
 import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
 import { Configuration, ServerSuffrage } from '../../configuration.ts';
-import { KEY_CURRENT_TERM, readIdentity, writeIdentity } from '../../ports/stable.ts';
+import { IDENTITY, KEY_CURRENT_TERM, readRecord, writeRecord } from '../../ports/stable.ts';
 
 it('a node that starts checks, reads and writes in Go’s order (S11)', async () => {
   const store = new HookedStore();
@@ -109,11 +109,11 @@ it('a server refuses the data of another member, and keeps its own when renamed'
     message: expect.stringContaining(`the data of server "${other.id}", got those of "${one.id}"`),
   });
   // A server that ran under a name which no member has is restarted under its configured one.
-  const { clusterID } = await readIdentity(one.store);
-  await writeIdentity(one.store, { clusterID, serverID: 'misnamed' });
+  const { clusterID } = await readRecord(one.store, IDENTITY);
+  await writeRecord(one.store, IDENTITY, { clusterID, serverID: 'misnamed' });
   one.renew();
   one.config = { ...one.config, localID: one.id };
   await one.start();
   await one.stop();
-  expect(await readIdentity(one.store)).toEqual({ clusterID, serverID: one.id });
+  expect(await readRecord(one.store, IDENTITY)).toEqual({ clusterID, serverID: one.id });
 });

@@ -5,7 +5,7 @@ import { ListFSM, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { newRaft } from '../../../index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import type { Config } from '../../config.ts';
-import { KEY_RESTORING } from '../../ports/stable.ts';
+import { RESTORING, writeRecord } from '../../ports/stable.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
 /** All have a snapshot of 3 commands. The follower is cut off, and needs the leader's of 8. */
@@ -61,7 +61,7 @@ it('such an FSM is restored at every start, until the newest snapshot was read',
   nodes.connect();
   await nodes.agree(8);
   await time.result(follower.stop());
-  await follower.store.setUint64(KEY_RESTORING, 1);
+  await writeRecord(follower.store, RESTORING, 'restoring');
   const [newest] = firstOf(await follower.snaps.list(), 1);
   const open = follower.snaps.open.bind(follower.snaps);
   vi.spyOn(follower.snaps, 'list').mockResolvedValueOnce([newest, newest]);

@@ -2,17 +2,25 @@ import { describe, expect, it } from 'vitest';
 import { kindsOf, theOnly } from '../../../dev/fixtures/core.ts';
 import { add, answered, mainLane, settled } from '../../../dev/fixtures/new-server.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { LogType } from '../../ports/log.ts';
 import { FormerMembers, isFormerMember, MAX_FORMER_MEMBERS } from './former-members.ts';
 
 const d = { id: 'd', address: 'd:1', removedAt: 9, held: 5 };
 
+/** What a follower learns from a no-op with these data. */
+function listIn(data: Uint8Array | null) {
+  const members = new FormerMembers();
+  members.noteNoop({ type: LogType.LogNoop, data });
+  return members.list;
+}
+
 describe('the list of former members', () => {
   it('keeps the last removal of a server, and the most that it held', () => {
     const list = new FormerMembers();
-    list.add({ ...d, address: 'new:1', removedAt: 20, held: 0 });
+    list.add({ ...d, address: 'new:1', removedAt: 20, held: null });
     list.add(d);
     const expected = { ...d, address: 'new:1', removedAt: 20 };
-    expect(new FormerMembers(list.encode()).get('d')).toEqual(expected);
+    expect(listIn(list.encode())).toEqual([expected]);
   });
 
   it('forgets the oldest removal when it is full', () => {
@@ -23,9 +31,12 @@ describe('the list of former members', () => {
     expect([list.get('s0'), list.get('s1')?.id]).toEqual([undefined, 's1']);
   });
 
-  it.each(['[', '{}', '[null]', '[["d","d:1",-1,0]]'])('skips the malformed %s', (text) => {
-    expect(new FormerMembers(utf8(`former-members=${text}`)).encode()).toBeNull();
-  });
+  it.each(['[', '{}', '[null]', JSON.stringify([{ ...d, removedAt: -1 }])])(
+    'skips the malformed %s',
+    (text) => {
+      expect(listIn(utf8(`former-members=${text}`))).toEqual([]);
+    },
+  );
 });
 
 describe('a server with the id of a former member', () => {
@@ -36,9 +47,9 @@ describe('a server with the id of a former member', () => {
     ['x:1', 5, 4, false],
     ['x:1', 5, 5, true],
     ['x:1', 5, 10, false],
-    ['x:1', 0, 8, false],
-    ['x:1', 0, 9, true],
-  ])('at %s, which held %i and has %i entries, is that member: %s', (address, held, last, is) => {
+    ['x:1', null, 8, false],
+    ['x:1', null, 9, true],
+  ])('at %s, which held %s and has %i entries, is that member: %s', (address, held, last, is) => {
     expect(isFormerMember({ ...d, held }, address, last)).toBe(is);
   });
 

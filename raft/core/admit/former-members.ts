@@ -1,5 +1,12 @@
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
-import { isIndex } from '../../arguments.ts';
+import {
+  listOf,
+  objectOf,
+  orNull,
+  readCount,
+  readIndex,
+  readString,
+} from '../../../internal/readers.ts';
 import {
   type Configuration,
   inConfiguration,
@@ -7,6 +14,7 @@ import {
   type ServerID,
 } from '../../configuration.ts';
 import { type Log, LogType } from '../../ports/log.ts';
+import { stableRecord } from '../../ports/stable.ts';
 
 const PREFIX = 'former-members=';
 /** How many are remembered: those that were removed last. */
@@ -18,9 +26,25 @@ export interface FormerMember {
   readonly address: ServerAddress;
   /** The index of the first configuration without it. */
   readonly removedAt: number;
-  /** It had the committed entries up to here; 0 if no leader of ours knew that at its removal. */
-  readonly held: number;
+  /** It had the committed entries up to here; null if no leader of ours knew that at its removal. */
+  readonly held: number | null;
 }
+
+const readMembers = listOf(
+  objectOf<FormerMember>({
+    id: readString,
+    address: readString,
+    removedAt: readIndex,
+    held: orNull(readCount),
+  }),
+);
+
+/** The list in the stable store. */
+export const FORMER_MEMBERS = stableRecord<readonly FormerMember[]>(
+  'FormerMembers',
+  readMembers,
+  [],
+);
 
 /**
  * The servers that were removed. Without a cluster ID, only this list tells them from servers of
@@ -34,9 +58,12 @@ export class FormerMembers {
   /** The last removal first. */
   #members: readonly FormerMember[];
 
-  /** @param saved what {@link encode} has returned; other bytes give an empty list */
-  constructor(saved: Uint8Array | null = null) {
-    this.#members = decode(saved);
+  constructor(saved: readonly FormerMember[] = []) {
+    this.#members = saved;
+  }
+
+  get list(): readonly FormerMember[] {
+    return this.#members;
   }
 
   get(id: ServerID): FormerMember | undefined {
@@ -47,7 +74,7 @@ export class FormerMembers {
   add(member: FormerMember): void {
     const known = this.get(member.id);
     const last = known !== undefined && known.removedAt >= member.removedAt ? known : member;
-    const held = Math.max(member.held, known?.held ?? 0);
+    const held = Math.max(member.held ?? 0, known?.held ?? 0) || null;
     if (last === known && held === known.held) return;
     this.#members = [{ ...last, held }, ...this.#members.filter((other) => other !== known)]
       .sort((one, other) => other.removedAt - one.removedAt)
@@ -58,38 +85,30 @@ export class FormerMembers {
   /** Adds the servers that the configuration at `index` no longer has. */
   noteChange(before: Configuration, after: Configuration, index: number): void {
     for (const { id, address } of before.servers) {
-      if (!inConfiguration(after, id)) this.add({ id, address, removedAt: index, held: 0 });
+      if (!inConfiguration(after, id)) this.add({ id, address, removedAt: index, held: null });
     }
   }
 
   /** Adds the servers that a leader's no-op lists. */
-  noteNoop({ type, data }: Log): void {
+  noteNoop({ type, data }: Pick<Log, 'type' | 'data'>): void {
     if (type === LogType.LogNoop) for (const member of decode(data)) this.add(member);
   }
 
-  /** The bytes for a no-op and for the stable store; null for an empty list. */
+  /** The bytes for a no-op; null for an empty list. */
   encode(): Uint8Array | null {
-    const rows = this.#members.map((one) => [one.id, one.address, one.removedAt, one.held]);
-    return rows.length === 0 ? null : utf8(PREFIX + JSON.stringify(rows));
+    return this.#members.length === 0 ? null : utf8(PREFIX + JSON.stringify(this.#members));
   }
 }
 
-/** Skips what is malformed: a server that is missing from the list is only refused. */
+/** Skips a malformed list: a server that is missing from the list is only refused. */
 function decode(bytes: Uint8Array | null): FormerMember[] {
   const text = utf8ToString(bytes);
   if (!text.startsWith(PREFIX)) return [];
   try {
-    const rows: unknown = JSON.parse(text.slice(PREFIX.length));
-    return Array.isArray(rows) ? rows.slice(0, MAX_FORMER_MEMBERS).flatMap(decodeRow) : [];
+    return readMembers(PREFIX, JSON.parse(text.slice(PREFIX.length))).slice(0, MAX_FORMER_MEMBERS);
   } catch {
     return [];
   }
-}
-
-function decodeRow(row: unknown): FormerMember[] {
-  const [id, address, removedAt, held]: unknown[] = Array.isArray(row) ? row : [];
-  const isNamed = typeof id === 'string' && typeof address === 'string';
-  return isNamed && isIndex(removedAt) && isIndex(held) ? [{ id, address, removedAt, held }] : [];
 }
 
 /**
@@ -104,6 +123,6 @@ export function isFormerMember(
   lastLog: number,
 ): boolean {
   const { held, removedAt } = former;
-  if (address === former.address) return lastLog >= held;
-  return lastLog >= (held || removedAt) && lastLog <= removedAt;
+  if (address === former.address) return lastLog >= (held ?? 0);
+  return lastLog >= (held ?? removedAt) && lastLog <= removedAt;
 }

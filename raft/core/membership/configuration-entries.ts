@@ -95,9 +95,9 @@ export function settleConfiguration(node: NodeState): void {
 
 /** Saves the former members before a snapshot can replace the entries that tell of them. */
 export function saveFormerMembers({ formerMembers }: NodeState, out: Effects): void {
-  const list = formerMembers.isUnsaved ? formerMembers.encode() : null;
+  if (!formerMembers.isUnsaved) return;
   formerMembers.isUnsaved = false;
-  if (list !== null) out.push({ kind: 'persistFormerMembers', list });
+  out.push({ kind: 'persistFormerMembers', list: formerMembers.list });
 }
 
 /**

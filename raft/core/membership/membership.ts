@@ -238,9 +238,9 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
 /** Records what a removed server holds: only its leader knows that. */
 function noteHeldEntries(node: NodeState, peer: Progress): void {
   const { id, address } = peer.server;
-  const held = Math.min(peer.matchIndex, node.commitIndex);
+  const held = peer.matchIndex === 0 ? null : Math.min(peer.matchIndex, node.commitIndex);
   node.formerMembers.add({ id, address, removedAt: node.configurations.latestIndex, held });
-  if (held > 0 && !peer.namesCluster) peer.leadership.mustAnnounce = true;
+  if (held !== null && !peer.namesCluster) peer.leadership.mustAnnounce = true;
 }
 
 /**

@@ -160,17 +160,17 @@ function validateNewServer(
   }
   if (reply.kind !== 'AppendEntriesResponse') return null;
   const { lastLog } = reply;
+  // A server that was reached at its removal had lost its uncommitted entries by then.
+  const mayHaveOwnEntries = former !== undefined && former.held === null;
   if (input.peer.joining === 'asking') {
     // A leader that was deposed, and removed while it was down, may have the longer log.
-    if (lastLog > lastIndexOf(node) && former?.held !== 0) {
+    if (lastLog > lastIndexOf(node) && !mayHaveOwnEntries) {
       return foreign(`entries up to ${lastIndexOf(node)} at most, found entries up to ${lastLog}`);
     }
     return former === undefined ? ofUnknownCluster(input, lastLog) : null;
   }
   if (input.kind !== 'appendReply' || reply.success || !reply.noRetryBackoff) return null;
-  if (lastLog < input.prevIndex) return null;
-  // A server that was reached at its removal had lost its uncommitted entries by then.
-  if (former?.held === 0) return null;
+  if (lastLog < input.prevIndex || mayHaveOwnEntries) return null;
   return foreign(`this cluster's entry ${input.prevIndex}, found another one`);
 }
 
@@ -201,8 +201,8 @@ function lostData(acknowledged: number, reply: Reply): string | null {
  * it is empty, or has the entries that this leader sent it in an earlier attempt.
  */
 function ofUnknownCluster({ peer }: NewServerReply, lastLog: number): string | null {
-  const held = peer.leadership.partlyFilled.get(peer.server.id) ?? 0;
-  if (lastLog === 0 || (held > 0 && lastLog >= held)) return null;
+  const held = peer.leadership.partlyFilled.get(peer.server.id);
+  if (lastLog === 0 || (held !== undefined && lastLog >= held)) return null;
   return (
     `expected an empty server, found entries up to ${lastLog}, and no cluster ID that tells ` +
     'whose they are. Start it with an empty data directory; if you are sure that its data are of ' +

@@ -208,7 +208,7 @@ export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
   if (!isNew) return backOff(peer, out);
   peer.failures = 0;
   sendNow(node, peer, out);
-  if (node.formerMembers.encode() === null) return;
+  if (node.formerMembers.list.length === 0) return;
   // The snapshot may have replaced the entries that tell of former members.
   const { leadership } = peer;
   leadership.mustAnnounce = true;

@@ -6,11 +6,8 @@ import { indexOf, positionAfter } from '../../durable/position.ts';
 import type { Position } from '../../ports/durable-fsm.ts';
 import type { LogStore } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
-import { KEY_DATABASES, readUint64, type StableStore } from '../../ports/stable.ts';
+import { DATABASES, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 import type { DurableState } from './durable-state.ts';
-
-/** The values of `KEY_DATABASES`. */
-export const DatabaseMark = { None: 0, InUse: 1, Recovering: 2 } as const;
 
 /** What an operator does when a database and the stores do not belong together. */
 export const JOIN_AFRESH =
@@ -28,12 +25,12 @@ export async function checkDatabaseMark(
   durable: DurableState | null,
   isRecovery: boolean,
 ): Promise<void> {
-  const mark = await readUint64(stable, KEY_DATABASES);
-  if (mark !== DatabaseMark.None && durable === null) {
+  const mark = await readRecord(stable, DATABASES);
+  if (mark !== 'none' && durable === null) {
     const text = 'expected a durable state machine, as these stores have had, got one in memory';
     throw new RaftError('ERR_STARTUP', `${text}: to change it, ${JOIN_AFRESH}`);
   }
-  if (mark === DatabaseMark.Recovering && !isRecovery) {
+  if (mark === 'recovering' && !isRecovery) {
     const text = 'recoverCluster() did not end, and the database may have uncommitted commands';
     throw new RaftError('ERR_STARTUP', `${text}: call it again`);
   }
@@ -69,11 +66,11 @@ export class DatabaseStart {
   async finish(stored: Stored): Promise<void> {
     const { snapshot, stable } = stored;
     const isFull = this.#positions === null && snapshot !== null;
-    const isFirstStart = (await readUint64(stable, KEY_DATABASES)) === DatabaseMark.None;
+    const isFirstStart = (await readRecord(stable, DATABASES)) === 'none';
     if (!isFull) await this.#compare(stored);
     else if (isFirstStart) await this.#expectEmpty();
     // Before the swap: after a crash in it, the next start finds a database that is not empty.
-    if (isFirstStart) await stable.setUint64(KEY_DATABASES, DatabaseMark.InUse);
+    if (isFirstStart) await writeRecord(stable, DATABASES, 'used');
     if (isFull) await this.#durable.swap(snapshot);
   }
 

@@ -24,7 +24,7 @@ async function setUp(failing = '') {
   const context = newContext({ fsm, fail: (error) => void steps.push(`stop ${codeOf(error)}`) });
   const loop = new FsmLoop(context, () => {});
   const persistRestoring = (mark: RestoreMark) =>
-    step((['unmark', 'mark', 'storing'] as const)[mark]);
+    step(({ none: 'unmark', restoring: 'mark', storing: 'storing' } as const)[mark]);
   const receiver = new SnapshotReceiver(context, loop, { persistRestoring });
   const { snaps, trans } = context.parts;
   const sink = await snaps.create(1, 9, 1, voters('a'), 1, trans);

@@ -5,7 +5,7 @@ import {
   type ReadableSnapshotSink,
   type SnapshotSink,
 } from '../../ports/snapshot.ts';
-import { RestoreMark, type SnapshotEnd } from '../../ports/stable.ts';
+import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import type { StoreWriter } from '../log/store-writer.ts';
 import type { FsmLoop } from './fsm-loop.ts';
@@ -70,8 +70,8 @@ export function replaceState(
   const pending = isReadableSnapshotSink(sink) && !lacksFallback(context) ? sink : null;
   const open = async (): Promise<Opened> => {
     if (durable === null) {
-      if (pending === null) await writer.persistRestoring(RestoreMark.Storing).then(close);
-      await writer.persistRestoring(RestoreMark.Restoring);
+      if (pending === null) await writer.persistRestoring('storing').then(close);
+      await writer.persistRestoring('restoring');
       return pending === null ? openStored() : step(failure, () => read(context, pending));
     }
     if (pending === null) await check(context, await close().then(openStored));
@@ -80,7 +80,7 @@ export function replaceState(
   };
   const keep = async (): Promise<void> => {
     if (pending !== null) await close();
-    if (durable === null) await writer.persistRestoring(RestoreMark.None);
+    if (durable === null) await writer.persistRestoring('none');
     else await durable.swap({ id: sink.id(), index, term });
   };
   return fsm.restore({ index, term, open, keep });

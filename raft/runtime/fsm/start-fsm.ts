@@ -1,6 +1,6 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { newestSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
-import { KEY_RESTORING, RestoreMark, readUint64, type StableStore } from '../../ports/stable.ts';
+import { RESTORING, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 import { type RestoreSources, restoreNewestSnapshot } from './restore-fsm.ts';
 
 /**
@@ -14,13 +14,13 @@ export async function startFsm(
   keepsOwnState: boolean,
 ): Promise<readonly SnapshotMeta[]> {
   const { snaps, stable } = sources;
-  let mark = await readUint64(stable, KEY_RESTORING);
-  if (mark === RestoreMark.Storing) {
+  let mark = await readRecord(stable, RESTORING);
+  if (mark === 'storing') {
     // If no snapshot has reached the store, nothing has changed.
-    mark = (await newestSnapshot(snaps)) === null ? RestoreMark.None : RestoreMark.Restoring;
-    await stable.setUint64(KEY_RESTORING, mark);
+    mark = (await newestSnapshot(snaps)) === null ? 'none' : 'restoring';
+    await writeRecord(stable, RESTORING, mark);
   }
-  const wasRestoring = mark !== RestoreMark.None;
+  const wasRestoring = mark !== 'none';
   if (keepsOwnState && !wasRestoring) return snaps.list();
   const failures: Error[] = [];
   const snapshots = await restoreNewestSnapshot(sources, (error) => failures.push(error));
@@ -37,6 +37,6 @@ export async function startFsm(
         'noSnapshotRestoreOnStart',
     );
   }
-  if (wasRestoring) await stable.setUint64(KEY_RESTORING, RestoreMark.None);
+  if (wasRestoring) await writeRecord(stable, RESTORING, 'none');
   return snapshots;
 }

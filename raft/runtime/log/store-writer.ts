@@ -2,22 +2,23 @@ import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { ServerID } from '../../configuration.ts';
+import { FORMER_MEMBERS, type FormerMember } from '../../core/admit/former-members.ts';
 import { combineAppends } from '../../core/effect.ts';
 import type { ClusterID, Vote } from '../../core/state-parts.ts';
 import { wrapError } from '../../errors.ts';
 import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
+  CAMPAIGN_INDEX,
+  IDENTITY,
   isAtomicStable,
-  KEY_CAMPAIGN_INDEX,
   KEY_CURRENT_TERM,
-  KEY_FORMER_MEMBERS,
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
-  KEY_RESTORING,
+  NEEDED_SNAPSHOT,
+  RESTORING,
   type RestoreMark,
   type SnapshotEnd,
-  writeIdentity,
-  writeNeededSnapshot,
+  writeRecord,
 } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
 import { diskLimitMs } from '../time-limits.ts';
@@ -152,25 +153,27 @@ export class StoreWriter {
   /** Saves the ID of this server's cluster. */
   persistClusterID(clusterID: ClusterID, serverID: ServerID): Promise<void> {
     const { stable } = this.#context.parts;
-    return this.#run('persistClusterID', () => writeIdentity(stable, { clusterID, serverID }));
+    return this.#run('persistClusterID', () =>
+      writeRecord(stable, IDENTITY, { clusterID, serverID }),
+    );
   }
 
   /** Saves the list of the servers that were removed. */
-  persistFormerMembers(list: Uint8Array): Promise<void> {
+  persistFormerMembers(list: readonly FormerMember[]): Promise<void> {
     const { stable } = this.#context.parts;
-    return this.#run('persistFormerMembers', () => stable.set(KEY_FORMER_MEMBERS, list));
+    return this.#run('persistFormerMembers', () => writeRecord(stable, FORMER_MEMBERS, list));
   }
 
   /** Saves the index that this server must reach before it may campaign. */
   persistCampaignIndex(index: number): Promise<void> {
     const { stable } = this.#context.parts;
-    return this.#run('persistCatchUpIndex', () => stable.setUint64(KEY_CAMPAIGN_INDEX, index));
+    return this.#run('persistCatchUpIndex', () => writeRecord(stable, CAMPAIGN_INDEX, index));
   }
 
   /** Saves how far the state of the FSM is replaced. */
   persistRestoring(mark: RestoreMark): Promise<void> {
     const { stable } = this.#context.parts;
-    return this.#run('persistRestoring', () => stable.setUint64(KEY_RESTORING, mark));
+    return this.#run('persistRestoring', () => writeRecord(stable, RESTORING, mark));
   }
 
   /** Saves which snapshot replaces the entries to be deleted, so that a start notices its loss. */
@@ -178,7 +181,7 @@ export class StoreWriter {
     const { snapshotIndex: index, snapshotTerm: term } = this.#context.node;
     if (index === this.#neededSnapshot.index && term === this.#neededSnapshot.term) return;
     this.#neededSnapshot = { index, term };
-    await writeNeededSnapshot(this.#context.parts.stable, this.#neededSnapshot);
+    await writeRecord(this.#context.parts.stable, NEEDED_SNAPSHOT, this.#neededSnapshot);
     if (this.#failure !== null) throw this.#failure;
   }
 

@@ -2,13 +2,13 @@ import type { MaybePromise } from '../../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../../raft/ports/snapshot.ts';
 import {
   type AtomicStableStore,
+  IDENTITY,
   isAtomicStable,
-  KEY_CLUSTER_ID,
   type StableStore,
 } from '../../../raft/ports/stable.ts';
 
 /** A placeholder cluster ID: with it, such a node neither adopts one nor creates one. */
-const NO_CLUSTER = new TextEncoder().encode('old');
+const NO_CLUSTER = new TextEncoder().encode('{"clusterID":"old","serverID":""}');
 
 /**
  * The stable store of a node that knows nothing of cluster IDs, as Go's do. The network takes the
@@ -24,7 +24,7 @@ export class OldStable implements StableStore {
   }
 
   get(key: Uint8Array): MaybePromise<Uint8Array> {
-    return key === KEY_CLUSTER_ID ? NO_CLUSTER : this.#store.get(key);
+    return key === IDENTITY.key ? NO_CLUSTER : this.#store.get(key);
   }
 
   set(key: Uint8Array, value: Uint8Array): MaybePromise<void> {

@@ -1,7 +1,7 @@
 import type { Random } from '../../../../internal/random.ts';
 import type { BackupInfo } from '../../../../operator/archive/backup.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
-import { writeRecoveryRequest } from '../../../../raft/ports/stable.ts';
+import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
 import { randomName } from '../../../../replica/random-name.ts';
 import type { DamagedData } from '../../../../replica/repair/open-data.ts';
@@ -108,7 +108,7 @@ export class Service {
   async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
     if (this.#survivors.has(node)) {
       const store = await node.openStore(process);
-      await writeRecoveryRequest(store, { clusterID: randomName(node.random), hasBegun: false });
+      await writeRecord(store, RECOVERY, { clusterID: randomName(node.random), hasBegun: false });
       this.#survivors.delete(node);
       if ('close' in store) await store.close();
     }
