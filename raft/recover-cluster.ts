@@ -1,5 +1,4 @@
 import { RaftError } from '../internal/raft-error.ts';
-import { SkippedEntries } from './apply-failure.ts';
 import { checkParts, copyConfiguration } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
 import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
@@ -11,16 +10,13 @@ import { runnableFSM } from './durable/database-fsm.ts';
 import { hasCode, wrapError } from './errors.ts';
 import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
-import { copyLog, type Log, type LogStore, LogType } from './ports/log.ts';
+import { copyLog, type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import {
   DATABASES,
   IDENTITY,
-  KEY_CURRENT_TERM,
   NEEDED_SNAPSHOT,
   readRecord,
-  readUint64,
-  type SnapshotEnd,
   type StableStore,
   writeRecord,
 } from './ports/stable.ts';
@@ -30,7 +26,7 @@ import { checkDatabaseMark, DatabaseStart } from './runtime/durable/start-databa
 import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readTermIndex } from './runtime/log/read-term-index.ts';
-import { allowCampaigns, forgetFormerMembers, step, writeSnapshot } from './runtime/recovery.ts';
+import { forgetOldCluster, replay, step, writeSnapshot } from './runtime/recovery.ts';
 import { logAfter, newestWithClusterID } from './runtime/startup.ts';
 
 /**
@@ -49,49 +45,18 @@ async function readOldClusterID(
   return newest;
 }
 
-/**
- * Applies all entries after the snapshot, committed or not: which ones are committed is unknown.
- *
- * @param begin called with the log that follows the snapshot, before its first entry is applied
- */
-async function replay(
-  fsm: FSM,
+/** The log that continues the snapshot: none if the snapshot was about to replace it. */
+async function readLog(
   logs: LogStore,
   snaps: SnapshotStore,
   snapshot: SnapshotMeta | null,
-  skipped: SkippedEntries,
-  begin: (terms: TermIndex) => Promise<void>,
-): Promise<SnapshotEnd> {
-  const from = snapshot ?? { index: 0, term: 0 };
-  const last = await step('failed to find last log', () => logs.lastIndex());
-  const stored = await readTermIndex(logs, from.index);
-  const terms = await logAfter(snapshot, stored, snaps).catch((thrown: unknown) => {
+): Promise<TermIndex> {
+  // Go has this text for a store that cannot be read.
+  await step('failed to find last log', () => logs.lastIndex());
+  const stored = await readTermIndex(logs, snapshot?.index ?? 0);
+  return logAfter(snapshot, stored, snaps).catch((thrown: unknown) => {
     if (hasCode(thrown, 'ERR_STATE_DAMAGED')) throw thrown;
     throw wrapError('ERR_RECOVER', 'failed to list snapshots', thrown);
-  });
-  await begin(terms);
-  // The log conflicts with the snapshot, which was about to replace it when the node crashed.
-  if (terms !== stored) return from;
-  let at = from;
-  for (let index = from.index + 1; index <= last; index += 1) {
-    const failure = `failed to get log at index ${index}`;
-    const entry: Log = await step(failure, () => logs.getLog(index));
-    if (entry.type === LogType.LogCommand && !skipped.has(entry)) {
-      await step(`failed to apply log at index ${index}`, () => fsm.apply(copyLog(entry)));
-    }
-    at = entry;
-  }
-  return at;
-}
-
-/**
- * Raises the term to that of the snapshot, which may come from another node: no leader may append
- * entries after it in an older term. Go does not do this, and its next leader can.
- */
-async function raiseTerm(stable: StableStore, term: number): Promise<void> {
-  await step('failed to raise current term', async () => {
-    if ((await readUint64(stable, KEY_CURRENT_TERM)) >= term) return;
-    await stable.setUint64(KEY_CURRENT_TERM, term);
   });
 }
 
@@ -159,18 +124,29 @@ export async function recoverCluster(
   if (snapshots === null) {
     throw new RaftError('ERR_RECOVER', 'failed to restore any of the available snapshots');
   }
-  const skipped = new SkippedEntries(conf.skipEntries ?? [], log);
   const [snapshot = null] = snapshots;
-  const last = await replay(runnable, checkedLogs, snaps, snapshot, skipped, async (terms) => {
-    await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
-    await mark('recovering');
+  const terms = await readLog(checkedLogs, snaps, snapshot);
+  await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
+  await mark('recovering');
+  const parts = {
+    fsm: runnable,
+    durable,
+    logs: checkedLogs,
+    stable,
+    snaps,
+    trans,
+    log,
+    config: conf,
+  };
+  const from = snapshot ?? { index: 0, term: 0 };
+  const last = await replay(parts, from, terms.lastIndex, async (entry) => {
+    if (entry.type !== LogType.LogCommand) return;
+    await step(`failed to apply log at index ${entry.index}`, () => runnable.apply(copyLog(entry)));
   });
   const old = await step('failed to read cluster ID', () => readOldClusterID(stable, snapshots));
   const clusterID = recoveredClusterID(old, members);
-  await writeSnapshot({ fsm: runnable, durable }, snaps, trans, members, clusterID, last, 1);
-  await raiseTerm(stable, last.term);
-  await allowCampaigns(stable);
-  await forgetFormerMembers(stable);
+  await writeSnapshot(parts, last, { clusterID, configuration: members, configurationIndex: 1 });
+  await forgetOldCluster(stable);
   await step('failed to note the snapshot', () => writeRecord(stable, NEEDED_SNAPSHOT, last));
   await dropLog(checkedLogs);
   await mark('used');

@@ -8,40 +8,77 @@ import type { ClusterID } from '../core/state-parts.ts';
 import { performStep } from '../errors.ts';
 import { checkSnapshot, isBatchingFSM, isConfigurationStore } from '../ports/fsm.ts';
 import { copyLog, type Log, LogType, type MaybePromise } from '../ports/log.ts';
-import { type SnapshotStore, SnapshotVersionMax } from '../ports/snapshot.ts';
+import { SnapshotVersionMax } from '../ports/snapshot.ts';
 import {
   CAMPAIGN_INDEX,
   IDENTITY,
   KEY_CURRENT_TERM,
   RECOVERY,
   readRecord,
+  readUint64,
   type SnapshotEnd,
   type StableStore,
   writeRecord,
 } from '../ports/stable.ts';
-import type { Transport } from '../ports/transport.ts';
 import { checkDatabaseMark } from './durable/start-databases.ts';
 import { persistInto } from './fsm/persist.ts';
 import { scanLog } from './log/scan-log.ts';
 import type { Parts } from './parts.ts';
 import { readInitialState, type Sources } from './startup.ts';
 
-type RecoverySources = Sources & Pick<Parts, 'config' | 'snaps' | 'trans'>;
+/** What a recovery reads and writes. */
+type Recovered = Pick<Sources, 'fsm' | 'durable' | 'logs' | 'stable' | 'log'> &
+  Pick<Parts, 'config' | 'snaps' | 'trans'>;
+
+/** What the snapshot of a recovery says beside the state. */
+interface NewCluster {
+  readonly clusterID: ClusterID;
+  readonly configuration: Configuration;
+  readonly configurationIndex: number;
+}
 
 /** Performs one step of a recovery. */
 export const step = <T>(failure: string, work: () => MaybePromise<T>): Promise<T> =>
   performStep('ERR_RECOVER', failure, work);
 
-/** Writes a snapshot of the FSM with the new configuration; a checkpoint if it has databases. */
+/**
+ * Gives `apply` all entries after the snapshot, committed or not: which ones are committed is
+ * unknown. Returns the last one, or `snapshot` if there is none.
+ */
+export async function replay(
+  { logs, config, log }: Recovered,
+  snapshot: SnapshotEnd,
+  lastIndex: number,
+  apply: (entry: Log) => Promise<unknown>,
+): Promise<SnapshotEnd> {
+  const skipped = new SkippedEntries(config.skipEntries ?? [], log);
+  let last = snapshot;
+  while (last.index < lastIndex) {
+    const first = last.index + 1;
+    const failure = `failed to get log at index ${first}`;
+    for (const entry of await step(failure, () => scanLog(logs, first, lastIndex))) {
+      if (entry.type !== LogType.LogCommand || !skipped.has(entry)) await apply(entry);
+      last = entry;
+    }
+  }
+  return last;
+}
+
+/**
+ * Writes the state of the FSM as the snapshot of a new cluster; a checkpoint if it has databases.
+ *
+ * It first raises the current term to that of the snapshot: no leader may append entries after it
+ * in an older term. Go does not do this, and its next leader can.
+ */
 export async function writeSnapshot(
-  { fsm, durable }: Pick<Sources, 'fsm' | 'durable'>,
-  snaps: SnapshotStore,
-  trans: Transport,
-  configuration: Configuration,
-  clusterID: ClusterID,
+  { fsm, durable, stable, snaps, trans }: Recovered,
   { index, term }: SnapshotEnd,
-  configurationIndex: number,
+  { clusterID, configuration, configurationIndex }: NewCluster,
 ): Promise<void> {
+  await step('failed to raise current term', async () => {
+    if ((await readUint64(stable, KEY_CURRENT_TERM)) >= term) return;
+    await stable.setUint64(KEY_CURRENT_TERM, term);
+  });
   const snapshot = await step('failed to snapshot FSM', async () =>
     checkSnapshot(await (durable?.checkpoint() ?? fsm.snapshot())),
   );
@@ -69,19 +106,16 @@ export async function writeSnapshot(
   }
 }
 
-/** The recovered snapshot is the whole state, so the node may campaign at once. */
-export async function allowCampaigns(stable: StableStore): Promise<void> {
-  await step('failed to end catching up', async () => {
-    if ((await readRecord(stable, CAMPAIGN_INDEX)) === 0) return;
-    await writeRecord(stable, CAMPAIGN_INDEX, 0);
-  });
-}
-
-/** A server that was not recovered may have applied entries that the recovered cluster lacks. */
-export async function forgetFormerMembers(stable: StableStore): Promise<void> {
-  await step('failed to forget former members', async () => {
-    if ((await readRecord(stable, FORMER_MEMBERS)).length === 0) return;
-    await writeRecord(stable, FORMER_MEMBERS, []);
+/**
+ * The recovered snapshot is the whole state, so the node may campaign at once. A former member may
+ * have applied entries that the recovered cluster lacks, so it counts as a stranger.
+ */
+export function forgetOldCluster(stable: StableStore): Promise<void> {
+  return step('failed to forget the old cluster', async () => {
+    const isCatchingUp = (await readRecord(stable, CAMPAIGN_INDEX)) > 0;
+    if (isCatchingUp) await writeRecord(stable, CAMPAIGN_INDEX, 0);
+    const formerMembers = await readRecord(stable, FORMER_MEMBERS);
+    if (formerMembers.length > 0) await writeRecord(stable, FORMER_MEMBERS, []);
   });
 }
 
@@ -90,7 +124,7 @@ export async function forgetFormerMembers(stable: StableStore): Promise<void> {
  * node the only voter of a new cluster. The new snapshot decides: a start that does not find it
  * begins again, and a start that finds it only does the steps after it.
  */
-export async function readRecoveredState(sources: RecoverySources): Promise<InitialState> {
+export async function readRecoveredState(sources: Sources & Recovered): Promise<InitialState> {
   const { stable, config, self, log } = sources;
   await checkDatabaseMark(stable, sources.durable ?? null, false);
   const before = await readInitialState(sources);
@@ -99,47 +133,33 @@ export async function readRecoveredState(sources: RecoverySources): Promise<Init
   const { clusterID } = request;
   if (before.clusterID !== clusterID) {
     await writeRecord(stable, RECOVERY, { clusterID, hasBegun: true });
-    await writeRecoveredSnapshot(sources, before, clusterID);
+    const snapshot = { index: before.snapshotIndex, term: before.snapshotTerm };
+    const apply = (entry: Log) => applyEntry(sources, entry);
+    const last = await replay(sources, snapshot, before.terms.lastIndex, apply);
+    const configuration = new Configuration([{ id: self.id, address: self.address }]);
+    // With a term of its own the snapshot is the newest, and a start deletes the log before it.
+    const index = last.index + 1;
+    const entry: Log = {
+      index,
+      term: before.currentTerm + 1,
+      type: LogType.LogConfiguration,
+      data: encodeConfiguration(configuration),
+      extensions: null,
+      appendedAt: ZERO_TIME,
+    };
+    await apply(entry);
+    await writeSnapshot(sources, entry, { clusterID, configuration, configurationIndex: index });
     await writeRecord(stable, IDENTITY, { clusterID, serverID: self.id });
   }
-  await allowCampaigns(stable);
-  await forgetFormerMembers(stable);
+  await forgetOldCluster(stable);
   await writeRecord(stable, RECOVERY, null);
   log.warn({ 'cluster-id': clusterID }, 'recovered: this server is the only one of a new cluster');
   // The FSM has the state of the new snapshot already.
   return readInitialState({ ...sources, config: { ...config, noSnapshotRestoreOnStart: true } });
 }
 
-/**
- * Applies the whole log and then the new configuration, and writes a snapshot. That has a term of
- * its own, so it is newer than all other snapshots, and a start deletes the log that it replaces.
- */
-async function writeRecoveredSnapshot(
-  sources: RecoverySources,
-  { currentTerm, snapshotIndex, terms }: InitialState,
-  clusterID: ClusterID,
-): Promise<void> {
-  const { logs, stable, snaps, trans, config, self, log } = sources;
-  const skipped = new SkippedEntries(config.skipEntries ?? [], log);
-  const end = { index: Math.max(snapshotIndex, terms.lastIndex) + 1, term: currentTerm + 1 };
-  for (let index = snapshotIndex + 1; index < end.index; ) {
-    const failure = `failed to get log at index ${index}`;
-    const entries = await step(failure, () => scanLog(logs, index, end.index - 1));
-    for (const entry of entries) {
-      if (entry.type === LogType.LogCommand && skipped.has(entry)) continue;
-      await applyEntry(sources, entry);
-    }
-    index += entries.length;
-  }
-  const members = new Configuration([{ id: self.id, address: self.address }]);
-  const content = { data: encodeConfiguration(members), extensions: null, appendedAt: ZERO_TIME };
-  await applyEntry(sources, { ...end, type: LogType.LogConfiguration, ...content });
-  await stable.setUint64(KEY_CURRENT_TERM, end.term);
-  await writeSnapshot(sources, snaps, trans, members, clusterID, end, end.index);
-}
-
 /** Gives a command or a configuration to the method of the FSM that a running node calls. */
-async function applyEntry({ fsm, log }: Sources, entry: Log): Promise<void> {
+async function applyEntry({ fsm, log }: Recovered, entry: Log): Promise<void> {
   const isCommand = entry.type === LogType.LogCommand;
   if (!isCommand && entry.type !== LogType.LogConfiguration) return;
   try {
