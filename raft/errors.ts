@@ -144,7 +144,7 @@ export function codeOf(error: unknown): string {
 }
 
 /** The codes of Node.js that the library tells apart. */
-type SystemErrorCode = 'ECONNRESET' | 'EPIPE' | 'ENOENT' | 'ENOTFOUND' | 'ETIMEOUT';
+type SystemErrorCode = 'ECONNRESET' | 'EPIPE' | 'ENOENT' | 'ENOTFOUND';
 
 /** True if an error has this code. Unlike with {@link codeOf}, the compiler checks the spelling. */
 export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): boolean {

@@ -1,8 +1,7 @@
 import type { LookupAddress } from 'node:dns';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { newVirtualClock, type VirtualClock } from '../../testing/kit/virtual-clock.ts';
-import { HostLookup, type NameSources } from './host-lookup.ts';
-import { addressesIn, fullNames } from './name-servers.ts';
+import { HostLookup } from './host-lookup.ts';
 
 /** What the system's lookup of a name that no server answers for takes. */
 const SILENCE_MS = 10_000;
@@ -12,18 +11,15 @@ function addressesOf(address: string): LookupAddress[] {
 }
 
 /** Names and name servers as a test wants them, on virtual time. */
-class FakeNames implements NameSources {
+class FakeNames {
   readonly clock: VirtualClock;
   /** Addresses by name. A name without one exists nowhere. */
   readonly addresses = new Map<string, string>();
   /** No server answers for these. */
   readonly silent = new Set<string>();
-  /** These are known to the system alone. */
-  readonly special = new Set<string>();
   readonly asked: string[] = [];
   threads = 0;
   mostThreads = 0;
-  directly = 0;
 
   constructor(clock: VirtualClock) {
     this.clock = clock;
@@ -33,34 +29,12 @@ class FakeNames implements NameSources {
     this.asked.push(name);
     this.threads += 1;
     this.mostThreads = Math.max(this.mostThreads, this.threads);
-    await this.#wait(this.silent.has(name) ? SILENCE_MS : 1);
+    await this.clock.sleep(this.silent.has(name) ? SILENCE_MS : 1);
     this.threads -= 1;
     const address = this.addresses.get(name);
     if (address !== undefined && !this.silent.has(name)) return addressesOf(address);
     const code = this.silent.has(name) ? 'EAI_AGAIN' : 'ENOTFOUND';
     throw Object.assign(new Error(`getaddrinfo ${code} ${name}`), { code });
-  }
-
-  async direct(name: string, signal: AbortSignal): Promise<LookupAddress[]> {
-    this.directly += 1;
-    try {
-      await this.#wait(this.silent.has(name) ? 2000 : 1, signal);
-    } finally {
-      this.directly -= 1;
-    }
-    if (this.silent.has(name)) throw new Error('ETIMEOUT');
-    const address = this.addresses.get(name);
-    return address === undefined || this.special.has(name) ? [] : addressesOf(address);
-  }
-
-  #wait(delayMs: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const timer = this.clock.setTimer(delayMs, resolve);
-      signal?.addEventListener('abort', () => {
-        timer.cancel();
-        reject(new Error('ECANCELLED'));
-      });
-    });
   }
 }
 
@@ -72,7 +46,7 @@ const patient = (): AbortSignal => new AbortController().signal;
 beforeEach(() => {
   clock = newVirtualClock();
   names = new FakeNames(clock);
-  lookup = new HostLookup(names, clock);
+  lookup = new HostLookup(names.system.bind(names), clock);
   for (const name of ['a', 'b', 'c']) names.addresses.set(name, `10.0.0.${name}`);
 });
 afterEach(() => {
@@ -87,7 +61,8 @@ async function findIn(name: string): Promise<number> {
 }
 
 describe('names that no server answers for', () => {
-  it('hold one thread at most, and keep no other name from being found', async () => {
+  it('hold one thread at most, and keep no known name from being found', async () => {
+    for (const name of ['a', 'b', 'c']) await findIn(name);
     for (const name of ['dead1', 'dead2', 'dead3']) names.silent.add(name);
     const dead = [...names.silent].map((name) => lookup.find(name, patient()));
     const failures = Promise.allSettled(dead);
@@ -117,11 +92,9 @@ describe('names that no server answers for', () => {
       clock.setTimer(1000, () => abort.abort());
       return lookup.find(name, abort.signal);
     });
-    await expect(dials[1]).rejects.toThrow('lookup dead2: operation was canceled');
-    expect(names.directly).toBe(1);
-    await expect(dials[0]).rejects.toThrow('EAI_AGAIN');
+    await Promise.all(dials.map((dial) => expect(dial).rejects.toThrow('operation was canceled')));
+    await clock.sleep(2 * SILENCE_MS);
     expect(names.asked).toEqual(['dead1']);
-    expect(names.directly).toBe(0);
   });
 });
 
@@ -132,14 +105,14 @@ describe('a name', () => {
     expect(await lookup.find('a', patient())).toEqual(addressesOf('10.0.0.9'));
   });
 
-  it('that has moved is found at its new address soon, while the thread is held', async () => {
+  it('that has moved is found at its new address once the thread was free', async () => {
     await findIn('a');
     names.addresses.set('a', '10.0.0.9');
-    names.silent.add('dead');
+    names.silent.add('dead').add('dead2');
     void lookup.find('dead', patient()).catch(() => {});
-    await findIn('b');
-    await lookup.find('a', patient());
-    await clock.sleep(10);
+    await findIn('a');
+    void lookup.find('dead2', patient()).catch(() => {});
+    await clock.sleep(SILENCE_MS);
     expect(await lookup.find('a', patient())).toEqual(addressesOf('10.0.0.9'));
   });
 
@@ -161,32 +134,9 @@ describe('a name', () => {
     expect(names.asked).toEqual(['gone', 'a']);
   });
 
-  it('that only the system knows waits for the thread', async () => {
+  it('that is new waits for the thread', async () => {
     names.silent.add('dead');
-    names.special.add('a');
     void lookup.find('dead', patient()).catch(() => {});
     expect(await findIn('a')).toBeLessThan(SILENCE_MS + 10);
-  });
-});
-
-describe('without a thread', () => {
-  const lines = (text: string): string[][] => text.split('\n').map((line) => line.split(' '));
-
-  it('a name stands in /etc/hosts first', () => {
-    const hosts = lines('127.0.0.1 localhost\n10.0.0.1 n1.raft N1\nfe80::1 n1\nwhat n1');
-    expect(addressesIn(hosts, 'n1')).toEqual([
-      { address: '10.0.0.1', family: 4 },
-      { address: 'fe80::1', family: 6 },
-    ]);
-    expect(addressesIn(hosts, 'n2')).toEqual([]);
-  });
-
-  it('a name is searched in the domains of /etc/resolv.conf', () => {
-    const pod = lines('nameserver 10.0.0.10\nsearch raft.svc svc\noptions rotate ndots:5');
-    expect(fullNames(pod, 'n1.raft')).toEqual(['n1.raft.raft.svc', 'n1.raft.svc', 'n1.raft']);
-    expect(fullNames(pod, 'n1.raft.')).toEqual(['n1.raft.']);
-    expect(fullNames(lines('search corp'), 'n1')).toEqual(['n1.corp', 'n1']);
-    expect(fullNames(lines('search corp'), 'n1.raft')).toEqual(['n1.raft', 'n1.raft.corp']);
-    expect(fullNames([], 'n1')).toEqual(['n1']);
   });
 });

@@ -1,9 +1,8 @@
 import net from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
-import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { TimeoutNowRequest, TimeoutNowResponse } from '../../raft/ports/messages.ts';
-import { HostLookup, SLOW_MS } from './host-lookup.ts';
+import { HostLookup } from './host-lookup.ts';
 import { newTCPTransport, TCPStreamLayer } from './tcp-stream-layer.ts';
 
 /** The part of Node's own socket that the options reach. */
@@ -69,20 +68,10 @@ describe('an address', () => {
   });
 
   it('whose name no server answers for is given up, and says that it was the name', async () => {
-    const given: AbortSignal[] = [];
-    const clock = new ManualClock();
-    const names = new HostLookup(
-      {
-        system: () => new Promise(() => {}),
-        direct: (_name, signal) => new Promise(() => given.push(signal)),
-      },
-      clock,
-    );
+    const names = new HostLookup(() => new Promise(() => {}));
     const layer = new TCPStreamLayer(net.createServer(), 'nowhere:1', names);
     const dialling = layer.dial('dead:7000', 20);
-    clock.advance(SLOW_MS);
     await expect(dialling).rejects.toThrow('dial tcp dead:7000: lookup dead: i/o timeout');
-    expect(given).toHaveLength(1);
   });
 
   it('that nobody listens on fails the call with the reason of the system', async () => {
