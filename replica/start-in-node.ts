@@ -8,7 +8,6 @@ import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.t
 import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
-import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import { findRestoreRequest } from './backup/restore-request.ts';
@@ -39,13 +38,15 @@ const node: Platform = {
   },
   damagedData: ({ data }) =>
     data === undefined ? null : new DamagedDirectory(nodeFileSystem, data),
-  openStream(address, { listen = address, tls, logger, config, peers = {}, join: members = [] }) {
+  async openStream(address, options) {
+    const { listen = address, tls, logger, config, peers = {}, join: members = [] } = options;
     // A malformed address of another replica would show only as one that never answers.
     for (const other of [...Object.values(peers), ...members]) splitHostPort(other);
     if (tls === undefined) return newTCPStreamLayer(listen, address);
     const log = logger
       ? named(logger, 'raft-net')
       : newLineLogger('raft-net', config?.logOutput, config?.logLevel);
+    const { newTLSStreamLayer } = await import('../transport/stream/tls-stream-layer.ts');
     return newTLSStreamLayer(listen, address, { logger: log, ...tls });
   },
   findBackup: findRestoreRequest,

@@ -1,4 +1,4 @@
-import { createGossip, type Gossip, type GossipOptions, type Tags } from '../../gossip/index.ts';
+import type { Gossip, GossipOptions, Tags } from '../../gossip/index.ts';
 import { addressesOf, isEveryAddress } from '../../gossip/options.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
@@ -92,6 +92,8 @@ export class GossipDiscovery implements Discovery {
       throw new RaftError('ERR_INVALID_CONFIG', `expected an id without spaces, got "${id}"`);
     }
     const tags = tagsOf(address, expect);
+    // Only now: a replica without `discover` does not load gossip.
+    const { createGossip } = await import('../../gossip/index.ts');
     return new GossipDiscovery(await createGossip({ ...more, name: id, tags }), tags, expect);
   }
 

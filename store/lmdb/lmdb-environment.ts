@@ -1,6 +1,6 @@
 import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { type Database, open, type RootDatabase } from 'lmdb';
+import type { Database, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
@@ -62,11 +62,17 @@ function pagesBytes(root: Root): number {
   return (statistic(stats, 'lastPageNumber') + 1) * statistic(stats, 'pageSize');
 }
 
+/** Loads lmdb on first use, so that no import of this package loads native code. */
+async function openRoot(options: RootDatabaseOptionsWithPath): Promise<Root> {
+  const { open } = await import('lmdb');
+  return open<Uint8Array, Uint8Array>(options);
+}
+
 /** Opens or makes a file with one database. The caller has checked that LMDB will accept it. */
 export async function openLMDBFile(path: string): Promise<LMDBFile> {
   // Keys are read at random. For one page that is not cached, the system would read up to 512 kB.
   const options = { path, noSubdir: true, noReadAhead: true, ...SETTINGS };
-  const root = open<Uint8Array, Uint8Array>(options);
+  const root = await openRoot(options);
   try {
     checkAlone(root);
     await growTo(path, pagesBytes(root));
@@ -166,7 +172,7 @@ export class LMDBEnvironment implements KeyDatabase {
     found: Watermark,
   ): Promise<LMDBEnvironment> {
     const { path } = lock;
-    const root = open<Uint8Array, Uint8Array>({ path, noSubdir: false, ...SETTINGS });
+    const root = await openRoot({ path, noSubdir: false, ...SETTINGS });
     let watermark: WatermarkWriter | null = null;
     let failure: FailureFile | null = null;
     try {

@@ -1,7 +1,7 @@
 import { checkObject } from '../../internal/checks.ts';
+import { newLineLogger } from '../../internal/log/line-logger.ts';
 import { type Logger, silentLogger } from '../../internal/log/logger.ts';
 import { type Random, seededRandom } from '../../internal/random.ts';
-import { newLogger } from '../../observer/logger.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';
 import { type Config, clockOf, defaultConfig, randomOf } from '../../raft/config.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
@@ -67,7 +67,7 @@ export function inmemConfig(): Config {
 function loggerOf(conf: Config, id: string): Logger {
   if (conf.logger !== undefined) return conf.logger;
   if (conf.logOutput === undefined) return silentLogger;
-  return newLogger({ name: id, level: conf.logLevel, output: conf.logOutput });
+  return newLineLogger(id, conf.logOutput, conf.logLevel);
 }
 
 /** Gives each node its own random numbers, which depend only on the seed. */
