@@ -10,7 +10,7 @@ import { codeBlocks } from './code-blocks.ts';
 import { elsewhere } from './terminals.ts';
 
 const PAGE = 'docs/backup.md';
-const NPX = 'npx() { shift; node node_modules/quorate/dist/operator/command/main.js "$@"; }';
+const NPX = 'npx() { shift; node node_modules/quorate/dist/bundle/operator/command/main.js "$@"; }';
 const blocks = codeBlocks(PAGE, readText(PAGE));
 const textsOf = (wanted: string): string[] =>
   blocks.filter(({ language }) => language === wanted).map(({ text }) => text);

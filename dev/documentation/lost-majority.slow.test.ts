@@ -44,7 +44,7 @@ it(`${PAGE} brings back a service that has lost two of three disks`, async () =>
   await waitFor('b to run', () => fetch(`${service.url('b')}/status`));
   const here = command
     .trim()
-    .replace('npx quorate', 'node dist/operator/command/main.js')
+    .replace('npx quorate', 'node dist/bundle/operator/command/main.js')
     .replace('./data', service.directory);
   const shown = withoutNumbers(await inTerminal(here, 'c'));
   // The terminal draws the question and its answer several times.

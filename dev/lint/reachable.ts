@@ -19,9 +19,9 @@ export interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
 }
 
-/** The source that a built file comes from: `dist/a/b.js` is `a/b.ts`. */
-function sourceOfBuilt(path: string): string {
-  return path.replace(/^(\.\/)?dist\/(.*)\.js$/, '$2.ts');
+/** The source that a built file comes from: `dist/a.js` and `dist/bundle/a.js` are `a.ts`. */
+export function sourceOfBuilt(path: string): string {
+  return path.replace(/^(?:\.\/)?dist\/(?:bundle\/)?(.*)\.js$/, '$1.ts');
 }
 
 /** The source of every sub-path that a user can import, or that we name for ourselves. */

@@ -97,11 +97,6 @@ describe('every import', () => {
     const paths = new Set(users.map(({ from }) => from.path).filter((path) => !isTest(path)));
     expect([...paths]).toEqual(['store/lmdb/lmdb-environment.ts']);
   });
-
-  it('of the front door leads to no native module', () => {
-    const pure = new Set(Object.keys(manifest.dependencies).filter((name) => name !== 'lmdb'));
-    expect(foreignPackages(graph, ['index.ts'], pure)).toEqual([]);
-  });
 });
 
 describe('the rules of Raft and gossip', () => {

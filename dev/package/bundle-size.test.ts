@@ -8,7 +8,7 @@ const MAX_BYTES = 80_000;
 it(`a node in a page is a download of at most ${MAX_BYTES / 1000} kB`, async () => {
   const names = 'bootstrapCluster, Configuration, defaultConfig, newRaft, ServerSuffrage';
   const { outputFiles } = await build({
-    stdin: { contents: `export { ${names} } from './index.ts'`, resolveDir: process.cwd() },
+    stdin: { contents: `export { ${names} } from 'quorate'`, resolveDir: process.cwd() },
     bundle: true,
     minify: true,
     format: 'esm',

@@ -11,25 +11,13 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
-import { graphOf } from '../lint/imports.ts';
-import { sourceOf } from '../lint/source-tree.ts';
-import { deadLinks, targetsOf, unreachable, wrongFiles } from './tarball.ts';
+import { checkImport } from './loading.ts';
+import { deadLinks, type Packed, pack, targetsOf, wrongFiles } from './tarball.ts';
 
 const run = promisify(execFile);
 
-/** What `npm pack --json` says of the tarball, as far as it is looked at. */
-interface Packed {
-  readonly filename: string;
-  readonly files: readonly { readonly path: string }[];
-}
-
-async function pack(folder: string): Promise<Packed> {
-  const args = ['pack', '--json', '--foreground-scripts=false', '--pack-destination', folder];
-  const { stdout } = await run('npm', args, { maxBuffer: 1 << 24 });
-  const [packed]: Packed[] = JSON.parse(stdout.slice(stdout.indexOf('[')));
-  if (packed === undefined) throw new Error(`npm pack named no tarball: ${stdout}`);
-  return packed;
-}
+const MAX_BYTES = 4_000_000;
+const MAX_FILES = 1000;
 
 async function install(folder: string, tarball: string): Promise<void> {
   const manifest = { name: 'consumer', version: '1.0.0', private: true, type: 'module' };
@@ -39,14 +27,13 @@ async function install(folder: string, tarball: string): Promise<void> {
   await copyFile(smoke, join(folder, 'smoke.js'));
 }
 
-async function checkFiles(folder: string, packed: Packed, targets: readonly string[]) {
-  const files = packed.files.map(({ path }) => path);
-  const modules = files.filter((path) => /\.(js|d\.ts)$/.test(path));
-  const sources = modules.map(async (path) =>
-    sourceOf(path, await readFile(join(folder, 'node_modules/quorate', path), 'utf8')),
-  );
-  const graph = graphOf(await Promise.all(sources));
-  const wrong = [...wrongFiles(files, targets), ...unreachable(graph, targets)];
+function checkFiles({ files, unpackedSize }: Packed, targets: readonly string[]): void {
+  const paths = files.map(({ path }) => path);
+  const wrong = wrongFiles(paths, targets);
+  if (unpackedSize > MAX_BYTES || files.length > MAX_FILES) {
+    const found = `${unpackedSize} in ${files.length}`;
+    wrong.push(`expected at most ${MAX_BYTES} bytes in ${MAX_FILES} files, got ${found}`);
+  }
   if (wrong.length > 0) throw new Error(wrong.join('\n'));
 }
 
@@ -58,22 +45,6 @@ async function checkLinks(folder: string, packed: Packed): Promise<void> {
   }
   const dead = deadLinks(texts, files);
   if (dead.length > 0) throw new Error(dead.join('\n'));
-}
-
-/** Imports one sub-path in a process of its own; the root must not load native code. */
-async function checkImport(folder: string, specifier: string): Promise<void> {
-  const program = `
-    const names = Object.keys(await import('${specifier}'));
-    const native = process.report.getReport().sharedObjects.filter((it) => it.endsWith('.node'));
-    console.log(JSON.stringify({ names, native }));
-  `;
-  const args = ['--input-type=module', '--eval', program];
-  const { stdout } = await run(process.execPath, args, { cwd: folder });
-  const { names, native }: { names: string[]; native: string[] } = JSON.parse(stdout);
-  if (names.length === 0) throw new Error(`${specifier} exports nothing`);
-  if (specifier === 'quorate' && native.length > 0) {
-    throw new Error(`the root loads native code: ${native.join(', ')}`);
-  }
 }
 
 /** Type-checks a file that takes every sub-path, our declarations included. */
@@ -100,7 +71,7 @@ async function checkBundle(folder: string, specifiers: readonly string[]): Promi
 }
 
 /** Runs one check and says how it went; `undefined` when it failed. */
-async function step<T>(name: string, work: () => Promise<T>): Promise<T | undefined> {
+async function step<T>(name: string, work: () => T | Promise<T>): Promise<T | undefined> {
   try {
     const result = await work();
     console.log(`ok      ${name}`);
@@ -122,13 +93,13 @@ async function checkAll(folder: string): Promise<void> {
   const own = [...targetsOf(imports).values(), ...Object.values<string>(commands)];
   const entries = [...targets.values(), ...inPages.values(), ...own];
   const specifiers = [...targets.keys()].map((subPath) => subPath.replace('.', 'quorate'));
-  const packed = await step('npm pack', () => pack(folder));
+  const packed = await step('npm pack', () => pack('--pack-destination', folder));
   if (packed === undefined) return;
   const tarball = join(folder, packed.filename);
   const bin = (name: string) => resolve('node_modules/.bin', name);
 
   await step('the tarball installs', () => install(folder, tarball));
-  await step('it holds what it should and nothing else', () => checkFiles(folder, packed, entries));
+  await step('it holds what it should and nothing else', () => checkFiles(packed, entries));
   await step('its documents link to nothing that is missing', () => checkLinks(folder, packed));
   for (const specifier of specifiers) {
     await step(`import '${specifier}'`, () => checkImport(folder, specifier));

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { sourceOfBuilt } from '../lint/reachable.ts';
 import { readText } from '../lint/source-tree.ts';
 import { ROOT } from '../root.ts';
 import { targetsOf } from './tarball.ts';
@@ -8,7 +9,7 @@ const inNode = targetsOf(exports);
 
 /** The names that the source of a built file exports. */
 async function namesIn(built = ''): Promise<string[]> {
-  return Object.keys(await import(`${ROOT}/${built.replace(/^dist\/(.*)\.js$/, '$1.ts')}`));
+  return Object.keys(await import(`${ROOT}/${sourceOfBuilt(built)}`));
 }
 
 it.each([...targetsOf(exports, 'browser')])(

@@ -1,8 +1,9 @@
 /**
  * One node on a durable store, twice: what the first acknowledged, the second finds, half of it in
- * a snapshot that worker threads write and read. Runs wherever the package is installed, under any
- * version of Node: `node smoke.js`.
+ * a snapshot that worker threads write and read. Then a replica with the parts that are loaded on
+ * demand. Runs wherever the package is installed, under any version of Node: `node smoke.js`.
  */
+import assert from 'node:assert/strict';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,12 +11,17 @@ import {
   bootstrapCluster,
   Configuration,
   defaultConfig,
+  ErrRaftShutdown,
   type FSM,
   type FSMSnapshot,
   type Log,
   newRaft,
+  Raft,
+  RaftError,
   ServerSuffrage,
+  silentLogger,
 } from 'quorate';
+import { durableMap, replicatedMap, startReplica } from 'quorate/replica';
 import { newFileSnapshotStore } from 'quorate/snapshot';
 import { workerRestore, workerSnapshot } from 'quorate/snapshot/worker';
 import { newWALStore } from 'quorate/store/wal';
@@ -72,6 +78,29 @@ async function live(path: string, commands: number): Promise<Counter> {
   return counter;
 }
 
+/** Entry points share their classes and errors, and stack traces name our functions. */
+async function useReplica(data: string): Promise<void> {
+  const options = { id: 'a', cluster: 'smoke', logger: silentLogger };
+  const discover = { bind: '127.0.0.1:0' };
+  const joining = { address: '127.0.0.1:0', discover, data: join(data, 'joining') };
+  await (await startReplica({ ...options, ...joining, machine: replicatedMap() })).close();
+
+  const peers = { a: '127.0.0.1:1' };
+  const founding = { peers, listen: '127.0.0.1:0', data: join(data, 'founding') };
+  const replica = await startReplica({ ...options, ...founding, machine: replicatedMap() });
+  await replica.apply({ set: ['key', 1] });
+  const { raft } = replica;
+  await replica.close();
+  assert.ok(raft instanceof Raft);
+  await assert.rejects(raft.barrier(0), (error) => error === ErrRaftShutdown);
+  assert.throws(() => durableMap(''), RaftError);
+  assert.throws(() => durableMap(''), { stack: /at throwInvalid .*\n +at durableMap / });
+  const reloadable = { ...raft.reloadableConfig(), heartbeatTimeout: -1 };
+  await assert.rejects(async () => raft.reloadConfig(reloadable), {
+    stack: /at Raft\.reloadConfig /,
+  });
+}
+
 const folder = await mkdtemp(join(tmpdir(), 'quorate-smoke-'));
 try {
   const first = await live(folder, COMMANDS);
@@ -81,6 +110,7 @@ try {
   if (counts.join() !== expected.join()) {
     throw new Error(`expected counts and restores of ${expected}, got ${counts}`);
   }
+  await useReplica(join(folder, 'replica'));
   console.log(`${COMMANDS} commands survived a restart on Node ${process.version}`);
 } finally {
   await rm(folder, { recursive: true, force: true });

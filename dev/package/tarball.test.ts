@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { graphOf } from '../lint/imports.ts';
-import { allPaths, readText, sourceOf } from '../lint/source-tree.ts';
-import { deadLinks, targetsOf, unreachable, wrongFiles } from './tarball.ts';
+import { allPaths, readText } from '../lint/source-tree.ts';
+import { deadLinks, targetsOf, wrongFiles } from './tarball.ts';
 
 const exports = {
   '.': { types: './dist/index.d.ts', default: './dist/index.js' },
@@ -17,7 +16,6 @@ const complete = [
   'dist/operator/command/dashboard/page.html',
   'dist/operator/command/LICENSES.txt',
   'dist/index.js',
-  'dist/index.d.ts',
 ];
 
 describe('what is in the tarball', () => {
@@ -61,19 +59,5 @@ describe('what is in the tarball', () => {
     const texts = new Map(documents.map((path) => [path, readText(path)] as const));
     expect(texts.size).toBeGreaterThan(10);
     expect(deadLinks(texts, shipped)).toEqual([]);
-  });
-
-  it('is used, by code or by types', () => {
-    const graph = graphOf([
-      sourceOf('dist/index.js', "export * from './a.js';"),
-      sourceOf('dist/index.d.ts', "export type { B } from './b.ts';"),
-      sourceOf('dist/a.js', ''),
-      sourceOf('dist/b.d.ts', ''),
-      sourceOf('dist/old.js', ''),
-      sourceOf('dist/old.d.ts', ''),
-    ]);
-    expect(unreachable(graph, ['dist/index.js'])).toEqual([
-      'dist/old is shipped and no sub-path leads to it',
-    ]);
   });
 });

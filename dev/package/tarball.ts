@@ -1,10 +1,26 @@
+import { execFileSync } from 'node:child_process';
 import { brokenLinks } from '../lint/documents.ts';
-import { type Graph, type Import, reachFrom } from '../lint/imports.ts';
 
 /** What a user has no use for, or what would run by accident in the tests of others. */
 const UNWANTED = /\.(test|config)\.|(^|\/)(dev|examples|node_modules)\//;
 /** What the build makes for the command, and no import leads to. */
 const BUNDLED = ['dist/operator/command/dashboard/page.html', 'dist/operator/command/LICENSES.txt'];
+
+/** What `npm pack --json` says of the tarball, as far as it is looked at. */
+export interface Packed {
+  readonly filename: string;
+  readonly unpackedSize: number;
+  readonly files: readonly { readonly path: string }[];
+}
+
+/** Runs `npm pack` with more options. */
+export function pack(...options: string[]): Packed {
+  const args = ['pack', '--json', '--foreground-scripts=false', ...options];
+  const stdout = execFileSync('npm', args, { encoding: 'utf8' });
+  const [packed]: Packed[] = JSON.parse(stdout.slice(stdout.indexOf('[')));
+  if (packed === undefined) throw new Error(`npm pack named no tarball: ${stdout}`);
+  return packed;
+}
 
 /**
  * The built file that each sub-path of `exports` leads to, without the leading `./`.
@@ -29,10 +45,11 @@ export function wrongFiles(files: readonly string[], targets: Iterable<string>):
   const unwanted = files.filter((file) => UNWANTED.test(file));
   const papers = ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md', 'package.json'];
   const wanted = [...papers, 'docs/when-things-go-wrong.md', ...BUNDLED];
-  const types = [...targets].flatMap((target) => [target, target.replace(/\.js$/, '.d.ts')]);
   return [
     ...unwanted.map((file) => `${file} does not belong into the tarball`),
-    ...[...wanted, ...types].filter((file) => !there.has(file)).map((file) => `${file} is missing`),
+    ...[...wanted, ...targets]
+      .filter((file) => !there.has(file))
+      .map((file) => `${file} is missing`),
   ];
 }
 
@@ -44,22 +61,4 @@ export function deadLinks(texts: ReadonlyMap<string, string>, files: readonly st
   const there = (path: string) =>
     path.endsWith('.ts') || files.some((file) => file === path || file.startsWith(`${path}/`));
   return [...texts].flatMap(([path, text]) => brokenLinks(path, text, there));
-}
-
-/** A module and its declarations are one thing: `a.js`, `a.d.ts` and an import of `a.ts`. */
-function stemOf(path: string): string {
-  return path.replace(/(\.d)?\.[jt]s$/, '');
-}
-
-/** What is shipped and no sub-path leads to: leftovers of an old build, or code for us only. */
-export function unreachable(graph: Graph, targets: Iterable<string>): string[] {
-  const stems = new Map<string, Import[]>();
-  for (const [path, imports] of graph) {
-    const renamed = imports.map((one) => ({ ...one, target: one.target && stemOf(one.target) }));
-    stems.set(stemOf(path), [...(stems.get(stemOf(path)) ?? []), ...renamed]);
-  }
-  const reached = reachFrom(stems, [...targets].map(stemOf));
-  return [...stems.keys()]
-    .filter((stem) => !reached.has(stem))
-    .map((stem) => `${stem} is shipped and no sub-path leads to it`);
 }

@@ -11,7 +11,7 @@ const root = path.resolve(fileURLToPath(import.meta.url), '../../..');
 const dist = path.join(root, 'dist');
 const stampFile = path.join(dist, '.build-stamp.json');
 const notSources = new Set(['node_modules', 'dist', 'coverage', 'data', 'docs']);
-const settings = ['package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
+const settings = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
 
 function sourcesIn(directory) {
   return readdirSync(path.join(root, directory), { withFileTypes: true }).flatMap((entry) => {
@@ -63,5 +63,7 @@ if (JSON.stringify(now) !== JSON.stringify(built)) {
   }
   const { bundleCommand } = await import('./bundle-command.mjs');
   await bundleCommand(root);
+  const { bundlePackage } = await import('./bundle-package.mjs');
+  await bundlePackage(root);
   writeFileSync(stampFile, JSON.stringify(now));
 }

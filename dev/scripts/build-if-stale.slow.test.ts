@@ -24,6 +24,7 @@ beforeEach(async () => {
   };
   for (const [name, content] of Object.entries(files)) await put(name, JSON.stringify(content));
   await put('dev/scripts/bundle-command.mjs', 'export function bundleCommand() {}');
+  await put('dev/scripts/bundle-package.mjs', 'export function bundlePackage() {}');
   await put('one.ts', 'export const one = 1;');
   await put('two.ts', 'export const two = 2;');
 });

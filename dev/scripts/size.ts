@@ -1,11 +1,14 @@
 /**
  * How much code there is: `npm run size -- [FOLDER...]`. It counts files, and lines with code on
- * them, without tests, comments, blank lines and imports.
+ * them, without tests, comments, blank lines and imports. Without a folder, it also prints the size
+ * of the package, and the processor time of its imports beside that of Fastify.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import process from 'node:process';
 import ts from 'typescript';
+import { importTimeMs } from '../package/loading.ts';
+import { pack } from '../package/tarball.ts';
 
 const FOLDERS =
   'raft transport store snapshot observer internal replica gossip autopilot operator testing dev';
@@ -26,6 +29,19 @@ function codeLines(text: string): number {
   return lines.size;
 }
 
+/** Each round takes all imports in turn, so that a busy machine slows them alike. */
+function printPackage(): void {
+  const { files, unpackedSize } = pack('--dry-run');
+  console.log(`\ninstalled: ${(unpackedSize / 1e6).toFixed(2)} MB in ${files.length} files`);
+  const specifiers = ['fastify', 'quorate', 'quorate/replica'];
+  const rounds = Array.from({ length: 11 }, () => specifiers.map((it) => importTimeMs('.', it)));
+  const medianMs = (i: number) => rounds.map((it) => it[i] ?? 0).sort((a, b) => a - b)[5] ?? 0;
+  for (const [i, specifier] of specifiers.entries()) {
+    const ratio = (medianMs(i) / medianMs(0)).toFixed(2);
+    console.log(`import '${specifier}': ${medianMs(i).toFixed(0)} ms, ${ratio} of Fastify's`);
+  }
+}
+
 const named = process.argv.slice(2);
 console.log(`${'files'.padStart(24)}${'code lines'.padStart(12)}`);
 for (const folder of named.length > 0 ? named : FOLDERS.split(' ')) {
@@ -35,3 +51,4 @@ for (const folder of named.length > 0 ? named : FOLDERS.split(' ')) {
   const lines = counts.reduce((sum, count) => sum + count, 0).toLocaleString('en');
   console.log(`${folder.padEnd(18)}${String(counts.length).padStart(6)}${lines.padStart(12)}`);
 }
+if (named.length === 0) printPackage();

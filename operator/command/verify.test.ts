@@ -370,7 +370,7 @@ describe('npx quorate', () => {
   const run = async (...args: string[]) => {
     try {
       const { stdout } = await promisify(execFile)(process.execPath, [
-        'dist/operator/command/main.js',
+        'dist/bundle/operator/command/main.js',
         ...args,
       ]);
       return { code: 0, stdout, stderr: '' };

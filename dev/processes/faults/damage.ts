@@ -105,7 +105,7 @@ export async function flipBit({ file, bytes }: DamageTarget, random: Random): Pr
 
 /** Runs `npx quorate verify DIR`, as docs/damaged-data.md says. */
 export async function runVerify(directory: string): Promise<{ code: number | null; out: string }> {
-  const { code, out, err } = await runProgram('dist/operator/command/main.js', [
+  const { code, out, err } = await runProgram('dist/bundle/operator/command/main.js', [
     'verify',
     directory,
   ]);

@@ -33,7 +33,7 @@ async function exported(): Promise<[string, (...args: unknown[]) => unknown][]> 
   const found = new Map<string, (...args: unknown[]) => unknown>();
   for (const { default: built } of Object.values(exports)) {
     if (built === undefined) continue;
-    const source = built.replace('./dist/', '').replace(/js$/, 'ts');
+    const source = built.replace('./dist/bundle/', '').replace(/js$/, 'ts');
     const values: Record<string, unknown> = await import(join(ROOT, source));
     for (const [name, value] of Object.entries(values)) {
       if (typeof value !== 'function') continue;

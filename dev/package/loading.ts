@@ -1,0 +1,55 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import process from 'node:process';
+import { fileURLToPath } from 'node:url';
+
+/**
+ * What is loaded only when it is used: a file of it, and the only sub-path whose import loads that
+ * file. Our files are found by the comments with which the bundler begins each of them.
+ */
+const ON_DEMAND: Readonly<Record<string, string>> = {
+  'node_modules/pino/': 'quorate/observer',
+  'node_modules/piscina/': 'quorate/snapshot/worker',
+  'dist/gossip/gossip.js': 'quorate/gossip',
+  'dist/testing/sim/checker/': 'quorate/testing/sim',
+};
+
+/** Runs a program in a new process, and parses what it prints. */
+function evaluate<T>(cwd: string, program: string): T {
+  const args = ['--input-type=module', '--eval', program];
+  return JSON.parse(execFileSync(process.execPath, args, { cwd, encoding: 'utf8' }));
+}
+
+/** The processor time of an import in a new process. */
+export function importTimeMs(folder: string, specifier: string): number {
+  const program = `
+    const before = process.cpuUsage();
+    await import('${specifier}');
+    const { user, system } = process.cpuUsage(before);
+    console.log((user + system) / 1000);
+  `;
+  return evaluate(folder, program);
+}
+
+/** Throws if a sub-path loads what it should not, or if bundling has renamed one of its exports. */
+export function checkImport(folder: string, specifier: string): void {
+  const program = `
+    import { Session } from 'node:inspector';
+    const exported = Object.entries(await import('${specifier}'));
+    const renamed = exported.filter(([key, it]) => typeof it === 'function' && it.name !== key);
+    const [session, urls] = [new Session(), []];
+    session.connect();
+    session.on('Debugger.scriptParsed', ({ params }) => urls.push(params.url));
+    session.post('Debugger.enable');
+    console.log(JSON.stringify({ renamed: renamed.map(([, it]) => it.name), urls }));
+  `;
+  const { renamed, urls } = evaluate<{ renamed: string[]; urls: string[] }>(folder, program);
+  if (renamed.length > 0) throw new Error(`expected the names of the exports, got ${renamed}`);
+  if (urls.some((url) => url.includes('/node_modules/lmdb/'))) throw new Error('it loads lmdb');
+  const ours = urls.filter((url) => url.includes('/dist/bundle/'));
+  const loaded = [...urls, ...ours.map((url) => readFileSync(fileURLToPath(url), 'utf8'))].join();
+  for (const [file, owner] of Object.entries(ON_DEMAND)) {
+    if (loaded.includes(file) === (specifier === owner)) continue;
+    throw new Error(`expected that ${owner} loads ${file}, and no other sub-path`);
+  }
+}
