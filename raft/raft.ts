@@ -1,6 +1,7 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkBytes, checkStream } from '../internal/checks.ts';
 import type { Comparer } from '../operator/compare/comparer.ts';
+import { comparerOf } from '../operator/compare/comparisons.ts';
 import { checkedMeta, copyConfiguration, readLogInput, wantsTransfer } from './arguments.ts';
 import {
   type Config,
@@ -36,7 +37,6 @@ import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import type { FullSnapshots } from './runtime/durable/full-snapshots.ts';
-import { comparerOf } from './runtime/fsm/comparisons.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
 import { statusOf } from './runtime/metrics/status.ts';
 import { NODE_LIMITS } from './runtime/node-limits.ts';

@@ -13,6 +13,7 @@ import type { NetworkTransportConfig } from '../transport/network/network-transp
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
+import { openWithSignals } from './admin/open-with-operator.ts';
 import {
   Claim,
   markUsed,
@@ -35,7 +36,6 @@ import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
-import { openWithSignals } from './open-with-signals.ts';
 import type { ReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
 import { greetedLayer } from './peers/greeted-layer.ts';

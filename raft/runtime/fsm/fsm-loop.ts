@@ -3,6 +3,7 @@ import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
+import { Comparisons } from '../../../operator/compare/comparisons.ts';
 import { applyFailure, SkippedEntries } from '../../apply-failure.ts';
 import { decodeConfiguration } from '../../configuration-codec.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
@@ -21,7 +22,6 @@ import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
-import { Comparisons } from './comparisons.ts';
 import { IndexWaiters } from './index-waiters.ts';
 import { type Opened, restoreFsm } from './restore-fsm.ts';
 

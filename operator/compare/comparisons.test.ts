@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures/runtime.ts';
-import { utf8 } from '../../../internal/bytes.ts';
-import { Hasher, hashOf } from '../../../operator/compare/hash-value.ts';
+import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../dev/fixtures/runtime.ts';
+import { utf8 } from '../../internal/bytes.ts';
+import { Hasher, hashOf } from './hash-value.ts';
 
 async function started(count: number) {
   const fsms = Array.from({ length: count }, () => new ListFSM());

@@ -1,7 +1,7 @@
-import { Signals } from '../operator/signals/signals.ts';
-import { EMPTY_STATUS } from '../raft/node-status.ts';
-import { ReplicaRunner } from './runner.ts';
-import type { RunnerParts } from './runner-parts.ts';
+import { Signals } from '../../operator/signals/signals.ts';
+import { EMPTY_STATUS } from '../../raft/node-status.ts';
+import { ReplicaRunner } from '../runner.ts';
+import type { RunnerParts } from '../runner-parts.ts';
 
 /**
  * Opens a replica that has gauges before its node starts. The lines about changes go to the

@@ -1,18 +1,14 @@
-import { bytesEqual, utf8 } from '../../../internal/bytes.ts';
-import type { Clock, TimerHandle } from '../../../internal/time/clock.ts';
-import {
-  BUSY,
-  type Comparer,
-  type ComparisonProgress,
-} from '../../../operator/compare/comparer.ts';
-import type { HashedItem, HashedState } from '../../../operator/compare/digest.ts';
-import { asError, ErrRaftShutdown } from '../../errors.ts';
-import { checkSnapshot, type FSM } from '../../ports/fsm.ts';
-import { type Log, LogType } from '../../ports/log.ts';
-import type { NodeContext } from '../context.ts';
-import type { DurableState } from '../durable/durable-state.ts';
-import { hashSnapshot } from './hash-snapshot.ts';
-import { SnapshotStream } from './snapshot-stream.ts';
+import { bytesEqual, utf8 } from '../../internal/bytes.ts';
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import { asError, ErrRaftShutdown } from '../../raft/errors.ts';
+import { checkSnapshot, type FSM } from '../../raft/ports/fsm.ts';
+import { type Log, LogType } from '../../raft/ports/log.ts';
+import type { NodeContext } from '../../raft/runtime/context.ts';
+import type { DurableState } from '../../raft/runtime/durable/durable-state.ts';
+import { hashSnapshot } from '../../raft/runtime/fsm/hash-snapshot.ts';
+import { SnapshotStream } from '../../raft/runtime/fsm/snapshot-stream.ts';
+import { BUSY, type Comparer, type ComparisonProgress } from './comparer.ts';
+import type { HashedItem, HashedState } from './digest.ts';
 
 /** A comparison ends when its caller has not asked for this long. */
 const EXPIRY_MS = 60_000;
