@@ -26,13 +26,12 @@
  * @packageDocumentation
  */
 
+import { limitProblems } from './internal/log/limited-logger.ts';
 import { newLineLogger } from './internal/log/line-logger.ts';
 import { named } from './internal/log/logger.ts';
-import { supportsLogger } from './internal/log/part-logger.ts';
+import { PartLogger, supportsLogger } from './internal/log/part-logger.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
-import { supportsAdmin } from './operator/requests/request.ts';
-import { Signals } from './operator/signals/signals.ts';
 import { checkParts } from './raft/arguments.ts';
 import { type Config, clockOf, validateConfig } from './raft/config.ts';
 import type { DurableFSM } from './raft/ports/durable-fsm.ts';
@@ -230,13 +229,7 @@ export async function newRaft(
   if (supportsLogger(trans)) trans.useLogger(named(logger, 'raft-net'));
   if (supportsLogger(snaps)) snaps.useLogger(named(logger, 'snapshot'));
   const meter = conf.meter ?? openTelemetryMeter();
-  const config = { ...conf, logger, meter };
-  const raft = await Signals.of(config, logger).watch(logger, (quiet) =>
-    startRaft({ ...config, logger: quiet }, fsm, logs, stable, snaps, trans, newMeterSink),
-  );
-  if (config.admin !== false && supportsAdmin(trans)) {
-    const parts = { logs, snapshots: snaps, transport: trans, logger, clock: clockOf(config) };
-    trans.useAdmin({ ...parts, status: () => raft.status(), raft: () => raft });
-  }
-  return raft;
+  const limited = limitProblems(new PartLogger('raft', logger), clockOf(conf));
+  const config = { ...conf, logger: limited, meter };
+  return startRaft(config, fsm, logs, stable, snaps, trans, newMeterSink);
 }

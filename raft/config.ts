@@ -149,8 +149,6 @@ export interface Config {
    * all of them have a later snapshot. Default: none.
    */
   skipEntries?: readonly string[];
-  /** Beyond Go: the Raft port answers `npx quorate` (see SECURITY.md). Default: true. */
-  admin?: boolean;
   /** Beyond Go: the clock. Default: the machine's. */
   clock?: Clock;
   /**
@@ -289,7 +287,6 @@ const fieldChecks: Readonly<Record<keyof Config, FieldCheck>> = {
   slowApplyThreshold: optional(finite),
   diskTimeout: optional(finite),
   eagerCommit: unchecked,
-  admin: optional(must('be true or false', (value) => typeof value === 'boolean')),
   meter: optional(must('have createCounter, createGauge and createHistogram', isMeter)),
   maxCommandSize: optional(commandSize),
   skipEntries: optional(entryNames),

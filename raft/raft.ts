@@ -1,7 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkBytes, checkStream } from '../internal/checks.ts';
-import type { Comparer } from '../operator/compare/comparer.ts';
-import { comparerOf } from '../operator/compare/comparisons.ts';
+import { accessTo, type NodeAccess } from './access.ts';
 import { checkedMeta, copyConfiguration, readLogInput, wantsTransfer } from './arguments.ts';
 import {
   type Config,
@@ -36,7 +35,6 @@ import { type LogStore, LogType } from './ports/log.ts';
 import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
-import type { FullSnapshots } from './runtime/durable/full-snapshots.ts';
 import { statsOf } from './runtime/metrics/stats.ts';
 import { statusOf } from './runtime/metrics/status.ts';
 import { NODE_LIMITS } from './runtime/node-limits.ts';
@@ -48,8 +46,10 @@ import type { Timeout } from './timeout.ts';
 /** One node of a cluster. Made by {@link newRaft}; {@link RaftNode} documents it. Go: `Raft`. */
 export class Raft implements RaftNode {
   readonly #runner: NodeRunner;
+  readonly #access: NodeAccess;
 
-  private constructor(runner: NodeRunner) {
+  private constructor(runner: NodeRunner, parts: Parts) {
+    this.#access = accessTo(runner, parts);
     this.#runner = runner;
   }
 
@@ -57,8 +57,13 @@ export class Raft implements RaftNode {
   static async start(parts: Parts): Promise<Raft> {
     let raft: Raft | undefined;
     const runner = await NodeRunner.start(parts, () => raft);
-    raft = new Raft(runner);
+    raft = new Raft(runner, parts);
     return raft;
+  }
+
+  /** @internal */
+  get access(): NodeAccess {
+    return this.#access;
   }
 
   apply(command: Uint8Array, timeout: Timeout = 0): ApplyFuture {
@@ -87,35 +92,6 @@ export class Raft implements RaftNode {
 
   untilApplied(index: number, timeout: Timeout = 0): Future<void> {
     return this.#runner.reader.untilApplied(index, timeout);
-  }
-
-  /**
-   * Resolves when an applied entry is on the disk of this node: a leader applies what a majority
-   * has, even if its own disk is slower.
-   *
-   * @internal
-   */
-  async untilDurable(index: number): Promise<void> {
-    await this.#runner.untilDurable(index);
-  }
-
-  /** @internal `null` unless the state is on disk: the snapshot store then has only checkpoints. */
-  get fullSnapshots(): FullSnapshots | null {
-    return this.#runner.fullSnapshots;
-  }
-
-  /**
-   * The part of this node in `quorate compare`.
-   *
-   * @internal
-   */
-  comparer(): Comparer {
-    const { fsm, requests } = this.#runner;
-    return comparerOf(fsm.comparisons, async (extensions) => {
-      const barrier = requests.propose({ type: LogType.LogBarrier, data: null, extensions }, 0);
-      await barrier;
-      return barrier.index();
-    });
   }
 
   getConfiguration(): ConfigurationFuture {

@@ -13,7 +13,6 @@ import type { NetworkTransportConfig } from '../transport/network/network-transp
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
 import { newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
-import { openWithSignals } from './admin/open-with-operator.ts';
 import {
   Claim,
   markUsed,
@@ -212,9 +211,22 @@ function openDataOf(options: AnyOptions, platform: Platform, config: Config, log
 /** The options that the runner takes as they are. */
 function withDefaults(
   options: AnyOptions,
-): Pick<RunnerParts, 'cluster' | 'join' | 'priority' | 'removal' | 'listeners'> {
+): Pick<RunnerParts, 'cluster' | 'join' | 'priority' | 'removal' | 'listeners' | 'operator'> {
   const { cluster = '', join = null, priority = 0, removal, on: listeners = {} } = options;
-  return { cluster, join, priority, removal: { ...DEFAULT_REMOVAL, ...removal }, listeners };
+  const { operator = true } = options;
+  return {
+    cluster,
+    join,
+    priority,
+    removal: { ...DEFAULT_REMOVAL, ...removal },
+    listeners,
+    operator,
+  };
+}
+
+/** The operator's server is loaded by the first replica that starts. */
+async function openWithOperator(parts: RunnerParts): Promise<ReplicaRunner> {
+  return (await import('./admin/open-with-operator.ts')).openWithOperator(parts);
 }
 
 /**
@@ -229,7 +241,7 @@ export async function assembleReplica<
   const [claim, maps] = [new Claim(), new OpenMaps()];
   claimParts(claim, given);
   let { store, stream } = given;
-  const { newTransport = newNetworkTransportWithConfig, openRunner = openWithSignals } = platform;
+  const { newTransport = newNetworkTransportWithConfig, openRunner = openWithOperator } = platform;
   let layer: StreamLayer | null = null;
   let discovery: Awaited<ReturnType<Platform['openDiscovery']>> | null = null;
   const closeStores = async (): Promise<void> => {
@@ -276,6 +288,7 @@ export async function assembleReplica<
       openTransport: (provider, snapshotHandler) =>
         newTransport({
           stream: greetedLayer(mux.layer(RAFT_HEADER), greetings),
+          exclusive: true,
           maxPool: MAX_POOL,
           timeout: TRANSPORT_TIMEOUT_MS,
           snapshotHandler,

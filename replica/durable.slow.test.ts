@@ -2,7 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { SimulatedDatabase, type Step } from '../dev/sim/durable/simulated-database.ts';
 import { type SimulatedReplica, SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
 import { newDeferred } from '../internal/deferred.ts';
+import { Comparisons, markOf } from '../operator/compare/comparisons.ts';
 import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
+import { VirtualClock } from '../testing/kit/virtual-clock.ts';
 import { type Entry, encodeEntry } from './commands/entry.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 
@@ -202,10 +204,12 @@ describe('a replica with a database', () => {
     replicas.network.heal();
     await apply(3);
     await expectEverywhere([1, 2, 3]);
-    for (const one of [a, c])
-      await replicas.call(one, async ({ raft }) => raft?.comparer().open('x'));
-    const index = await replicas.call(a, async ({ raft }) => raft?.comparer().mark('x'));
-    const digestOf = ({ node }: Member) => node?.raft?.comparer().progress('x', index ?? 0).digest;
+    const comparisons = new Map([a, c].map((one) => [one, new Comparisons(new VirtualClock())]));
+    for (const [one, own] of comparisons) {
+      await replicas.call(one, async ({ raft }) => raft && own.open(raft, 'x'));
+    }
+    const index = await replicas.call(a, async ({ raft }) => raft?.access.barrier(markOf('x')));
+    const digestOf = (one: Member) => comparisons.get(one)?.progress('x', index ?? 0).digest;
     await replicas.until('two digests', () => Boolean(digestOf(a) && digestOf(c)));
     expect(digestOf(c)).toEqual(digestOf(a));
   });

@@ -119,6 +119,8 @@ export interface ReplicaOptions<
     /** No voter is removed if fewer would remain; 1 or more. Default: 3. */
     readonly minVoters?: number;
   };
+  /** False refuses all requests of the command `quorate`, also for the status. Default: true. */
+  readonly operator?: boolean;
   /** A pino logger or one like it. Default: lines on standard error. */
   readonly logger?: Logger;
   /**

@@ -32,6 +32,8 @@ export interface RunnerParts extends Repair {
   readonly id: ServerID;
   /** The name of its cluster. Default: none. */
   readonly cluster?: string;
+  /** False if it refuses an operator's requests. */
+  readonly operator?: boolean;
   /** False if it must count for no majority. */
   readonly isVoter: boolean;
   /** The addresses of all replicas, with this one. */

@@ -3,6 +3,7 @@ import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
+import { failureOf } from '../raft/access.ts';
 import { hasExistingState } from '../raft/bootstrap.ts';
 import {
   Configuration,
@@ -13,9 +14,8 @@ import {
 import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
-import { failureOf } from '../raft/runtime/metrics/failure.ts';
 import type { Timeout } from '../raft/timeout.ts';
-import { newReplicaAdmin } from './admin/admin-server.ts';
+import type { NewAdmin } from './admin/admin-parts.ts';
 import { takeBackup } from './backup/take-backup.ts';
 import { ClientSession } from './commands/client-session.ts';
 import { ReplicatedFSM } from './commands/replicated-fsm.ts';
@@ -69,7 +69,7 @@ export class ReplicaRunner {
   #isStopped = false;
   #stopping: Promise<void> | null = null;
 
-  private constructor(parts: RunnerParts, hasData: boolean) {
+  private constructor(parts: RunnerParts, hasData: boolean, newAdmin: NewAdmin) {
     const { id, listeners, config, limits, logger } = parts;
     const { clock = systemClock, random = systemRandom } = config;
     this.#parts = parts;
@@ -89,7 +89,7 @@ export class ReplicaRunner {
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
-    this.#peerRequests = this.#newPeerRequests(process);
+    this.#peerRequests = this.#newPeerRequests(process, newAdmin);
     this.#fsm = this.#newFSM(machines);
     this.#session = new SessionRunner({
       clock,
@@ -115,11 +115,11 @@ export class ReplicaRunner {
    * Opens a replica. With data on the disk, it resolves when the node runs, or rejects with what
    * `newRaft` rejects with; without, at once: the node starts when the other replicas are there.
    */
-  static async open(parts: RunnerParts): Promise<ReplicaRunner> {
+  static async open(parts: RunnerParts, newAdmin: NewAdmin): Promise<ReplicaRunner> {
     const { logs, stable, snapshots } = parts;
     const hasData = !parts.damage && (await hasExistingState(logs, stable, snapshots));
     if (!hasData) await refuseFilledDatabases(parts);
-    const node = new ReplicaRunner(parts, hasData);
+    const node = new ReplicaRunner(parts, hasData, newAdmin);
     if (!hasData) return node;
     try {
       await node.#started.promise;
@@ -252,13 +252,13 @@ export class ReplicaRunner {
     });
   }
 
-  #newPeerRequests(process: string): PeerRequests {
+  #newPeerRequests(process: string, newAdmin: NewAdmin): PeerRequests {
     const parts = { ...this.#parts, clock: this.#clock };
     const [fsm, joining] = [() => this.#fsm, () => this.#joining];
     const requests = () => this.#peerRequests;
     return new PeerRequests({
       ...parts,
-      admin: newReplicaAdmin({ ...parts, runner: this, fsm, joining, requests }),
+      admin: newAdmin({ ...parts, runner: this, fsm, joining, requests }),
       process,
       introduce: (asker) => this.#joining.introduce(asker),
       waitsFor: () => this.#joining.waitsFor,

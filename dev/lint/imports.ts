@@ -56,6 +56,7 @@ export function graphOf(sources: readonly Source[]): Graph {
 
 const FACE = new Set([
   'raft/raft.ts',
+  'raft/access.ts',
   'raft/read-configuration.ts',
   'raft/bootstrap.ts',
   'raft/check-stores.ts',
@@ -69,10 +70,7 @@ const ARROWS: Record<string, readonly string[]> = {
   core: ['internal', 'words', 'core'],
   runtime: ['internal', 'words', 'core', 'runtime'],
   face: ['internal', 'words', 'core', 'runtime', 'face'],
-  // A network transport also answers an operator's requests.
-  transport: ['internal', 'words', 'transport', 'requests'],
-  // The body of a request is a value, packed as the values of snapshots are.
-  requests: ['internal', 'words', 'transport', 'snapshot', 'requests'],
+  transport: ['internal', 'words', 'transport'],
   store: ['internal', 'words', 'store'],
   // A page has one database for everything: snapshots are in it, too.
   indexeddb: ['internal', 'words', 'store', 'snapshot', 'indexeddb'],
@@ -82,8 +80,8 @@ const ARROWS: Record<string, readonly string[]> = {
   gossip: ['internal', 'transport', 'gossip'],
 };
 const INSIDE = [...Object.keys(ARROWS), 'front'];
-/** What stands on the whole library. */
-const ABOVE = 'replica';
+/** What stands on the library sees neither its rules nor its runtime, but `raft/access.ts`. */
+const OUTSIDE = INSIDE.filter((zone) => zone !== 'core' && zone !== 'runtime');
 
 /** The zone of a file: a folder, but `raft/` itself has words and a face. */
 export function zoneOf(path: string): string {
@@ -91,7 +89,7 @@ export function zoneOf(path: string): string {
   const folders = path.split('/').slice(0, -1);
   const [top, second] = folders;
   if (top === undefined) return /^(index|typed|browser)\.ts$/.test(path) ? 'front' : 'settings';
-  if (top === 'transport' && (second === 'requests' || second === 'admin')) return 'requests';
+  if (top === 'operator' && second === 'command') return second;
   if (top === 'store' && second === 'indexeddb') return second;
   if (top === 'examples' && second === 'playground') return second;
   if (top !== 'raft') return top;
@@ -104,9 +102,12 @@ function mayImport(zone: string): readonly string[] {
   if (zone === 'front') return INSIDE;
   // The playground runs the simulator, and is used by nobody.
   if (zone === 'playground') return [...INSIDE, 'testing', 'dev', zone];
-  if (zone === 'dev') return [...INSIDE, ABOVE, 'testing', 'examples', zone];
   if (zone === 'settings') return ['dev'];
-  return [...INSIDE, ABOVE, zone];
+  if (zone === 'operator') return [...OUTSIDE, zone];
+  // The command also reads the entries and the snapshots of replicas.
+  if (zone === 'command' || zone === 'replica') return [...OUTSIDE, 'operator', 'replica', zone];
+  const all = [...INSIDE, 'operator', 'replica', zone];
+  return zone === 'dev' ? [...all, 'command', 'testing', 'examples'] : all;
 }
 
 /** Imports point inward. Tests are leaves and may look at everything. */

@@ -1,4 +1,5 @@
 import type { Clock } from '../time/clock.ts';
+import { writesAsHclog } from './hclog.ts';
 import type { LogFields, Logger } from './logger.ts';
 
 /** The time in which the lines about one subject are limited. */
@@ -93,4 +94,21 @@ export function limitLines(
     warn: writer('warn', warnings),
     error: writer('error', warnings),
   };
+}
+
+/**
+ * The logger for a node: it limits only warnings and errors, which requests can cause.
+ *
+ * @param logger converts the fields itself
+ */
+export function limitProblems(logger: Logger, clock: Pick<Clock, 'monotonicMs'>): Logger {
+  const { warn, error } = limitLines(logger, clock);
+  const lines: Logger = {
+    trace: (fields, message) => logger.trace(fields, message),
+    debug: (fields, message) => logger.debug(fields, message),
+    info: (fields, message) => logger.info(fields, message),
+    warn,
+    error,
+  };
+  return Object.assign(lines, { [writesAsHclog]: true });
 }

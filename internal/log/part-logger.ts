@@ -72,6 +72,11 @@ export class PartLogger implements Logger, WithLogger {
     if (!this.#isGiven) this.#logger = logger;
   }
 
+  /** Puts another logger between this one and the one that it writes to. */
+  filter(filter: (logger: Logger) => Logger): void {
+    this.#logger = filter(this.#logger);
+  }
+
   trace(fields: LogFields, message: string): void {
     this.#write('trace', fields, message);
   }

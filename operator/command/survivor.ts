@@ -1,6 +1,5 @@
 import { dirname } from 'node:path';
-import { silentLogger } from '../../internal/log/logger.ts';
-import { defaultConfig } from '../../raft/config.ts';
+import { readStoppedLog } from '../../raft/access.ts';
 import { hasCode } from '../../raft/errors.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import {
@@ -9,9 +8,6 @@ import {
   readRecord,
   type StableStore,
 } from '../../raft/ports/stable.ts';
-import { readTermsAtStart } from '../../raft/runtime/log/read-term-index.ts';
-import { selfOf } from '../../raft/runtime/parts.ts';
-import { logAfter, readConfigurations } from '../../raft/runtime/startup.ts';
 import { ageOf } from '../../snapshot/snapshot-name.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
@@ -63,12 +59,9 @@ export async function readSurvivor(
   { logs, stable }: Stores,
 ): Promise<Survivor & { readonly writtenMs: number }> {
   const [snapshot = null] = snapshots === null ? [] : (await readSnapshots(snapshots)).good;
-  const stored = await readTermsAtStart(logs, snapshot?.index ?? 0, silentLogger);
-  const terms = await logAfter(snapshot, stored, { list: async () => [] });
-  const self = selfOf(defaultConfig(), newInmemTransport('')[1]);
-  const { latest } = await readConfigurations({ logs, self }, terms, snapshot);
   const { clusterID, serverID } = await readRecord(stable, IDENTITY);
-  const last = terms.lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(terms.lastIndex) : null;
+  const { lastIndex, latest } = await readStoppedLog(logs, snapshot, newInmemTransport('')[1]);
+  const last = lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(lastIndex) : null;
   return {
     id: serverID,
     clusterID: snapshot?.clusterID || clusterID,

@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Gate, ListFSM, TestCluster, type TestNode, turn } from '../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { Comparisons, markOf } from './comparisons.ts';
 import { Hasher, hashOf } from './hash-value.ts';
 
 async function started(count: number) {
@@ -12,10 +13,17 @@ async function started(count: number) {
   onTestFinished(() => cluster.close());
   const leader = await cluster.leader();
   const fsm = fsms[cluster.nodes.indexOf(leader)] ?? new ListFSM();
-  for (const node of cluster.nodes) node.raft.comparer().open('x');
-  const mark = (name = 'x') => cluster.time.result(leader.raft.comparer().mark(name));
+  const comparisons = new Map(
+    cluster.nodes.map((node) => [node, new Comparisons(cluster.time.clock)]),
+  );
+  for (const [node, own] of comparisons) own.open(node.raft, 'x');
+  onTestFinished(() => {
+    for (const own of comparisons.values()) own.end();
+  });
+  const mark = (name = 'x') => cluster.time.result(leader.raft.access.barrier(markOf(name)));
   const outcome = async (node: TestNode, index: number) => {
-    const progress = () => node.raft.comparer().progress('x', index);
+    const own = comparisons.get(node) ?? expect.unreachable();
+    const progress = () => own.progress('x', index);
     await cluster.time.until(() => (progress().digest ?? progress().failure) !== null);
     return progress();
   };
@@ -26,7 +34,7 @@ describe('a comparison', () => {
   it('hashes the state at its barrier, also in the middle of a batch', async () => {
     const { cluster, leader, fsm, outcome } = await started(3);
     leader.raft.apply(utf8('before'));
-    const marked = leader.raft.comparer().mark('x');
+    const marked = leader.raft.access.barrier(markOf('x'));
     leader.raft.apply(utf8('after'));
     const index = await cluster.time.result(marked);
     const expected = new Hasher();
@@ -56,7 +64,7 @@ describe('a comparison', () => {
     await cluster.time.pass(20);
     cluster.connect();
     const failure = 'it has received a snapshot in place of the entry';
-    expect(await outcome(late, index)).toEqual({ digest: null, failure });
+    expect(await outcome(late, index)).toEqual({ digest: null, failure, isBusy: false });
   });
 
   it.each(['snapshot', 'onPersist'] as const)(
@@ -79,7 +87,8 @@ describe('a comparison', () => {
     fsm.onPersist = gate.pass;
     const written = leader.raft.snapshot();
     await cluster.time.pass(1);
-    expect((await outcome(leader, await mark())).failure).toBe('it was writing another snapshot');
+    const busy = { failure: 'it was writing another snapshot', isBusy: true };
+    expect(await outcome(leader, await mark())).toMatchObject(busy);
     gate.open();
     await cluster.time.result(written);
   });

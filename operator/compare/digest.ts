@@ -58,20 +58,16 @@ class MachineBuckets {
 /** The hashes of a state, with the beginning of each item. */
 export class HashedState {
   readonly #machines = new Map<string, MachineBuckets>();
-  readonly #bytes: Hasher | null;
+  #bytes: Hasher | null = null;
 
-  constructor(hasItems: boolean) {
-    this.#bytes = hasItems ? null : new Hasher();
-  }
-
-  addItem(item: StateItem): void {
-    const machine = this.#machines.get(item.machine) ?? new MachineBuckets();
-    this.#machines.set(item.machine, machine);
-    machine.add(item);
-  }
-
-  addBytes(bytes: Uint8Array): void {
-    this.#bytes?.addBytes(bytes);
+  add(part: StateItem | Uint8Array): void {
+    if (ArrayBuffer.isView(part)) {
+      this.#bytes ??= new Hasher();
+      return this.#bytes.addBytes(part);
+    }
+    const machine = this.#machines.get(part.machine) ?? new MachineBuckets();
+    this.#machines.set(part.machine, machine);
+    machine.add(part);
   }
 
   digest(): Digest {

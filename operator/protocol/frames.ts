@@ -7,6 +7,8 @@ import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
 /** The first byte of a connection for requests; see `docs/formats.md`. */
 export const PROTOCOL_HEADER = 0x71;
+/** The kinds of an operator's requests begin here. Lower kinds are those between replicas. */
+export const FIRST_ADMIN_KIND = 32;
 /** The byte after it. */
 export const PROTOCOL_VERSION = 1;
 

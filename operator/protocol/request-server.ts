@@ -60,15 +60,10 @@ export interface RequestServerOptions {
   readonly handle: RequestHandler;
 }
 
-/** What one connection needs of them. */
-interface AnsweringOptions extends Omit<RequestServerOptions, 'layer' | 'limits'> {
-  readonly limits: Omit<RequestLimits, 'connections' | 'incompleteBytes'>;
-}
-
-/** Answers the requests of one connection, in any order. Its owner starts the stream. */
-export class AnsweringConnection implements StreamHandler, LimitedConnection {
+/** Answers the requests of one connection, in any order. */
+class AnsweringConnection implements StreamHandler, LimitedConnection {
   readonly #stream: StreamConnection;
-  readonly #options: AnsweringOptions;
+  readonly #options: RequestServerOptions;
   readonly #limits: ConnectionLimiter;
   readonly #frames: FrameReader;
   readonly #usage: ConnectionUsage;
@@ -83,12 +78,13 @@ export class AnsweringConnection implements StreamHandler, LimitedConnection {
   #hasEnded = false;
   #isClosed = false;
 
-  constructor(stream: StreamConnection, options: AnsweringOptions, limits: ConnectionLimiter) {
+  constructor(stream: StreamConnection, options: RequestServerOptions, limits: ConnectionLimiter) {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
     this.#frames = new FrameReader(options.maxRequestBytes);
     this.#usage = limits.add(this);
+    stream.start(this);
   }
 
   awaitsRest(): boolean {
@@ -253,12 +249,8 @@ export class RequestServer {
       clock,
       logger,
     );
-    const serve = (stream: StreamConnection) => {
-      const connection = new AnsweringConnection(stream, options, limits);
-      stream.start(connection);
-      return connection;
-    };
-    this.#accepting = new AcceptLoop(layer, { clock, logger, serve });
+    const serve = (stream: StreamConnection) => new AnsweringConnection(stream, options, limits);
+    this.#accepting = new AcceptLoop(layer, { clock, logger, serve, withReaders: true });
   }
 
   /** Stops listening and closes every connection. */

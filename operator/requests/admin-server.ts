@@ -1,16 +1,13 @@
-import { limitLines } from '../../internal/log/limited-logger.ts';
-import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import type { ConnectionLimiter } from '../../transport/network/connection-limiter.ts';
 import type { StreamConnection } from '../../transport/stream/stream-layer.ts';
-import { AnsweringConnection } from '../protocol/request-server.ts';
+import { Comparisons } from '../compare/comparisons.ts';
 import { backupHandlers } from './backup.ts';
 import { decodeBody, encodeBody, readBytes } from './bodies.ts';
 import { compareHandlers } from './compare.ts';
 import { membersHandlers } from './members.ts';
 import { logHandlers } from './read-log.ts';
 import { PROBE_KIND, RELAY_KIND, RELAYED_KIND, Relay, readRelay, readRelayed } from './relay.ts';
-import type { AdminPort, AdminTarget, Handler } from './request.ts';
+import type { AdminTarget, Handler } from './request.ts';
 import { restoreHandlers } from './restore.ts';
 import { type KnownCaller, Rights } from './rights.ts';
 import { statusHandlers } from './status.ts';
@@ -21,8 +18,6 @@ import { CHALLENGE_KIND, PROOF_KIND, tokenOfProcess } from './token.ts';
 const DEFAULT_MAX_BYTES = 4096;
 /** The room for what a member adds to a request that it passes on, in bytes. */
 const ENVELOPE_BYTES = 4096;
-/** One request starts in each turn of the event loop, so that the node has time for its work. */
-const LIMITS = { startedAtOnce: 1, unanswered: 128, unansweredBytes: 4 * 1024 * 1024 };
 
 /** Answers an operator's requests. */
 export class AdminServer {
@@ -31,23 +26,23 @@ export class AdminServer {
   readonly #slot: StreamSlot;
   readonly #rights: Rights;
   readonly #relay: Relay;
-  readonly #refusals: Logger;
+  readonly #comparisons: Comparisons;
 
   /** @param more handlers of a replica, which replace those of a plain node of the same kind */
-  constructor(target: AdminPort, more: readonly Handler[] = []) {
+  constructor(target: AdminTarget, more: readonly Handler[] = []) {
     this.#target = target;
-    this.#refusals = limitLines(target.logger, target.clock);
+    this.#comparisons = new Comparisons(target.clock);
     this.#slot = new StreamSlot(target.clock);
     const token = tokenOfProcess();
     this.#rights = new Rights(token);
-    this.#relay = new Relay(target, target.dialler, token);
+    this.#relay = new Relay(target, token);
     const handlers = [
       ...statusHandlers(target),
       ...membersHandlers(target),
       takeSnapshotHandler(target),
       ...backupHandlers(target, this.#slot),
       ...restoreHandlers(target, this.#slot),
-      ...compareHandlers(target),
+      ...compareHandlers(target, this.#comparisons),
       ...logHandlers(target),
       // What a replica does otherwise.
       ...more,
@@ -67,7 +62,10 @@ export class AdminServer {
   /** Answers a request that has arrived on `stream`, if its caller has the right. */
   async handle(kind: number, body: unknown, stream: StreamConnection): Promise<unknown> {
     if (this.#target.isOff === true) {
-      throw new RaftError('ERR_NOT_ALLOWED', 'this replica runs, but its config has admin: false');
+      throw new RaftError(
+        'ERR_NOT_ALLOWED',
+        'this replica runs, but has the option operator: false',
+      );
     }
     if (kind === CHALLENGE_KIND) return encodeBody(this.#rights.challenge(stream));
     if (kind === PROOF_KIND) {
@@ -80,16 +78,8 @@ export class AdminServer {
 
   /** Releases what requests have left open. */
   async close(): Promise<void> {
+    this.#comparisons.end();
     await Promise.all([this.#slot.close(), this.#relay.close()]);
-  }
-
-  /** Answers the requests of a started stream, for a node that is no replica. */
-  serve(stream: StreamConnection, limiter: ConnectionLimiter): AnsweringConnection {
-    const { clock } = this.#target;
-    const handle = this.handle.bind(this);
-    const maxRequestBytes = this.maxRequestBytes.bind(this);
-    const options = { clock, logger: this.#refusals, handle, maxRequestBytes, limits: LIMITS };
-    return new AnsweringConnection(stream, options, limiter);
   }
 
   #answer(kind: number, body: unknown, caller: KnownCaller, stream: StreamConnection) {

@@ -113,7 +113,7 @@ export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[]
       const { meta } = await slot.open(stream, caller.name, async (isWanted) => {
         await takeSnapshot(target, index);
         const options = { convert: target.backupState, isWanted };
-        return new Download(await openState(target.raft(), target.snapshots, options));
+        return new Download(await openState(nodeOf(target).access, target.snapshots, options));
       });
       const fields = { caller: caller.name, index: meta.index, bytes: meta.size };
       target.logger.info(fields, 'sending a backup');

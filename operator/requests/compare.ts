@@ -1,7 +1,6 @@
-import { throwInvalid } from '../../internal/checks.ts';
 import { shownText } from '../../internal/log/shown-value.ts';
-import { listOf, readNumber, readString, readText } from '../../internal/readers.ts';
-import { type Comparer, type ComparisonProgress, canCompare } from '../compare/comparer.ts';
+import { listOf, readFlag, readNumber, readString, readText } from '../../internal/readers.ts';
+import { type ComparisonProgress, type Comparisons, markOf } from '../compare/comparisons.ts';
 import type { Digest, HashedItem, MachineDigest } from '../compare/digest.ts';
 import { objectOf, orNull, readNothing, readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
@@ -55,7 +54,11 @@ export const DIGEST: AdminRequest<DigestQuestion, ComparisonProgress> = {
   name: 'digest',
   right: 'admin',
   question: objectOf<DigestQuestion>({ name: readText, index: readNumber }),
-  answer: objectOf<ComparisonProgress>({ digest: orNull(readDigest), failure: orNull(readShown) }),
+  answer: objectOf<ComparisonProgress>({
+    digest: orNull(readDigest),
+    failure: orNull(readShown),
+    isBusy: readFlag,
+  }),
 };
 
 /** Asks for the items of one bucket. The answer is `null` if the server cannot name them. */
@@ -77,24 +80,20 @@ export const CLOSE_COMPARISON: AdminRequest<string, null> = {
 };
 
 /** Answers the requests of a comparison. */
-export function compareHandlers(target: AdminTarget): Handler[] {
-  const comparer = (): Comparer => {
-    const node = nodeOf(target);
-    return canCompare(node) ? node.comparer() : throwInvalid('node', 'one of newRaft()', node);
-  };
+export function compareHandlers(target: AdminTarget, comparisons: Comparisons): Handler[] {
   return [
     handlerOf(OPEN_COMPARISON, (name) => {
-      comparer().open(name);
+      comparisons.open(nodeOf(target), name);
       return null;
     }),
-    handlerOf(MARK_COMPARISON, (name) => comparer().mark(name)),
+    handlerOf(MARK_COMPARISON, (name) => nodeOf(target).access.barrier(markOf(name))),
     handlerOf(DIGEST, ({ name, index }) => {
-      const { digest, failure } = comparer().progress(name, index);
-      return { digest, failure: failure && shownText(failure, MAX_FAILURE_LENGTH) };
+      const { failure, ...progress } = comparisons.progress(name, index);
+      return { ...progress, failure: failure && shownText(failure, MAX_FAILURE_LENGTH) };
     }),
-    handlerOf(BUCKET, ({ name, machine, bucket }) => comparer().itemsOf(name, machine, bucket)),
+    handlerOf(BUCKET, ({ name, machine, bucket }) => comparisons.itemsOf(name, machine, bucket)),
     handlerOf(CLOSE_COMPARISON, (name) => {
-      comparer().close(name);
+      comparisons.end(name);
       return null;
     }),
   ];

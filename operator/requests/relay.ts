@@ -1,13 +1,7 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import { oneOf, type Reader, readCount, readNumber, readText } from '../../internal/readers.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import {
-  AdminClient,
-  type Dialler,
-  type EncodedRequest,
-  NotDialled,
-  type RaftFacts,
-} from './admin-client.ts';
+import { AdminClient, type EncodedRequest, NotDialled, type RaftFacts } from './admin-client.ts';
 import { encodeBody, objectOf, readBytes, readShown } from './bodies.ts';
 import type { AdminTarget, Right } from './request.ts';
 import type { KnownCaller } from './rights.ts';
@@ -64,9 +58,9 @@ export class Relay {
   readonly #inProgress = { status: 0, admin: 0 };
   readonly #probes = new Map<ServerAddress, Promise<RaftFacts>>();
 
-  constructor(target: AdminTarget, dialler: Dialler, token: string) {
+  constructor(target: AdminTarget, token: string) {
     this.#target = target;
-    const clientWith = (proved: string) => new AdminClient(dialler, target.clock, proved);
+    const clientWith = (proved: string) => new AdminClient(target.dialler, target.clock, proved);
     this.#clients = { status: clientWith(''), admin: clientWith(''), token: clientWith(token) };
   }
 

@@ -1,19 +1,14 @@
-import { hasMethod } from '../../internal/has-method.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Reader } from '../../internal/readers.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import type { StateSource } from '../../raft/durable/open-state.ts';
-import type { RaftNode } from '../../raft/node.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
+import type { Raft } from '../../raft/raft.ts';
 import type { Dialler } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
-
-/** The kinds of an operator's requests begin here. Lower kinds are those between replicas. */
-export const FIRST_ADMIN_KIND = 32;
 
 /** What a caller must be allowed: to see the status, or to read data and make changes. */
 export type Right = 'status' | 'admin';
@@ -34,7 +29,7 @@ export interface AdminRequest<Question, Answer> {
 export interface AdminTarget {
   status(): NodeStatus;
   /** `null` while the node of a replica has not started. */
-  raft(): (RaftNode & StateSource) | null;
+  raft(): Raft | null;
   /** Servers that a replica knows before it has a configuration: addresses by id. */
   readonly peers?: ReadonlyMap<string, string>;
   /** Refuses all requests. */
@@ -47,10 +42,7 @@ export interface AdminTarget {
   readonly backupState?: (snapshot: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
   readonly logger: Logger;
   readonly clock: Clock;
-}
-
-/** A target with the means to reach the other members. */
-export interface AdminPort extends AdminTarget {
+  /** Reaches the other members. */
   readonly dialler: Dialler;
 }
 
@@ -80,15 +72,8 @@ export function handlerOf<Question, Answer>(
 }
 
 /** The node of a target. Throws `ERR_NOT_STARTED` if there is none yet. */
-export function nodeOf(target: AdminTarget): RaftNode & StateSource {
+export function nodeOf(target: AdminTarget): Raft {
   const raft = target.raft();
   if (raft === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
   return raft;
-}
-
-/** True when a transport can answer an operator's requests. */
-export function supportsAdmin(
-  transport: object,
-): transport is { useAdmin(target: AdminTarget): void } {
-  return hasMethod(transport, 'useAdmin');
 }

@@ -28,6 +28,10 @@ export function takeSnapshotHandler(target: AdminTarget): Handler {
     await raft.snapshot();
     const [newest] = await target.snapshots.list();
     if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
-    return { index: newest.index, size: newest.size, isCheckpoint: Boolean(raft.fullSnapshots) };
+    return {
+      index: newest.index,
+      size: newest.size,
+      isCheckpoint: Boolean(raft.access.fullSnapshots),
+    };
   });
 }

@@ -1,5 +1,5 @@
 import { writesAsHclog } from '../../internal/log/hclog.ts';
-import { LimitedLogger, limitLines } from '../../internal/log/limited-logger.ts';
+import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { LogFields, Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { Changes } from './changes.ts';
@@ -26,9 +26,8 @@ const ELECTION = /vot(e|ing)|candidate state/i;
 const GRANTED = new Set(['pre-vote granted', 'vote granted']);
 
 /**
- * The logger of a node. It writes Go's repeating messages once a minute for each peer, and as
- * information while the servers start. Other problems are limited too, as requests can cause them.
- * The rules log every event, so they need no state for this.
+ * Filters the log of a node. It writes Go's repeating messages once a minute for each peer, and as
+ * information while the servers start. The rules log every event, so they need no state for this.
  */
 export class QuietLogger implements Logger {
   /** The logger behind this one converts the fields. */
@@ -40,14 +39,12 @@ export class QuietLogger implements Logger {
   readonly error = this.#at('error');
   readonly #log: Logger;
   readonly #limited: LimitedLogger;
-  readonly #problems: Logger;
   readonly #clock: Clock;
   readonly #changes: Changes;
 
   constructor(log: Logger, clock: Clock, changes: Changes) {
     this.#log = log;
     this.#limited = new LimitedLogger(log);
-    this.#problems = limitLines(log, clock);
     this.#clock = clock;
     this.#changes = changes;
   }
@@ -64,8 +61,8 @@ export class QuietLogger implements Logger {
       REPEATING.has(message) ||
       REJECTED_VOTE.test(message) ||
       (this.#changes.isRefusing && ELECTION.test(message));
+    if (!isRepeating) return this.#log[level](fields, message);
     const isProblem = level === 'warn' || level === 'error';
-    if (!isRepeating) return (isProblem ? this.#problems : this.#log)[level](fields, message);
     const nowMs = this.#clock.monotonicMs();
     const shown = isProblem && this.#changes.isStarting(nowMs) ? 'info' : level;
     const peer = fields['peer'] ?? fields['target'] ?? fields['server-id'] ?? fields['from'] ?? '';

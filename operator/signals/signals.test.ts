@@ -12,6 +12,7 @@ import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { VirtualClock } from '../../testing/kit/virtual-clock.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
+import { serveOperator } from '../serve-operator.ts';
 import { GAUGES } from './gauges.ts';
 
 /** A clock that can jump, as that of a process that was blocked. */
@@ -28,7 +29,7 @@ class JumpingClock extends VirtualClock {
  *
  * @param absent further voters, which never start
  */
-async function startCluster(absent: readonly string[] = []) {
+async function startCluster(absent: readonly string[] = [], hasOperator = true) {
   const clock = new JumpingClock();
   const reader = new PrometheusExporter({ preventServerStart: true, withoutScopeInfo: true });
   const meter = new MeterProvider({ readers: [reader] }).getMeter('test');
@@ -42,6 +43,8 @@ async function startCluster(absent: readonly string[] = []) {
     const own = { localID: id, logger: log, clock, meter, random: seededRandom(id.charCodeAt(0)) };
     const config = { ...defaultConfig(), ...own };
     const raft = await newRaft(config, new ListFSM(), store, store, newInmemSnapshotStore(), trans);
+    if (hasOperator) serveOperator(raft);
+    log.lines.length = 0; // with the warning that the command cannot reach it
     onTestFinished(() => raft.shutdown({ transferLeadership: false }));
     return { id, raft, log, trans };
   };
@@ -85,21 +88,26 @@ describe('the log of a node', () => {
     }
   });
 
-  it('limits the lines that requests cause, whichever sender they name', async () => {
-    const { leader, follower } = await startCluster();
-    take(leader.log);
-    for (let i = 0; i < 300; i += 1) {
-      const addr = utf8(`stranger ${i}`);
-      const id = i < 150 ? addr : utf8(follower.id);
-      const rpcHeader = { protocolVersion: 3, id, addr };
-      const request = new RequestVoteRequest({ rpcHeader, term: 1 });
-      await follower.trans.requestVote(leader.id, leader.id, request);
-    }
-    expect(leader.log.of('rejecting vote request since node is not in configuration')).toHaveLength(
-      20,
-    );
-    expect(leader.log.of('rejecting vote request since we have a leader').length).toBeLessThan(102);
-  });
+  it.each([true, false])(
+    'limits the lines of requests, by any sender (operator: %s)',
+    async (has) => {
+      const { leader, follower } = await startCluster([], has);
+      take(leader.log);
+      for (let i = 0; i < 300; i += 1) {
+        const addr = utf8(`stranger ${i}`);
+        const id = i < 150 ? addr : utf8(follower.id);
+        const rpcHeader = { protocolVersion: 3, id, addr };
+        const request = new RequestVoteRequest({ rpcHeader, term: 1 });
+        await follower.trans.requestVote(leader.id, leader.id, request);
+      }
+      expect(
+        leader.log.of('rejecting vote request since node is not in configuration'),
+      ).toHaveLength(20);
+      expect(leader.log.of('rejecting vote request since we have a leader').length).toBeLessThan(
+        102,
+      );
+    },
+  );
 
   it('says once that a follower is down, counts the failures, and says when it is back', async () => {
     const { clock, leader, follower, other, connect } = await startCluster();

@@ -1,15 +1,16 @@
 import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import { PartLogger } from '../../internal/log/part-logger.ts';
 import { shownDuration } from '../../internal/log/units.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isLateMeter } from '../../observer/late-meter.ts';
 import { openTelemetryMeter } from '../../observer/open-telemetry.ts';
 import { type Config, clockOf } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
-import type { ObservationData, ObservationSink } from '../../raft/observation.ts';
+import type { ObservationData } from '../../raft/observation.ts';
 import type { Meter } from '../../raft/ports/metrics.ts';
+import type { Raft } from '../../raft/raft.ts';
 import { type ChangeLimits, Changes } from './changes.ts';
 import { type Reading, type Source, showInGauges } from './gauges.ts';
 import { QuietLogger } from './quiet-logger.ts';
@@ -18,15 +19,8 @@ const LOOK_MS = 250;
 /** A timer that is this late shows a pause that can cost a leader its lease. */
 const BLOCKED_MS = 500;
 const BLOCKED_LINES_A_MINUTE = 5;
-/** The key under which a config carries the signals of a replica to `newRaft`. */
-const GIVEN = Symbol('signals');
 
-/** What {@link Signals} need of a node. */
-interface WatchedNode {
-  status(): NodeStatus;
-  registerObserver(observer: ObservationSink): void;
-  readonly stopped: Promise<unknown>;
-}
+const watched = new WeakSet<Raft>();
 
 /** A function of its own, so that what it returns keeps nothing of the node alive. */
 function constant(reading: Reading): () => Reading {
@@ -34,8 +28,8 @@ function constant(reading: Reading): () => Reading {
 }
 
 /**
- * What a server says by itself: a line for each change, and gauges. It stands outside of the node
- * and has the only timer for this, so simulated nodes run without it.
+ * What a server says by itself: a line for each change, and gauges. It stands outside of the node,
+ * and has the only timer for this.
  */
 export class Signals {
   readonly #id: ServerID;
@@ -48,7 +42,7 @@ export class Signals {
   readonly #source: Source = { read: () => this.#read() };
   #shownIn: Meter | null = null;
   #changes: Changes | null = null;
-  #node: WatchedNode | null = null;
+  #node: Raft | null = null;
   #timer: TimerHandle | null = null;
 
   /**
@@ -67,32 +61,22 @@ export class Signals {
     this.#limits = { silenceMs: 2 * heartbeatTimeout, leaderlessMs: 1.5 * roundMs };
   }
 
-  /** The signals that `config` carries, or new ones. */
-  static of(config: Config, logger: Logger): Signals {
-    const given: unknown = Reflect.get(config, GIVEN);
-    return given instanceof Signals ? given : new Signals(config, new PartLogger('raft', logger));
-  }
-
-  /** A copy of `config` that carries these signals. */
-  carriedBy(config: Config): Config {
-    return Object.assign({ ...config }, { [GIVEN]: this });
-  }
-
-  /** Starts a node with a logger that is quieter than `logger`, and watches it until it stops. */
-  async watch<Node extends WatchedNode>(
-    logger: Logger,
-    start: (logger: Logger) => Promise<Node>,
-  ): Promise<Node> {
+  /** Watches a node until it stops, and filters its log. Throws if it is watched already. */
+  watch(node: Raft): void {
+    if (watched.has(node)) {
+      const text = 'expected a node without an operator, got one that has it, as each replica does';
+      throw new RaftError('ERR_INVALID_ARGUMENT', text);
+    }
+    watched.add(node);
     const clock = this.#clock;
     const changes = new Changes(this.#log, this.#limits, clock.monotonicMs());
-    const node = await start(new QuietLogger(new PartLogger('raft', logger), clock, changes));
     this.#changes = changes;
     this.#node = node;
+    node.access.filterLog((logger) => new QuietLogger(logger, clock, changes));
     node.registerObserver({ observe: ({ data }) => void this.#observe(changes, data) });
     changes.leaderIs(node.status().leader, clock.monotonicMs());
     this.start();
     void node.stopped.then(() => this.stop());
-    return node;
   }
 
   /** Shows the gauges, also if there is no node yet. */

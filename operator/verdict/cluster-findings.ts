@@ -96,8 +96,13 @@ function notFounded({ reference }: ClusterView): Finding {
 
 function noStatus({ servers }: ClusterView): Finding {
   if (servers.some(({ answer }) => answer.kind === 'raft')) {
-    const cause = 'This server speaks only Raft: it is written in Go, or has `admin: false`.';
-    return { code: 'no-status', id: '', cause, advice: ['ask a quorate server of the cluster'] };
+    const cause =
+      'This server speaks only Raft: it is written in Go, or its program does not call serveOperator().';
+    const advice = [
+      'ask another server of the cluster',
+      "in a Node program, add serveOperator(raft) of 'quorate/operator' after newRaft()",
+    ];
+    return { code: 'no-status', id: '', cause, advice };
   }
   const advice = ['check that this is the Raft port, or ask another server of the cluster'];
   return { code: 'no-answer', id: '', cause: 'No server has given its status.', advice };

@@ -4,7 +4,7 @@ import type { NodeStatus } from '../../raft/node-status.ts';
 /** What came back when a server was asked for its status. */
 export type Answer =
   | { readonly kind: 'status'; readonly status: NodeStatus }
-  /** It speaks only Raft: a Go server, or a node with `admin: false`. */
+  /** It speaks only Raft: a Go server, or a node without `serveOperator`. */
   | { readonly kind: 'raft'; readonly id: ServerID; readonly term: number; readonly last: number }
   /** Nothing runs there, or it did not answer in time. */
   | { readonly kind: 'silent'; readonly error: string }

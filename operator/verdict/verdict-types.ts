@@ -12,6 +12,8 @@ export interface ServerRow {
   readonly isVoter: boolean;
   /** It runs with its data, and so would count for a majority. */
   readonly isWorking: boolean;
+  /** It gives no status: a Go server, or a node without `serveOperator`. */
+  readonly isRaftOnly: boolean;
   readonly lastIndex: number | null;
   readonly finishedIndex: number | null;
   /** Milliseconds since the leader has heard of it. */

@@ -37,6 +37,7 @@ function rowOf(cluster: ClusterView, server: ServerView): ServerRow {
     role: roleOf(cluster, server),
     isVoter,
     isWorking,
+    isRaftOnly: answer.kind === 'raft',
     // A leader has 0 for a follower that has never answered it.
     lastIndex: status?.lastIndex ?? probed ?? (follower?.matchIndex || null),
     finishedIndex: status?.finishedIndex ?? null,

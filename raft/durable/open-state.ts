@@ -14,7 +14,8 @@ export interface FullSnapshotOptions {
 
 /** A node, whose state may be on disk. */
 export interface StateSource {
-  readonly fullSnapshots?: { open(options: FullSnapshotOptions): Promise<OpenSnapshot> } | null;
+  /** `null` unless the state is on disk: the snapshot store then has only checkpoints. */
+  readonly fullSnapshots: { open(options: FullSnapshotOptions): Promise<OpenSnapshot> } | null;
 }
 
 type Store = Pick<SnapshotStore, 'list' | 'open'>;

@@ -1,4 +1,5 @@
 import type { Clock } from '../../internal/time/clock.ts';
+import type { AdminServer } from '../../operator/requests/admin-server.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
@@ -7,6 +8,9 @@ import type { Joining } from '../membership/joining.ts';
 import type { MembershipChanges } from '../membership/membership-changes.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
 import type { RunnerParts } from '../runner-parts.ts';
+
+/** Makes the server for an operator's requests. */
+export type NewAdmin = (parts: AdminParts) => AdminServer;
 
 /**
  * The parts of a replica on which an operator's requests act. Some are made after the port opens,

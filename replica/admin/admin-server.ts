@@ -1,5 +1,5 @@
 import { AdminServer } from '../../operator/requests/admin-server.ts';
-import type { AdminPort } from '../../operator/requests/request.ts';
+import type { AdminTarget } from '../../operator/requests/request.ts';
 import { backupState } from '../backup/backup-state.ts';
 import type { AdminParts } from './admin-parts.ts';
 import { lockHandlers } from './locks.ts';
@@ -9,9 +9,9 @@ import { statusOf } from './status.ts';
 /** Answers an operator's requests to a replica, also before its node has started. */
 export function newReplicaAdmin(parts: AdminParts): AdminServer {
   const startMs = parts.clock.monotonicMs();
-  const target: AdminPort = {
+  const target: AdminTarget = {
     ...parts,
-    isOff: parts.config.admin === false,
+    isOff: parts.operator === false,
     dialler: { requests: (...to) => parts.layer.dial(...to) },
     status: () => statusOf(parts, startMs),
     backupState,

@@ -192,6 +192,7 @@ const readFields = fieldsOf<AnyOptions>(
     tls: readTLS,
     stream: readStream,
     voter: readFlag,
+    operator: readFlag,
     priority: readNumber,
     removal: fieldsOf<NonNullable<AnyOptions['removal']>>({
       after: readCount,

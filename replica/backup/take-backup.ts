@@ -35,7 +35,9 @@ export async function takeBackup(
   }
   // The snapshot is opened only when the first bytes are read.
   return (async function* () {
-    const { meta, reader } = await openState(replica.raft, snapshots, { convert: backupState });
+    const { meta, reader } = await openState(replica.raft?.access ?? null, snapshots, {
+      convert: backupState,
+    });
     const state = new HeldReader(reader);
     try {
       yield* writeArchive({ meta, cluster, time, state });

@@ -157,7 +157,7 @@ export class NodeEvents {
 
   async #store(index: number, event: () => ReplicaEvents['apply']): Promise<void> {
     try {
-      await this.#raft?.untilDurable(index);
+      await this.#raft?.access.untilDurable(index);
     } catch {
       return; // The node stops, and applies the command again when it is started.
     }

@@ -56,7 +56,7 @@ export async function snapshotUpTo(
     await raft.untilApplied(index, APPLY_TIMEOUT_MS);
     await raft.snapshot();
   }
-  return encodeSnapshot(await openState(raft, store));
+  return encodeSnapshot(await openState(raft.access, store));
 }
 
 /** A snapshot with its metadata, as one stream. */

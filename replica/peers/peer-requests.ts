@@ -1,11 +1,10 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import { shortened } from '../../operator/protocol/frames.ts';
+import { FIRST_ADMIN_KIND, shortened } from '../../operator/protocol/frames.ts';
 import { RequestClient } from '../../operator/protocol/request-client.ts';
 import { RequestServer } from '../../operator/protocol/request-server.ts';
 import type { AdminServer } from '../../operator/requests/admin-server.ts';
-import { FIRST_ADMIN_KIND } from '../../operator/requests/request.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';

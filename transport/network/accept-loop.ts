@@ -15,7 +15,9 @@ const LAST_RETRY_MS = 1000;
 export interface AcceptLoopOptions<Connection> {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Starts to serve a stream that was accepted. A reader's must get the status only. */
+  /** True to accept readers too, who must get the status only. Default: they are closed. */
+  readonly withReaders?: boolean;
+  /** Starts to serve a stream that was accepted. */
   serve(stream: StreamConnection): Connection;
   /** Called when the stream of a connection has closed. */
   closed?(connection: Connection): void;
@@ -54,7 +56,7 @@ export class AcceptLoop<Connection extends { destroy(): void }> {
     let retryMs = 0;
     while (!this.#isClosed) {
       try {
-        const stream = await this.#layer.accept(true);
+        const stream = await this.#layer.accept(this.#options.withReaders ?? false);
         checkConnection('accept', stream);
         if (this.#isClosed) stream.destroy();
         else this.#serve(stream);

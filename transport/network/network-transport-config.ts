@@ -45,6 +45,8 @@ export interface NetworkTransportConfig {
   msgpackUseNewTimeFormat?: boolean;
   /** Beyond Go: where time comes from. Default: the machine. */
   clock?: Clock;
+  /** @internal True if no other protocol will share `stream`, which then needs no `Mux`. */
+  exclusive?: boolean;
   /** @internal Limits on incoming connections and requests. */
   limits?: TransportLimits;
   /**

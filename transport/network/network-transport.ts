@@ -8,7 +8,6 @@ import { type PartLogger, supportsLogger } from '../../internal/log/part-logger.
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
-import type { AdminTarget } from '../../operator/requests/request.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import {
@@ -42,7 +41,6 @@ import type {
 } from '../../raft/ports/transport.ts';
 import { Inbox } from '../inbox.ts';
 import { newNetLogger } from '../loggers.ts';
-import { newMux } from '../stream/mux.ts';
 import {
   checkConnection,
   isRefusal,
@@ -64,6 +62,7 @@ import { BoundedPipeline } from './pipeline.ts';
 import { endsUnanswered } from './probe.ts';
 import { ProvidedAddresses } from './provided-addresses.ts';
 import { RPCServer } from './rpc-server.ts';
+import { type Protocol, SharedPort } from './shared-port.ts';
 import { sendSnapshot } from './snapshot-stream.ts';
 import {
   encodeParts,
@@ -94,6 +93,7 @@ export class NetworkTransport
    * `NetworkTransport.TimeoutScale`.
    */
   timeoutScale = DefaultTimeoutScale;
+  readonly #port: SharedPort;
   readonly #stream: StreamLayer;
   readonly #clock: Clock;
   readonly #logger: PartLogger;
@@ -116,9 +116,10 @@ export class NetworkTransport
   /** Starts to accept connections. Throws a `RaftError` (`ERR_INVALID_CONFIG`) for a bad number. */
   constructor(config: NetworkTransportConfig) {
     checkObject('config', 'a NetworkTransportConfig', config);
-    const { stream, header, limits: own = TRANSPORT_LIMITS } = config;
+    const { stream, limits: own = TRANSPORT_LIMITS } = config;
     checkParts({ stream });
-    this.#stream = header === undefined ? stream : newMux(stream).layer(header);
+    this.#port = new SharedPort(config);
+    this.#stream = this.#port.raft;
     this.#clock = config.clock ?? systemClock;
     this.#logger = newNetLogger(config.logger);
     this.#timeoutMs = config.timeout;
@@ -199,9 +200,9 @@ export class NetworkTransport
     if (supportsLogger(this.#stream)) this.#stream.useLogger(logger);
   }
 
-  /** @internal Answers an operator's requests from now on. A node calls this when it starts. */
-  useAdmin(target: AdminTarget): void {
-    this.#server.useAdmin(target);
+  /** @internal Serves another protocol on its port, until it is closed. */
+  share(protocol: Protocol): void {
+    if (!this.isShutdown()) this.#port.share(protocol);
   }
 
   /** True from the call of {@link NetworkTransport.close} on. Go: `IsShutdown`. */
@@ -375,7 +376,7 @@ export class NetworkTransport
     this.#inbox.close();
     const closing = [...this.#connections];
     for (const connection of closing) connection.destroy(ErrTransportShutdown);
-    await this.#server.close();
+    await Promise.all([this.#server.close(), this.#port.close()]);
     await Promise.all(closing.map((connection) => connection.closed));
   }
 }

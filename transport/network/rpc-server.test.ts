@@ -47,7 +47,7 @@ describe('listening', () => {
       localAddress: 'a:1',
       remoteAddress: 'b:1',
       closed: Promise.resolve(),
-      start() {},
+      start: (handler) => handler.received(Uint8Array.of(0xff)),
       write: () => true,
       pause() {},
       resume() {},

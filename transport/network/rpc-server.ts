@@ -1,7 +1,3 @@
-import { PROTOCOL_HEADER } from '../../operator/protocol/frames.ts';
-import { diallerOver } from '../../operator/requests/admin-client.ts';
-import { AdminServer } from '../../operator/requests/admin-server.ts';
-import type { AdminTarget } from '../../operator/requests/request.ts';
 import type { PeerName } from '../../raft/ports/transport.ts';
 import type { StreamConnection, StreamLayer } from '../stream/stream-layer.ts';
 import { AcceptLoop } from './accept-loop.ts';
@@ -15,15 +11,13 @@ export interface RPCServerOptions extends ServerContext {
 
 /** Accepts connections of a stream layer and serves each of them. */
 export class RPCServer {
-  /** Answers an operator's requests; without it their connections are closed. */
-  #admin: AdminServer | null = null;
   readonly #layer: StreamLayer;
   readonly #context: RPCServerOptions;
   readonly #accepting: AcceptLoop<ServerConnection>;
 
   constructor(layer: StreamLayer, context: RPCServerOptions) {
     this.#layer = layer;
-    this.#context = { ...context, protocolOf: (firstByte) => this.#protocolOf(firstByte) };
+    this.#context = context;
     this.#accepting = new AcceptLoop(layer, {
       clock: context.clock,
       logger: context.logger,
@@ -32,20 +26,14 @@ export class RPCServer {
     });
   }
 
-  /** Answers an operator's requests from now on. */
-  useAdmin(target: AdminTarget): void {
-    void this.#admin?.close();
-    this.#admin = new AdminServer({ ...target, dialler: diallerOver(this.#layer) });
-  }
-
   /** Closes every connection after the replies to its current requests. */
   drainConnections(): void {
     for (const connection of this.#accepting.connections) connection.drain();
   }
 
   /** Stops listening and closes every connection; resolves when all are closed. */
-  async close(): Promise<void> {
-    await Promise.all([this.#accepting.close(), this.#admin?.close()]);
+  close(): Promise<void> {
+    return this.#accepting.close();
   }
 
   #serve(stream: StreamConnection): ServerConnection {
@@ -54,12 +42,6 @@ export class RPCServer {
       'accepted connection',
     );
     return new ServerConnection(stream, this.#context);
-  }
-
-  #protocolOf(firstByte: number) {
-    const admin = this.#admin;
-    if (firstByte !== PROTOCOL_HEADER || admin === null) return null;
-    return (stream: StreamConnection) => admin.serve(stream, this.#context.limits);
   }
 
   #closed({ peer }: ServerConnection): void {

@@ -9,7 +9,7 @@ import { asError } from '../../raft/errors.ts';
 import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport.ts';
 import type { Inbox } from '../inbox.ts';
-import { isReader, type StreamConnection, type StreamHandler } from '../stream/stream-layer.ts';
+import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 import type {
   ConnectionLimiter,
@@ -24,11 +24,6 @@ import { checkRequestType, checkStructHead, decodeRequest, writeAnswer } from '.
 /** Initial buffer size for the reply to an AppendEntries, in bytes; it grows when needed. */
 const ANSWER_SIZE_HINT = 256;
 
-/** Serves a connection of another protocol. */
-export interface OtherProtocol extends StreamHandler {
-  destroy(): void;
-}
-
 /** The parts of a {@link ServerConnection}. */
 export interface ServerContext {
   readonly inbox: Inbox;
@@ -40,8 +35,6 @@ export interface ServerContext {
   heartbeatHandler(): ((rpc: RPC) => void) | null;
   snapshotHandler?(): ((rpc: RPC) => void) | null;
   instruments(): NetInstruments;
-  /** What serves the connections that begin with this byte; `null` if they are for Raft. */
-  protocolOf?(firstByte: number): ((stream: StreamConnection) => OtherProtocol) | null;
 }
 
 /** The place of a reply in the order of the connection. */
@@ -84,9 +77,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   /** True when no more requests are accepted. */
   #isDraining = false;
   #isClosed = false;
-  #isNew = true;
-  /** Gets all events of the stream, if its first byte was not for Raft. */
-  #other: OtherProtocol | null = null;
 
   constructor(stream: StreamConnection, context: ServerContext) {
     this.#stream = stream;
@@ -120,7 +110,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
 
   /** Accepts no more requests, and closes after the replies to the current ones. */
   drain(): void {
-    this.#other?.destroy();
     this.#isDraining = true;
     this.#withdrawRequest();
     this.#advance();
@@ -128,7 +117,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
 
   /** Closes at once and drops later replies. */
   destroy(): void {
-    this.#other?.destroy();
     this.#isClosed = true;
     this.#snapshot?.fail('connection closed');
     this.#withdrawRequest();
@@ -137,8 +125,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   }
 
   received(chunk: Uint8Array): void {
-    if (this.#other !== null) return this.#other.received(chunk);
-    if (this.#isNew && this.#handOver(chunk)) return;
     this.#usage.hasMoved = true;
     if (this.#snapshot !== null) this.#context.limits.used(this.#usage);
     const rest = this.#snapshot?.feed(chunk) ?? chunk;
@@ -148,7 +134,6 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   }
 
   ended(): void {
-    if (this.#other !== null) return this.#other.ended();
     this.#hasEnded = true;
     // The node may never read again, so a request that it has not received is dropped.
     if (this.#withdraw !== null) this.drain();
@@ -158,34 +143,14 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   }
 
   drained(): void {
-    if (this.#other !== null) return this.#other.drained();
     this.#isCongested = false;
     this.#advance();
   }
 
   failed(error: Error): void {
-    if (this.#other !== null) return this.#other.failed(error);
     // A peer that has its reply need not send the rest of its snapshot.
     if (this.#snapshot !== null && this.#slots.length === 0) this.destroy();
     else this.#refuse(error);
-  }
-
-  /** Gives the stream to another protocol if its first byte names one. */
-  #handOver(chunk: Uint8Array): boolean {
-    const [firstByte] = chunk;
-    if (firstByte === undefined || this.#isClosed) return false;
-    this.#isNew = false;
-    const serve = this.#context.protocolOf?.(firstByte) ?? null;
-    if (serve === null) {
-      if (!isReader(this.#stream)) return false;
-      this.#refuse(new RaftError('ERR_NOT_ALLOWED', "a reader's certificate cannot speak Raft"));
-      return true;
-    }
-    this.#isClosed = true;
-    this.#context.limits.remove(this.#usage);
-    this.#other = serve(this.#stream);
-    this.#other.received(chunk.subarray(1));
-    return true;
   }
 
   /**

@@ -93,7 +93,7 @@ export class PeekedConnection implements StreamConnection, StreamHandler {
   }
 
   received(chunk: Uint8Array): void {
-    const [firstByte] = chunk;
+    const firstByte = chunk[0];
     if (firstByte === undefined) return;
     if (this.#isDecided) {
       this.#pass((handler) => handler.received(chunk));

@@ -1,4 +1,5 @@
 /** Real servers on loopback in the process of a test, and the command that talks to them. */
+
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import {
@@ -12,6 +13,7 @@ import {
 } from '../../../index.ts';
 import { run } from '../../../operator/command/run.ts';
 import type { Terminal } from '../../../operator/command/terminal/terminal.ts';
+import { serveOperator } from '../../../operator/index.ts';
 import { type ReplicaOptions, replicatedMap, startReplica } from '../../../replica/index.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
@@ -149,14 +151,18 @@ export class AdminCluster<Server extends Running> implements Place {
 }
 
 /** Three `newRaft` nodes with a {@link ListFSM} each, which have a leader. */
-export async function plainCluster(configOf: (id: Name) => Partial<Config> = () => ({})) {
+export async function plainCluster(
+  configOf: (id: Name) => Partial<Config> & { operator?: boolean } = () => ({}),
+) {
   const cluster = await AdminCluster.of(async (id, { addresses, directories }) => {
     const store = await newLMDBStore({ path: join(directories[id], 'raft') });
     const snapshots = await newFileSnapshotStore(directories[id], 2);
     const transport = await newTCPTransport(addresses[id], null, 3, GENEROUS_MS);
-    const own = { localID: id, logger: silentLogger, ...configOf(id) };
+    const { operator = true, ...given } = configOf(id);
+    const own = { localID: id, logger: silentLogger, ...given };
     const [config, fsm] = [{ ...defaultConfig(), ...FAST, ...own }, new ListFSM()];
     const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+    if (operator) serveOperator(raft);
     const stop = () => raft.shutdown({ transferLeadership: false }).then(() => store.close());
     return { raft, fsm, store, snapshots, stop };
   });

@@ -4,6 +4,7 @@ import { newRaft, type Raft, recoverCluster } from '../../../index.ts';
 import { hasMethod } from '../../../internal/has-method.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { newLogger } from '../../../observer/logger.ts';
+import { serveOperator } from '../../../operator/index.ts';
 import type { Config } from '../../../raft/config.ts';
 import type { LogStore } from '../../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../../raft/ports/snapshot.ts';
@@ -109,6 +110,7 @@ export async function startNode(options: PeerOptions): Promise<PeerNode> {
   const state = newState(options.fsm);
   const fsm = options.fsm === 'durable' ? asDurable(state) : state;
   const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+  serveOperator(raft);
   return {
     options,
     raft,

@@ -18,7 +18,9 @@ const STRANGERS = 400;
 const PROGRAM = `
 import { createInterface } from 'node:readline';
 import { limitedServer } from './examples/http-guard.ts';
-import { bootstrapCluster, Configuration, defaultConfig, newRaft, typedFSM } from './index.ts';
+import { bootstrapCluster, Configuration, defaultConfig, newRaft } from './index.ts';
+import { serveOperator } from './operator/index.ts';
+import { typedFSM } from './typed.ts';
 import { newFileSnapshotStore } from './snapshot/index.ts';
 import { newWALStore } from './store/wal/index.ts';
 import { newTCPTransport, newTLSTransport } from './transport/index.ts';
@@ -58,6 +60,7 @@ const members = new Configuration(servers);
 // Fails when the server has data already.
 await bootstrapCluster(config, store, store, snapshots, transport, members).catch(() => {});
 const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+serveOperator(raft);
 const server = limitedServer((_request, response) => response.end());
 server.listen(Number(http), '127.0.0.1');
 

@@ -2,6 +2,7 @@ import { randomInteger } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
 import { Raft } from '../../../raft/raft.ts';
+import { newReplicaAdmin } from '../../../replica/admin/admin-server.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
 import type { Discovery } from '../../../replica/membership/gossip-founders.ts';
@@ -159,12 +160,10 @@ class SimulatedPlatform implements Platform {
 
   openRunner: NonNullable<Platform['openRunner']> = async (parts) => {
     const { limits } = this.#node.profile;
-    this.runner = await ReplicaRunner.open({
-      ...parts,
-      limits: this.#start.limits,
-      newRaft: (config, fsm, logs, stable, snaps, trans) =>
-        Raft.start({ config, fsm: runnableFSM(fsm), logs, stable, snaps, trans, limits }),
-    });
+    const newRaft: typeof parts.newRaft = (config, fsm, logs, stable, snaps, trans) =>
+      Raft.start({ config, fsm: runnableFSM(fsm), logs, stable, snaps, trans, limits });
+    const simulated = { ...parts, limits: this.#start.limits, newRaft };
+    this.runner = await ReplicaRunner.open(simulated, newReplicaAdmin);
     return this.runner;
   };
 }

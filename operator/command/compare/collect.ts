@@ -36,7 +36,7 @@ function leaderIn({ servers }: Survey): NodeStatus {
   }
   const advice = `do: npx quorate status ${first?.address}`;
   if (servers.some(({ answer }) => answer.kind === 'raft')) {
-    const text = 'A comparison needs a leader that answers this command. A Go server does not.';
+    const text = 'A comparison needs a leader in Node, whose program calls serveOperator().';
     throw new Failure(Exit.CouldNotAsk, `${text}\n${advice}`);
   }
   throw new Failure(Exit.NoWrites, `A comparison needs a leader, and there is none.\n${advice}`);
@@ -45,7 +45,7 @@ function leaderIn({ servers }: Survey): NodeStatus {
 /** Why a member cannot take part; `null` if it can. */
 function validateMember({ servers }: Survey, { id }: Server): string | null {
   const answer = servers.find((asked) => asked.id === id)?.answer;
-  if (answer?.kind === 'raft') return 'it is a Go server, or has admin: false';
+  if (answer?.kind === 'raft') return 'it is a Go server, or lacks serveOperator()';
   if (answer !== undefined && answer.kind !== 'status') return answer.error;
   return (answer?.status.id ?? id) === id ? null : 'another server has its address';
 }
@@ -54,6 +54,8 @@ function validateMember({ servers }: Survey, { id }: Server): string | null {
 class Collector {
   readonly digests = new Map<ServerID, Digest>();
   readonly skipped = new Map<ServerID, string>();
+  /** A member was skipped because it was writing a snapshot. */
+  wasBusy = false;
   readonly #name = randomUUID();
   readonly #connection: Connection;
   readonly #members: readonly Server[];
@@ -87,7 +89,8 @@ class Collector {
       await sleep(Math.min(pauseMs, MAX_PAUSE_MS));
       await this.#askAll(async (member) => {
         const question = { name: this.#name, index };
-        const { digest, failure } = await this.#connection.call(member, DIGEST, question);
+        const { digest, failure, isBusy } = await this.#connection.call(member, DIGEST, question);
+        if (isBusy) this.wasBusy = true;
         if (failure !== null) throw new Error(failure);
         if (digest !== null) this.digests.set(member.id, digest);
         else if (performance.now() > endMs) {
@@ -150,7 +153,7 @@ export async function compareMembers(
   connection: Connection,
   survey: Survey,
   waitMs: number,
-): Promise<Comparison> {
+): Promise<Comparison & { readonly wasBusy: boolean }> {
   const leader = leaderIn(survey);
   const { members, isReplica } = leader;
   const collector = new Collector(connection, members);
@@ -164,7 +167,8 @@ export async function compareMembers(
     await collector.awaitDigests(index, waitMs);
     const groups = groupsOf(digests);
     const items = await collector.differences(groups);
-    return { index, isReplica, leader: leader.id, members, digests, skipped, groups, ...items };
+    const found = { digests, skipped, groups, wasBusy: collector.wasBusy, ...items };
+    return { index, isReplica, leader: leader.id, members, ...found };
   } finally {
     await collector.close();
   }

@@ -18,6 +18,7 @@ import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newInmemStore } from '../../../store/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
 import { typed, typedFSM } from '../../../typed.ts';
+import { serveOperator } from '../../index.ts';
 
 /** Stores for each command what `compute` gives on this server. */
 function machineOf(compute: (command: string) => unknown) {
@@ -40,6 +41,7 @@ async function typedCluster() {
     const transport = await newTCPTransport(addresses[localID], null, 3, GENEROUS_MS);
     const config = { ...defaultConfig(), localID, logger: silentLogger };
     const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+    serveOperator(raft);
     const stop = async () => await raft.shutdown({ transferLeadership: false });
     return { raft, values: machine.values, node: typed(raft, fsm), stop };
   });

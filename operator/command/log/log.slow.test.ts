@@ -17,7 +17,7 @@ it('shows the entries of a plain node, the same by its port and from its files',
   await Promise.all(Array.from({ length: 250 }, (_, n) => raft.apply(utf8(`number ${n}`))));
   await raft.apply(msgpackCodec.encode({ add: [1, 'two\u009b'] }));
   await raft.apply(utf8(`\u001b[2J${'x'.repeat(600_000)}`));
-  await raft.untilDurable(raft.lastIndex());
+  await raft.access.untilDurable(raft.lastIndex());
   const name = nameOfEntry(await store.getLog(raft.lastIndex()));
 
   const all = await quorate('log', address, '--from', '1');

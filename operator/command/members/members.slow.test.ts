@@ -141,7 +141,7 @@ describe('on plain nodes', () => {
   });
 
   it('under a leader that speaks only Raft, only a snapshot works', async () => {
-    const cluster = await plainCluster((id) => ({ admin: id !== 'a' }));
+    const cluster = await plainCluster((id) => ({ operator: id !== 'a' }));
     const { a, b } = cluster.addresses;
     await waitFor('a to lead', async () => {
       const leader = await cluster.leader();

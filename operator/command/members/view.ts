@@ -7,7 +7,7 @@ import { Exit, Failure, refusal } from '../terminal/exit.ts';
 /** A follower that has answered its leader within so many milliseconds runs. */
 const HEARD_MS = 1000;
 const RUNNING_ROLES = ['Leader', 'Follower', 'Candidate'];
-const ONLY_RAFT = 'is a Go server, or has admin: false';
+const ONLY_RAFT = 'is a Go server, or lacks serveOperator()';
 
 /** A cluster that has a leader, as it is shown before a change. */
 export interface View {

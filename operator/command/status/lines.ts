@@ -94,11 +94,20 @@ function tableLines(verdict: Verdict, style: Style): string[] {
   return tableOf(shown.map((row) => row.map(([text, tint]) => (tint ? style(tint, text) : text))));
 }
 
+/** Says why the table has little of some servers. */
+function raftOnlyLines({ servers }: Verdict, style: Style): string[] {
+  const ids = servers.filter(({ isRaftOnly }) => isRaftOnly).map(({ id }) => id);
+  if (ids.length === 0) return [];
+  const text = `Only Raft answers at ${ids.join(', ')}. If that is Node, serveOperator() shows more.`;
+  return wrapped(text, WIDTH).map((line) => style('dim', line));
+}
+
 /** What `quorate status` prints: the verdict, the facts, and what to do. */
 export function statusLines(verdict: Verdict, style: Style): string[] {
+  const table = [...tableLines(verdict, style), ...raftOnlyLines(verdict, style)];
   return [
     ...headLines(verdict, style),
-    ...(verdict.health === 'UNKNOWN' ? [] : tableLines(verdict, style)),
+    ...(verdict.health === 'UNKNOWN' ? [] : table),
     ...verdict.findings.flatMap((finding) => ['', ...findingLines(finding, style)]),
   ];
 }

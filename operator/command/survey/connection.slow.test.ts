@@ -18,6 +18,7 @@ import { AdminServer } from '../../requests/admin-server.ts';
 import { encodeBody } from '../../requests/bodies.ts';
 import { type AdminRequest, handlerOf } from '../../requests/request.ts';
 import { STATUS } from '../../requests/status.ts';
+import { operatorProtocol } from '../../serve-operator.ts';
 import type { Survey } from '../../verdict/survey.ts';
 import { Connection } from '../connection.ts';
 import { survey } from '../survey.ts';
@@ -164,7 +165,7 @@ describe('a member that passes requests on', () => {
 
 describe('a survey', () => {
   it('needs no leader, and tells a stopped server from one that speaks only Raft', async () => {
-    const cluster = await plainCluster((id) => ({ admin: id !== 'b' }));
+    const cluster = await plainCluster((id) => ({ operator: id !== 'b' }));
     const { a, b, c } = cluster.addresses;
     await cluster.stop('c');
     const look = () => Connection.use({}, async (open) => summaryOf(await survey(open, a)));
@@ -173,8 +174,8 @@ describe('a survey', () => {
     expect(await look()).toEqual(['a status', 'b raft a', 'c silent a']);
   });
 
-  it('outlasts its first server, and calls no replica with admin: false silent', async () => {
-    const cluster = await replicaCluster((id) => (id === 'b' ? { config: { admin: false } } : {}));
+  it('outlasts its first server, and calls no replica with operator: false silent', async () => {
+    const cluster = await replicaCluster((id) => (id === 'b' ? { operator: false } : {}));
     await Connection.use({}, async (open) => {
       const look = async () => summaryOf(await survey(open, cluster.addresses.a));
       expect(await look()).toEqual(['a status', 'b refused', 'c status']);
@@ -190,7 +191,7 @@ describe('a survey', () => {
     const transport = new NetworkTransport({ ...config, ...(header !== undefined && { header }) });
     onTestFinished(() => transport.close());
     const status = vi.fn(() => ({ ...EMPTY_STATUS, id: 'a\x1b[2J', members }));
-    transport.useAdmin(Object({ ...PARTS, status }));
+    transport.share(operatorProtocol(Object({ ...PARTS, status })));
     return { address: transport.localAddr(), status, stream };
   }
 

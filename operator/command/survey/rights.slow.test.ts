@@ -20,6 +20,7 @@ import { AdminClient, diallerOver } from '../../requests/admin-client.ts';
 import { encodeBody } from '../../requests/bodies.ts';
 import { RELAY_KIND, RELAYED_KIND } from '../../requests/relay.ts';
 import { STATUS } from '../../requests/status.ts';
+import { operatorProtocol } from '../../serve-operator.ts';
 import { Connection } from '../connection.ts';
 import { survey } from '../survey.ts';
 
@@ -102,9 +103,8 @@ describe("a reader's certificate", () => {
   it('reaches no Raft of a plain node, even with a member in its chain', async () => {
     const server = newNetworkTransport(await tlsLayer(member), 1, GENEROUS_MS, silentLogger);
     onTestFinished(() => server.close());
-    server.useAdmin(
-      Object({ status: () => EMPTY_STATUS, clock: systemClock, logger: silentLogger }),
-    );
+    const target = { status: () => EMPTY_STATUS, clock: systemClock, logger: silentLogger };
+    server.share(operatorProtocol(Object(target)));
     for (const cert of [reader.cert, `${reader.cert}\n${member.cert}\n${raftCA.pem}`]) {
       const layer = await tlsLayer({ ...reader, cert });
       const client = new AdminClient(diallerOver(layer), systemClock, '');

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { BUSY } from '../../compare/comparer.ts';
 import { compareMembers } from '../compare/collect.ts';
 import { type Comparison, reportComparison } from '../compare/report.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
@@ -17,7 +16,7 @@ async function compareWhenFree(
 ): Promise<Comparison> {
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs *= 2) {
     const comparison = await compareMembers(connection, await survey(connection, address), waitMs);
-    if (![...comparison.skipped.values()].includes(BUSY) || 2 * pauseMs > waitMs) return comparison;
+    if (!comparison.wasBusy || 2 * pauseMs > waitMs) return comparison;
     await sleep(pauseMs);
   }
 }

@@ -18,7 +18,9 @@ describe('a full snapshot has one index', () => {
     await servers.write(leader, 20);
     leader.store.onRead = () => delay(servers, 40);
     await leader.restart();
-    const early = await servers.time.result(leader.raft.fullSnapshots?.open() ?? Promise.reject());
+    const early = await servers.time.result(
+      leader.raft.access.fullSnapshots?.open({}) ?? Promise.reject(),
+    );
     await servers.bytesOf(early);
     expect(early.meta.index).toBeGreaterThanOrEqual(
       Number.parseInt(`${leader.database.position}`, 10),
@@ -206,7 +208,7 @@ describe('a read transaction ends', () => {
     const { servers, leader } = await startServers(1);
     const unread = await servers.backup(leader);
     leader.at('before read', () => delay(servers, 100));
-    const counted = leader.raft.fullSnapshots?.open().catch((error: unknown) => error);
+    const counted = leader.raft.access.fullSnapshots?.open({}).catch((error: unknown) => error);
     await servers.time.pass(50);
     expect(leader.database.openSnapshots).toBe(3);
     await leader.stop();

@@ -3,7 +3,6 @@ import { isPromiseLike } from '../../../internal/deferred.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
-import { Comparisons } from '../../../operator/compare/comparisons.ts';
 import { applyFailure, SkippedEntries } from '../../apply-failure.ts';
 import { decodeConfiguration } from '../../configuration-codec.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
@@ -22,6 +21,7 @@ import type { Awaited } from '../../timeout.ts';
 import type { NodeContext } from '../context.ts';
 import { ReadAhead } from '../log/read-ahead.ts';
 import type { Telemetry } from '../metrics/telemetry.ts';
+import { BarrierReads } from './barrier-reads.ts';
 import { IndexWaiters } from './index-waiters.ts';
 import { type Opened, restoreFsm } from './restore-fsm.ts';
 
@@ -63,7 +63,7 @@ interface FsmTask {
  * and takes snapshots in between. Go: `runFSM`.
  */
 export class FsmLoop {
-  readonly comparisons: Comparisons;
+  readonly barrierReads: BarrierReads;
   readonly #context: NodeContext;
   readonly #ahead: ReadAhead;
   readonly #onProgress: () => void;
@@ -97,7 +97,7 @@ export class FsmLoop {
     this.#ahead = new ReadAhead(context.entries, parts.limits);
     this.#onProgress = onProgress;
     this.#fsm = parts.fsm;
-    this.comparisons = new Comparisons(context, () => this.#finished);
+    this.barrierReads = new BarrierReads(context);
     this.#maxBatch = parts.config.maxAppendEntries;
     this.#log = node.log;
     this.#telemetry = telemetry;
@@ -196,7 +196,7 @@ export class FsmLoop {
     this.#stopped ??= reason;
     this.#indexWaiters.failAll(ErrRaftShutdown);
     for (const { drop } of this.#tasks.drain()) drop(ErrRaftShutdown);
-    return this.comparisons.stop(this.#run);
+    return this.barrierReads.stop(this.#run);
   }
 
   #task<T>(work: () => Promise<T>, after: () => number): Promise<T> {
@@ -229,7 +229,7 @@ export class FsmLoop {
         } else if (this.#finished < this.#enqueued) {
           const pending = this.#applyBatch();
           if (pending !== undefined) await pending;
-          if (this.comparisons.isDue) await this.comparisons.capture();
+          if (this.barrierReads.isDue) await this.barrierReads.capture();
         } else {
           break;
         }
@@ -268,7 +268,7 @@ export class FsmLoop {
   }
 
   #apply(read: readonly Log[]): Promise<void> | undefined {
-    const logs = this.comparisons.cut(read);
+    const logs = this.barrierReads.cut(read);
     const expected = this.#finished + 1;
     assert(
       logs[0]?.index === expected,

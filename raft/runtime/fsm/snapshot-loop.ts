@@ -90,7 +90,7 @@ export class SnapshotLoop {
   async #answer(future: UserSnapshotFuture): Promise<void> {
     const { node, parts } = this.#context;
     try {
-      const id = await this.#fsm.comparisons.alone(() => this.#takeSnapshot());
+      const id = await this.#fsm.barrierReads.alone(() => this.#takeSnapshot());
       future.taken(async () => this.#full?.open() ?? parts.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);

@@ -62,9 +62,9 @@ function outcomeOf(log: MapOnLog, given: unknown): unknown {
 
 async function seenIn(log: MapOnLog): Promise<unknown> {
   const { map, machine } = log;
-  const state = new HashedState(true);
+  const state = new HashedState();
   for await (const item of log.items()) {
-    for (const one of stateItemsOfMap('', item)) state.addItem(one);
+    for (const one of stateItemsOfMap('', item)) state.add(one);
   }
   return {
     size: map.size,

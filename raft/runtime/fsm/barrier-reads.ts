@@ -1,0 +1,114 @@
+import { bytesEqual } from '../../../internal/bytes.ts';
+import { ErrRaftShutdown } from '../../errors.ts';
+import { checkSnapshot } from '../../ports/fsm.ts';
+import { type Log, LogType } from '../../ports/log.ts';
+import { isItemized, type StateItem } from '../../typed/state-item.ts';
+import type { NodeContext } from '../context.ts';
+import { inSlices, SnapshotStream } from './snapshot-stream.ts';
+
+/** The items of a state, or its bytes if the FSM has no items. */
+export type StateParts = AsyncIterable<StateItem | Uint8Array>;
+
+/** Reads the state as it is at one barrier. */
+export interface BarrierReader {
+  /** The `extensions` of that barrier. */
+  readonly mark: Uint8Array;
+  /**
+   * Called once, and must not reject. The FSM goes on meanwhile.
+   *
+   * @param state `null` if the FSM has another snapshot open
+   */
+  read(index: number, state: StateParts | null): Promise<void>;
+}
+
+/** Takes a snapshot at the barrier for which a reader waits. */
+export class BarrierReads {
+  readonly #context: NodeContext;
+  #reader: BarrierReader | null = null;
+  #isReached = false;
+  /** The barrier that ends the batch which is being applied. */
+  #due: { readonly reader: BarrierReader; readonly index: number } | null = null;
+  /** Resolves when the snapshot of a reader is released; `null` while there is none. */
+  #reading: Promise<void> | null = null;
+  #isNodeSnapshotOpen = false;
+
+  constructor(context: NodeContext) {
+    this.#context = context;
+  }
+
+  /** True if {@link capture} must be called before the next batch. */
+  get isDue(): boolean {
+    return this.#due !== null;
+  }
+
+  /** Replaces the reader. The state that the former one reads then fails. */
+  use(reader: BarrierReader | null): void {
+    this.#reader = reader;
+    this.#isReached = false;
+  }
+
+  /** Ends a batch at the barrier of the reader. */
+  cut(logs: readonly Log[]): readonly Log[] {
+    const reader = this.#reader;
+    if (reader === null || this.#isReached) return logs;
+    const barrier = logs.find(
+      ({ type, extensions }) => type === LogType.LogBarrier && bytesEqual(extensions, reader.mark),
+    );
+    if (barrier === undefined) return logs;
+    this.#isReached = true;
+    this.#due = { reader, index: barrier.index };
+    return logs.slice(0, logs.indexOf(barrier) + 1);
+  }
+
+  /** Takes a snapshot, and starts the reader. Never rejects. */
+  async capture(): Promise<void> {
+    const due = this.#due;
+    this.#due = null;
+    if (due === null || due.reader !== this.#reader) return;
+    const { reader, index } = due;
+    if (this.#isNodeSnapshotOpen || this.#reading !== null) return await reader.read(index, null);
+    const taken = this.#context.durable?.snapshot() ?? this.#snapshot();
+    const read = async (): Promise<void> => {
+      await reader.read(index, this.#partsOf(taken, reader));
+      await taken.then((snapshot) => snapshot.end()).catch(() => {});
+      this.#reading = null;
+    };
+    this.#reading = read();
+    await taken.catch(() => {});
+  }
+
+  /**
+   * Runs a snapshot of the node while no reader has one. As in Go, an FSM never has two open: it
+   * may reuse a buffer, or hold writes back until `release`.
+   */
+  async alone<T>(snapshot: () => Promise<T>): Promise<T> {
+    this.#isNodeSnapshotOpen = true;
+    try {
+      if (this.#reading !== null) await this.#reading;
+      return await snapshot();
+    } finally {
+      this.#isNodeSnapshotOpen = false;
+    }
+  }
+
+  /** Ends the reader. Resolves when `applying` has, and the snapshot of the reader is released. */
+  async stop(applying: Promise<void> | null): Promise<void> {
+    this.use(null);
+    await applying;
+    await this.#reading;
+  }
+
+  async #snapshot(): Promise<SnapshotStream> {
+    return new SnapshotStream(checkSnapshot(await this.#context.parts.fsm.snapshot()));
+  }
+
+  async *#partsOf(taken: Promise<SnapshotStream>, reader: BarrierReader): StateParts {
+    const { parts, clock } = this.#context;
+    const chunks = (await taken).chunks();
+    const state: StateParts = isItemized(parts.fsm) ? parts.fsm.stateItemsIn(chunks) : chunks;
+    for await (const part of inSlices(state, clock)) {
+      if (this.#reader !== reader) throw ErrRaftShutdown;
+      yield part;
+    }
+  }
+}

@@ -1,0 +1,45 @@
+import { assert } from '../../internal/assert.ts';
+import { hasMethod } from '../../internal/has-method.ts';
+import { Mux } from '../stream/mux.ts';
+import type { StreamLayer } from '../stream/stream-layer.ts';
+import type { NetworkTransportConfig } from './network-transport-config.ts';
+
+interface Server {
+  /** Also closes its layer. */
+  close(): Promise<void>;
+}
+
+/** A protocol beside Raft, whose header stands where the type of a Raft message would. */
+export interface Protocol {
+  readonly header: number;
+  /** @param raft dials as the transport does */
+  serve(layer: StreamLayer, raft: Pick<StreamLayer, 'dial'>): Server;
+}
+
+/** True for a transport whose port can serve another protocol. */
+export function canShare(transport: object): transport is Pick<SharedPort, 'share'> {
+  return hasMethod(transport, 'share');
+}
+
+/** The port of a transport: Raft, and the protocols that are added later. */
+export class SharedPort {
+  readonly raft: StreamLayer;
+  readonly #mux: Mux | null;
+  readonly #servers: Server[] = [];
+
+  constructor({ stream, header, exclusive = false }: NetworkTransportConfig) {
+    const port = header === undefined ? stream : new Mux(stream).layer(header);
+    this.#mux = exclusive ? null : new Mux(port);
+    this.raft = this.#mux?.layer() ?? port;
+  }
+
+  share(protocol: Protocol): void {
+    assert(this.#mux !== null, 'an exclusive port has no other protocol');
+    this.#servers.push(protocol.serve(this.#mux.layer(protocol.header), this.raft));
+  }
+
+  /** Closes the other protocols. The port closes when its layer for Raft has closed, too. */
+  async close(): Promise<void> {
+    await Promise.all(this.#servers.map((server) => server.close()));
+  }
+}
