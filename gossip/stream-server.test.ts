@@ -75,7 +75,8 @@ it.each([
 
 it('closes the oldest incomplete request when all of them hold too many bytes', async () => {
   const { ask, open } = await listen(pushPull(0));
-  const part = encodeStream(pushPull(17 * MEBIBYTE), wire, 'request').subarray(0, 16 * MEBIBYTE);
+  // The four alone pass the limit: the complete request may end before the server has read them.
+  const part = encodeStream(pushPull(18 * MEBIBYTE), wire, 'request').subarray(0, 17 * MEBIBYTE);
   const first = firstBytes(await open(part));
   for (let i = 0; i < 3; i += 1) await open(part);
   expect(await ask(pushPull(MEBIBYTE))).toBe('pushPull');
