@@ -15,6 +15,7 @@ import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
 import { typedFSM } from '../../../typed.ts';
+import { serveOperator } from '../../index.ts';
 import { END_STREAM, OPEN_BACKUP } from '../../requests/backup.ts';
 import { Connection } from '../connection.ts';
 import { withStream } from './download.ts';
@@ -56,6 +57,7 @@ async function listCluster(place: 'disk' | 'memory') {
     const config = { ...defaultConfig(), ...FAST, localID: id, logger: silentLogger };
     const { fsm, items } = place === 'disk' ? onDisk(id) : listInMemory();
     const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+    serveOperator(raft);
     const stop = () => raft.shutdown({ transferLeadership: false }).then(() => store.close());
     return { raft, fsm, items, stop };
   });
