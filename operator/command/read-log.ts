@@ -200,7 +200,7 @@ async function readNumbers(file: PageReader, report: Report) {
     LogSegmentCount: 0,
   };
   let neededSnapshot = NEEDED_SNAPSHOT.initial;
-  const hasList = false;
+  let hasList = false;
   for await (const { key, record } of file.database('stable', (error) => report('', error))) {
     const name = utf8ToString(key);
     const what = `stable key ${JSON.stringify(name)}`;
