@@ -17,8 +17,9 @@ async function move(cluster: ProcessCluster, id: string): Promise<void> {
   const node = cluster.node(id);
   const from = node.directory;
   cluster.replace(id, 'ts');
-  node.spec = { ...node.spec, args: [] };
-  await importDirectory(from, node.directory, () => {});
+  const store = node.spec.args?.includes('wal') ? 'wal' : 'lmdb';
+  node.spec = { ...node.spec, args: ['--store', store] };
+  await importDirectory(from, node.directory, () => {}, store);
   await cluster.start(id);
 }
 

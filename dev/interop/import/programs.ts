@@ -8,7 +8,7 @@ import {
   KEY_LAST_VOTE_CANDIDATE,
   KEY_LAST_VOTE_TERM,
 } from '../../../raft/ports/stable.ts';
-import { newWALStore } from '../../../store/wal/index.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { ROOT } from '../../root.ts';
 
 /** The Go program that writes and reads directories with hashicorp's stores. */
@@ -35,7 +35,7 @@ function describe(bytes: Uint8Array | null): string {
 
 /** The lines of `stores dump`, for a directory of quorate. */
 export async function dump(directory: string): Promise<string[]> {
-  const store = await newWALStore({ path: join(directory, 'raft') });
+  const store = await newLMDBStore({ path: join(directory, 'raft') });
   const terms = [KEY_CURRENT_TERM, KEY_LAST_VOTE_TERM].map((key) => store.getUint64(key));
   const lines = [[...terms, Buffer.from(store.get(KEY_LAST_VOTE_CANDIDATE))].join(' ')];
   for (let next = store.firstIndex(); next > 0 && next <= store.lastIndex(); ) {

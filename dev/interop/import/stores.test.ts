@@ -186,7 +186,8 @@ it('refuses a target that exists or lies in the source, and a source with two lo
 
 it('the command shows its progress, and ends with 1 for damage', async () => {
   await goStores('fill', 'v2', from, '2000');
-  const { stdout } = await node(QUORATE, 'import', from, to);
+  const { stdout } = await node(QUORATE, 'import', from, to, '--store', 'wal');
+  expect(await readdir(join(to, 'raft'))).toContain('log');
   expect(stdout).toMatch(/raft-boltdb\n.*up to entry 1024\n.*log: 2000 entries.*\nok: /s);
   await truncate(join(from, 'raft.db'), 1 << 16);
   await expect(node(QUORATE, 'import', from, `${to}2`)).rejects.toMatchObject({ code: 1 });

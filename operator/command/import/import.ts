@@ -3,12 +3,14 @@ import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import { utf8 } from '../../../internal/bytes.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
-import type { Log } from '../../../raft/ports/log.ts';
+import type { Log, LogStore } from '../../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
+import type { StableStore } from '../../../raft/ports/stable.ts';
 import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
 import { syncDirectory } from '../../../store/data-files.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { dataBytes } from '../../../store/store-telemetry.ts';
-import { newWALStore, type WALStore } from '../../../store/wal/index.ts';
+import { newWALStore } from '../../../store/wal/index.ts';
 import { NotADataDirectory } from '../places.ts';
 import { type BadSnapshot, readSnapshots } from '../read-snapshots.ts';
 import { verify } from '../verify.ts';
@@ -21,6 +23,10 @@ const BATCH_BYTES = 1 << 20;
 /** The check of the copy holds a whole file of the log in memory. */
 const SEGMENT_BYTES = 4 << 20;
 const REPORT_EVERY_MS = 1000;
+
+/** The stores that an import can make. */
+export const IMPORT_STORES = ['lmdb', 'wal'] as const;
+type StoreName = (typeof IMPORT_STORES)[number];
 
 /** An absolute path without symbolic links; its last parts need not exist. */
 function realPath(path: string): string {
@@ -76,7 +82,7 @@ async function copySnapshots(from: string, to: string, report: Report) {
 }
 
 /** Copies term and vote. Other keys belong to the service, and only it knows how to read them. */
-async function copyVote(from: GoStore, to: WALStore, report: Report): Promise<void> {
+async function copyVote(from: GoStore, to: StableStore, report: Report): Promise<void> {
   for (const [key, value] of from.values) {
     if (key === 'LastVoteCand') await to.set(utf8(key), value);
     else if (key === 'CurrentTerm' || key === 'LastVoteTerm') {
@@ -93,7 +99,7 @@ async function copyVote(from: GoStore, to: WALStore, report: Report): Promise<vo
  */
 async function copyLog(
   from: GoStore,
-  to: WALStore,
+  to: LogStore,
   snapshot: SnapshotMeta | undefined,
   report: Report,
 ): Promise<void> {
@@ -132,7 +138,7 @@ async function copyLog(
   await to.storeLogs(batch);
 }
 
-async function convert(source: GoDirectory, to: string, report: Report): Promise<void> {
+async function convert(source: GoDirectory, to: string, report: Report, name: StoreName) {
   const { logs, stable } = await source.openStores(report);
   // A log that was not recognized looks like an empty one, and has acknowledged entries.
   if (logs === undefined) {
@@ -145,7 +151,8 @@ async function convert(source: GoDirectory, to: string, report: Report): Promise
   const copies = join(to, 'snapshots');
   await mkdir(copies);
   const newest = await copySnapshots(snapshots, copies, report);
-  const store = await newWALStore({ path: join(to, 'raft'), segmentBytes: SEGMENT_BYTES });
+  const options = { path: join(to, 'raft'), segmentBytes: SEGMENT_BYTES };
+  const store = await (name === 'wal' ? newWALStore : newLMDBStore)(options);
   try {
     await copyVote(stable, store, report);
     await copyLog(logs, store, newest, report);
@@ -159,14 +166,19 @@ async function convert(source: GoDirectory, to: string, report: Report): Promise
 }
 
 /**
- * Converts the data directory of a stopped Go server: `to`/raft for `newWALStore`, and
+ * Converts the data directory of a stopped Go server: `to`/raft for the named store, and
  * `to`/snapshots. Only reads `from`. The new directory gets its name when it is whole and durable.
  *
  * @throws DamagedSource; NotADataDirectory if `from` is in use or is not the directory of one Go
  *   server, if its snapshots are not found, or if `to` exists; the error of the system or of the
  *   store if a file cannot be read or written
  */
-export async function importDirectory(from: string, to: string, report: Report): Promise<void> {
+export async function importDirectory(
+  from: string,
+  to: string,
+  report: Report,
+  store: StoreName = 'lmdb',
+): Promise<void> {
   const target = resolve(to);
   const unfinished = `${target}.importing`;
   checkTarget(from, target, unfinished);
@@ -175,7 +187,7 @@ export async function importDirectory(from: string, to: string, report: Report):
   await mkdir(unfinished);
   try {
     const before = await source.lastWrites();
-    await convert(source, unfinished, report);
+    await convert(source, unfinished, report, store);
     if ((await source.lastWrites()) !== before) {
       throw new NotADataDirectory(`a server writes to ${from}: stop it first`);
     }

@@ -1,5 +1,6 @@
-import { importDirectory } from '../import/import.ts';
+import { IMPORT_STORES, importDirectory } from '../import/import.ts';
 import { DamagedSource } from '../import/source-file.ts';
+import { Option } from '../libraries.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 
@@ -11,9 +12,10 @@ const REPLACE_GO_SERVER =
 export function addImport({ command, terminal }: Program): void {
   const description = 'convert the data of a stopped Go server into a new directory';
   const verb = addVerb(command, 'import <from> <to>', description, 'import /go-data /data');
-  verb.action(async (from, to) => {
+  const store = new Option('--store <name>', 'the store to make').choices(IMPORT_STORES);
+  verb.addOption(store.default('lmdb')).action(async (from, to, flags) => {
     try {
-      await importDirectory(from, to, terminal.print);
+      await importDirectory(from, to, terminal.print, flags.store);
     } catch (error) {
       if (!(error instanceof DamagedSource)) throw error;
       const text = `${error.message}\nNothing was imported. ${REPLACE_GO_SERVER}`;
