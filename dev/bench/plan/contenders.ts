@@ -4,7 +4,7 @@ import type { Kind } from '../../processes/cluster/peer-process.ts';
 export interface NodeContender {
   readonly name: string;
   readonly kind: Kind;
-  readonly store: 'wal' | 'boltdb';
+  readonly store: 'wal' | 'lmdb' | 'boltdb';
   /** The leader asks for a leadership transfer before it stops. */
   readonly transfersFirst?: boolean;
   /** Each link leads through a proxy, which accepts connections also when its node is dead. */
@@ -36,6 +36,7 @@ export const contenders = {
   proxied: { ...node, name: 'behind proxies', hasProxies: true },
   go,
   goTransfer: { ...go, name: 'Go, `LeadershipTransfer` first', transfersFirst: true },
+  lmdb: { ...node, name: 'quorate node, LMDB', store: 'lmdb' },
   bolt: { ...go, name: 'Go, BoltDB', store: 'boltdb' },
   replica,
   follower: { ...replica, name: 'on a follower', isOnFollower: true },

@@ -4,8 +4,8 @@ import { planOf, RESULTS_FILE, secondsOfRun } from './plan.ts';
 const idsOf = (...args: string[]) => planOf(args).rows.map(({ id }) => id);
 
 describe('the plan of a benchmark', () => {
-  it('takes at most 21 minutes for the table, and a minute for a row under load', () => {
-    expect(secondsOfRun(planOf([]))).toBeLessThan(21 * 60);
+  it('takes at most 24 minutes for the table, and a minute for a row under load', () => {
+    expect(secondsOfRun(planOf([]))).toBeLessThan(24 * 60);
     expect(secondsOfRun(planOf(['--only', 'lock/200']))).toBeLessThan(60);
   });
 

@@ -56,6 +56,7 @@ export type Row =
 
 const { node, go, replica, etcd } = contenders;
 const WITH_GO = [node, go] as const;
+const WITH_BOLT = [contenders.lmdb, contenders.bolt] as const;
 const WITH_ETCD = [replica, etcd] as const;
 const MAPS = [contenders.durable, contenders.inMemory] as const;
 const KIB = 1024;
@@ -96,6 +97,7 @@ export function usualRows(divisor: number): Row[] {
     { kind: 'failover', id: 'recovery/kill', name: 'failover after `kill -9`', pair, how: 'kill' },
     { kind: 'catchUp', id: 'recovery/catch-up', name: `catch-up, ${log}`, pair, entries },
     { kind: 'restart', id: 'recovery/restart', name: `restart, ${log}`, pair, entries },
+    ...[1, 64, 1024].map((writers) => load(`lmdb/${writers}`, WITH_BOLT, 'write', writers)),
     { ...load('replica/64', [contenders.counter, node], 'write', 64), aim: 0.75 },
     { ...load('durable/64', MAPS, 'write', 64), aim: 0.6 },
     {
@@ -119,7 +121,6 @@ export function moreRows(divisor: number): Row[] {
     { kind: 'cold', id: 'more/cold', name: '1 writer, new processes', pair, ...alone },
     { kind: 'install', id: 'more/install', name: `install, ${1 / divisor} GB`, pair, bytes },
     { kind: 'idle', id: 'more/idle', name: 'memory when idle', pair },
-    load('more/boltdb', [node, contenders.bolt], 'write', 64),
     load('more/follower', [contenders.follower, replica], 'write', 64),
     {
       kind: 'failover',

@@ -40,7 +40,7 @@ describe('the tables of a run', () => {
   });
 
   it('are one for each pair of contenders', () => {
-    expect(tables.split('\n\n')).toHaveLength(4);
+    expect(tables.split('\n\n')).toHaveLength(5);
     expect(tables).toContain('|  | quorate replica | p50, p99 | etcd | p50, p99 | ratio | aim |');
   });
 
