@@ -1,5 +1,5 @@
 /**
- * Stores that need no native module. The recommended durable store is `quorate/store/wal`.
+ * Stores that need no native module. On disk: `quorate/store/lmdb` and `quorate/store/wal`.
  *
  * @example
  * ```ts

@@ -1,5 +1,5 @@
 /**
- * The recommended store: entries in files that are only appended to, term and vote in LMDB.
+ * Entries in files that are only appended to, term and vote in LMDB: the counterpart of raft-wal.
  *
  * @example
  * ```ts

@@ -95,7 +95,7 @@ async function work(store: SimWALStore, random: Random, start: number): Promise<
   }
 }
 
-describe('the recommended store on simulated files', () => {
+describe('the write-ahead log on simulated files', () => {
   it('keeps its entries whenever it is killed and whenever the power fails', async () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const machine = new Machine(seed);

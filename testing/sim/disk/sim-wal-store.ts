@@ -87,7 +87,7 @@ async function noticingDamage<T>(disk: SimDisk, first: number, read: () => Promi
   }
 }
 
-/** The recommended store on simulated files. It must give back what it has stored. */
+/** The write-ahead log on simulated files. It must give back what it has stored. */
 export class SimWALStore extends WALStore {
   readonly #disk: SimDisk;
 

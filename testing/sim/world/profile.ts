@@ -36,7 +36,7 @@ export interface Profile {
   /** `Config.preVoteDisabled` of every node. */
   readonly preVoteDisabled: boolean;
   /**
-   * Bytes of a file of the log, in the store that is recommended for production; 0 for a model of a
+   * Bytes of a file of the log, in the store of `quorate/store/wal`; 0 for a model of a
    * store, which the next two fields describe.
    */
   readonly segmentBytes: number;

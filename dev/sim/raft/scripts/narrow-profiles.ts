@@ -205,7 +205,7 @@ export const SIBLINGS: Partial<Profile> = {
   workEveryMs: 100_000,
 };
 
-/** Clusters for `crashWithinWrites`: the recommended store, whose log is often deleted. */
+/** Clusters for `crashWithinWrites`: a write-ahead log that is often deleted. */
 export const SHORT_FILES: Partial<Profile> = {
   ...JOINS,
   spares: 0,
