@@ -55,6 +55,14 @@ describe('wrongArrows', () => {
     ['testing/sim/a.ts', '../../dev/sim/a.ts'],
     ['gossip/a.ts', '../raft/errors.ts'],
     ['internal/a/b.ts', '../../store/index.ts'],
+    ...['raft', 'transport', 'store', 'snapshot', 'observer', 'internal'].map((folder) => [
+      `${folder}/a.ts`,
+      '../operator/protocol/frames.ts',
+    ]),
+    ['index.ts', './operator/index.ts'],
+    ['operator/a.ts', '../raft/runtime/parts.ts'],
+    ['operator/requests/a.ts', '../../replica/index.ts'],
+    ['replica/a.ts', '../operator/command/run.ts'],
   ])('forbids %s to import %s', (from, specifier) => {
     expect(imports.wrongArrows(arrow(from, specifier))).toEqual([
       expect.stringMatching(`^${from}:1: .* must not import .*: `),
@@ -74,6 +82,7 @@ describe('wrongArrows', () => {
     ['index.ts', './raft/raft.ts'],
     ['index.ts', './observer/logger.ts'],
     ['autopilot/a.ts', '../raft/node.ts'],
+    ['operator/a.ts', '../raft/access.ts'],
     ['testing/sim/a.ts', '../../raft/core/step.ts'],
     ['examples/kv/server.ts', '../../index.ts'],
     ['examples/kv/server.ts', '../../replica/index.ts'],

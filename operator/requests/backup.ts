@@ -1,10 +1,10 @@
 import { HeldReader } from '../../internal/held-reader.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import { readNumber, readText } from '../../internal/readers.ts';
 import { openState } from '../../raft/durable/open-state.ts';
 import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
 import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { objectOf, orNull, readBytes, readNothing, readShown } from './bodies.ts';
+import { expectCluster } from './members.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';
 
@@ -81,14 +81,6 @@ class Download implements Stream {
   }
 }
 
-/** Throws `ERR_OTHER_CLUSTER` unless the server is of this cluster. */
-export function expectOwnCluster(target: AdminTarget, clusterID: string): void {
-  const own = target.status().clusterID;
-  if (own === clusterID) return;
-  const text = `expected a server of cluster ${clusterID}, got one of cluster ${own}`;
-  throw new RaftError('ERR_OTHER_CLUSTER', text);
-}
-
 async function takeSnapshot(target: AdminTarget, index: number | null): Promise<void> {
   const raft = nodeOf(target);
   if (index !== null) await raft.untilApplied(index, CATCH_UP_MS);
@@ -105,7 +97,7 @@ async function takeSnapshot(target: AdminTarget, index: number | null): Promise<
 export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[] {
   return [
     handlerOf(BARRIER, async (clusterID) => {
-      expectOwnCluster(target, clusterID);
+      expectCluster(target.status(), clusterID);
       await nodeOf(target).barrier(CATCH_UP_MS);
       return target.status().finishedIndex;
     }),

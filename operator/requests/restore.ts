@@ -10,8 +10,8 @@ import {
   SnapshotVersionMax,
 } from '../../raft/ports/snapshot.ts';
 import { RaftState } from '../../raft/state.ts';
-import { expectOwnCluster } from './backup.ts';
 import { objectOf, orNull, readBytes, readNothing, readShown } from './bodies.ts';
+import { expectCluster } from './members.ts';
 import {
   type AdminRequest,
   type AdminTarget,
@@ -176,7 +176,7 @@ export function restoreHandlers(target: AdminTarget, slot: StreamSlot): Handler[
   return [
     handlerOf(IS_UNUSED, () => isUnused(target)),
     handlerOf(OPEN_UPLOAD, async ({ stream, clusterID }, caller) => {
-      expectOwnCluster(target, clusterID);
+      expectCluster(target.status(), clusterID);
       await slot.open(stream, caller.name, () => openUpload(target));
       return null;
     }),
