@@ -1,7 +1,7 @@
 import { bytesToBase64 } from '../internal/base64.ts';
 import { bytesEqual } from '../internal/bytes.ts';
-import { checkArray } from '../internal/checks.ts';
 import type { Logger } from '../internal/log/logger.ts';
+import { readArray } from '../internal/readers.ts';
 import type { GossipEffect } from './core/effect.ts';
 import { keyBytes } from './options.ts';
 import type { KeyResult } from './serf-queries.ts';
@@ -32,7 +32,7 @@ export class GossipKeys {
 
   /** Replaces all keys, or none if it throws `ERR_GOSSIP_KEY`. The first one encrypts. */
   set(keys: readonly (Uint8Array | string)[]): void {
-    checkArray('keys', keys);
+    readArray('keys', keys);
     if (keys.length === 0) throw new GossipError('ERR_GOSSIP_KEY', 'expected a key, got none');
     this.#keys = keys.map(keyBytes);
   }

@@ -17,15 +17,17 @@ export function describe(value: unknown): string {
 
 /** Throws `ERR_INVALID_ARGUMENT`, with what was expected and what came. */
 export function throwInvalid(name: string, expected: string, value: unknown): never {
-  throw new RaftError(
-    'ERR_INVALID_ARGUMENT',
-    `${name} must be ${expected}, got ${describe(value)}`,
-  );
+  throw invalidArgument(`${name} must be ${expected}, got ${describe(value)}`);
 }
 
-/** Throws unless `value` is bytes. */
-export function checkBytes(name: string, value: unknown): void {
-  if (!(value instanceof Uint8Array)) throwInvalid(name, 'a Uint8Array', value);
+/** The error for an argument whose fault needs other words than those of {@link throwInvalid}. */
+export function invalidArgument(text: string): RaftError {
+  return new RaftError('ERR_INVALID_ARGUMENT', text);
+}
+
+/** The error for settings that cannot work. */
+export function invalidConfig(text: string, options?: ErrorOptions): RaftError {
+  return new RaftError('ERR_INVALID_CONFIG', text, options);
 }
 
 /** Throws unless `value` is an object. */
@@ -61,20 +63,10 @@ export function readOptions<Key extends string>(
   return copy;
 }
 
-/** Throws unless `value` is an array. */
-export function checkArray(name: string, value: unknown): void {
-  if (!Array.isArray(value)) throwInvalid(name, 'an array', value);
-}
-
 /** Throws unless `value` has these methods. */
 export function checkMethods(name: string, value: unknown, methods: readonly string[]): void {
   const missing = methods.find((method) => !hasMethod(value, method));
   if (missing !== undefined) throwInvalid(name, `an object with ${missing}()`, value);
-}
-
-/** Throws unless `value` is a string. */
-export function checkString(name: string, value: unknown): void {
-  if (typeof value !== 'string') throwInvalid(name, 'a string', value);
 }
 
 /** Throws unless `value` looks like a stream of bytes. */

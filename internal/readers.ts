@@ -1,8 +1,9 @@
 import { describe, readOptions, throwInvalid } from './checks.ts';
+import { RaftError, type RaftErrorCode } from './raft-error.ts';
 
 /**
- * Checks what a caller gave, and returns it in a form that the caller cannot change. Throws
- * `ERR_INVALID_ARGUMENT` with `name`, which is the path of the option.
+ * Checks a value from outside: of a caller, a peer or a file. Returns it with its type, and copies
+ * arrays and objects. Throws `ERR_INVALID_ARGUMENT` with `name`, which is the path of the value.
  */
 export type Reader<T> = (name: string, value: unknown) => T;
 
@@ -51,19 +52,37 @@ export function orNull<T>(read: Reader<T>): Reader<T | null> {
   return (name, value) => (value === null ? null : read(name, value));
 }
 
-/** Reads one of these strings. */
-export function oneOf<const T extends string>(...choices: readonly T[]): Reader<T> {
+/** Reads `undefined`, or what `read` accepts. */
+export function optional<T>(read: Reader<T>): Reader<T | undefined> {
+  return (name, value) => (value === undefined ? undefined : read(name, value));
+}
+
+/** Reads as `read` does, but throws `code` in place of `ERR_INVALID_ARGUMENT`. */
+export function withCode<T>(code: RaftErrorCode, read: Reader<T>): Reader<T> {
+  return (name, value) => {
+    try {
+      return read(name, value);
+    } catch (error) {
+      const isInvalid = error instanceof RaftError && error.code === 'ERR_INVALID_ARGUMENT';
+      throw isInvalid ? new RaftError(code, error.message) : error;
+    }
+  };
+}
+
+/** Reads one of these values. */
+export function oneOf<const T extends string | number>(...choices: readonly T[]): Reader<T> {
   return (name, value) =>
     choices.find((choice) => choice === value) ??
     throwInvalid(name, `one of ${choices.join(', ')}`, value);
 }
 
-/** Reads an array. */
+/** Reads an array, without a copy. */
+export const readArray = guarded<unknown[]>('an array', Array.isArray);
+
+/** Reads an array and its elements. */
 export function listOf<T>(read: Reader<T>): Reader<T[]> {
-  return (name, value) => {
-    if (!Array.isArray(value)) return throwInvalid(name, 'an array', value);
-    return Array.from(value, (element, place) => read(`${name}[${place}]`, element));
-  };
+  return (name, value) =>
+    Array.from(readArray(name, value), (element, place) => read(`${name}[${place}]`, element));
 }
 
 /** Reads a plain object whose keys are names that the caller chooses. */
@@ -110,4 +129,18 @@ export function objectOf<T>(
     });
     return Object.fromEntries(fields);
   };
+}
+
+/**
+ * Reads a JSON object as Go does: keys in any case, the last of several, and null as absent.
+ * Returns a function that reads one field, or `absent` in its place.
+ */
+export function readGoObject(name: string, value: unknown) {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    throwInvalid(name, 'an object', value);
+  }
+  const entries = Object.entries(value).filter(([, field]) => field !== null);
+  const fields = new Map(entries.map(([key, field]) => [key.toLowerCase(), field]));
+  return <T>(key: string, read: Reader<T>, absent?: unknown): T =>
+    read(`${name}.${key}`, fields.get(key.toLowerCase()) ?? absent);
 }

@@ -1,6 +1,7 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkMethods, throwInvalid } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { readFlag } from '../internal/readers.ts';
 import type { FilterFn, Observation, ObservationSink } from '../raft/observation.ts';
 
 /** Observations in the queue of a blocking observer. */
@@ -21,7 +22,7 @@ export class Observer implements ObservationSink {
   /** See {@link newObserver}. */
   constructor(channel: Channel<Observation> | null, blocking: boolean, filter: FilterFn | null) {
     if (channel !== null) checkMethods('channel', channel, ['send', 'trySend']);
-    if (typeof blocking !== 'boolean') throwInvalid('blocking', 'a boolean', blocking);
+    readFlag('blocking', blocking);
     if ((filter ?? null) !== null && typeof filter !== 'function') {
       throwInvalid('filter', 'a function or null', filter);
     }

@@ -17,7 +17,7 @@ export function nameOfEntry({ index, term, data }: Log): string {
 }
 
 /** True for a valid name of an entry. */
-export function isEntryName(value: unknown): boolean {
+export function isEntryName(value: unknown): value is string {
   return typeof value === 'string' && ENTRY_NAME.test(value);
 }
 

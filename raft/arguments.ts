@@ -2,6 +2,16 @@ import { utf8, utf8ToString } from '../internal/bytes.ts';
 import { checkMethods, describe, readOptions, throwInvalid } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import {
+  objectOf,
+  orNull,
+  type Reader,
+  readBytes,
+  readFlag,
+  readIndex,
+  readString,
+  wholeNumber,
+} from '../internal/readers.ts';
+import {
   Configuration,
   type ConfigurationChange,
   MAX_SERVERS,
@@ -27,29 +37,25 @@ export function checkTimeout(timeout: unknown): asserts timeout is number {
 export function isUnchecked(options: unknown): boolean {
   if (typeof options !== 'object' || options === null || !('unchecked' in options)) return false;
   const { unchecked = false } = options;
-  return typeof unchecked === 'boolean'
-    ? unchecked
-    : throwInvalid('unchecked', 'a boolean', unchecked);
+  return readFlag('unchecked', unchecked);
 }
 
 /** Reads the options of `shutdown`; throws unless they are valid. */
 export function wantsTransfer(options: unknown): boolean {
   const { transferLeadership = true } = readOptions('options', options, ['transferLeadership']);
-  return typeof transferLeadership === 'boolean'
-    ? transferLeadership
-    : throwInvalid('transferLeadership', 'a boolean', transferLeadership);
+  return readFlag('transferLeadership', transferLeadership);
 }
 
-function bytesOrNull(name: string, value: unknown = null): Uint8Array | null {
-  if (value === null || value instanceof Uint8Array) return value;
-  return throwInvalid(name, 'a Uint8Array', value);
-}
+const readBytesOrNull = orNull(readBytes);
 
 /** Reads the argument of `applyLog`. As in Go it may be a whole entry, of which two fields count. */
 export function readLogInput(log: unknown): Pick<Log, 'data' | 'extensions'> {
   const keys = ['data', 'extensions', 'index', 'term', 'type', 'appendedAt'];
-  const { data, extensions } = readOptions('log', log, keys);
-  return { data: bytesOrNull('data', data), extensions: bytesOrNull('extensions', extensions) };
+  const { data = null, extensions = null } = readOptions('log', log, keys);
+  return {
+    data: readBytesOrNull('data', data),
+    extensions: readBytesOrNull('extensions', extensions),
+  };
 }
 
 const stateMachine = ['apply', 'snapshot', 'restore'];
@@ -103,26 +109,23 @@ function checkOptionalMethods(name: string, machine: unknown): void {
 /** Longest id or address of a server, in bytes of UTF-8. */
 export const MAX_NAME_BYTES = 512;
 
-/** What an id or address must be, if `name` is invalid; null if it is valid or empty. */
-export function nameFault(name: string): string | null {
-  const bytes = utf8(name);
-  if (bytes.length > MAX_NAME_BYTES) return `a string of at most ${MAX_NAME_BYTES} bytes`;
+/** Reads the id or address of a server; empty ones are refused elsewhere. */
+export const readServerName: Reader<string> = (name, value) => {
+  const text = readString(name, value);
+  const bytes = utf8(text);
+  if (bytes.length > MAX_NAME_BYTES) {
+    throwInvalid(name, `a string of at most ${MAX_NAME_BYTES} bytes`, text);
+  }
   // Other servers would decode another name, and not find it in the configuration.
-  return utf8ToString(bytes) === name ? null : 'a string that UTF-8 can carry';
-}
-
-/** Throws unless `value` can be the id or address of a server; empty ones are checked elsewhere. */
-export function checkName(name: string, value: unknown): void {
-  if (typeof value !== 'string') return throwInvalid(name, 'a string', value);
-  const expected = nameFault(value);
-  if (expected !== null) throwInvalid(name, expected, value);
-}
+  if (utf8ToString(bytes) !== text) throwInvalid(name, 'a string that UTF-8 can carry', text);
+  return text;
+};
 
 /** Throws unless a caller's change of the configuration has a valid form. */
 export function checkChange({ serverID, serverAddress, prevIndex }: ConfigurationChange): void {
-  checkName('id', serverID);
-  checkName('address', serverAddress);
-  checkIndex('prevIndex', prevIndex);
+  readServerName('id', serverID);
+  readServerName('address', serverAddress);
+  readIndex('prevIndex', prevIndex);
 }
 
 /** True for a whole number from 0 to 2^53 - 1. */
@@ -130,41 +133,20 @@ export function isIndex(value: unknown): value is number {
   return Number.isSafeInteger(value) && Number(value) >= 0;
 }
 
-/** Throws unless `value` can be an index of the log, 0 for none. */
-export function checkIndex(name: string, value: unknown): void {
-  if (isIndex(value)) return;
-  throwInvalid(name, 'a whole number from 0 to 2^53 - 1', value);
-}
-
-/** The metadata that a restore needs; throws if the numbers are invalid. */
-export function checkedMeta(meta: unknown): {
-  readonly version: number;
-  readonly index: number;
-  readonly size: number;
-} {
-  const given = typeof meta === 'object' && meta !== null ? meta : {};
-  const number = (name: string, limit: number): number => {
-    const value: unknown = Reflect.get(given, name);
-    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 && value <= limit) {
-      return value;
-    }
-    return throwInvalid(`meta.${name}`, `a whole number from 0 to ${limit}`, value);
-  };
-  return {
-    version: number('version', Number.MAX_SAFE_INTEGER),
-    // Leaves half of all indexes for later entries.
-    index: number('index', 2 ** 52),
-    size: number('size', Number.MAX_SAFE_INTEGER),
-  };
-}
+/** Reads the metadata that a restore needs. Half of all indexes are left for later entries. */
+export const readRestoreMeta = objectOf({
+  version: readIndex,
+  index: wholeNumber(0, 2 ** 52),
+  size: readIndex,
+});
 
 const suffrages: readonly unknown[] = Object.values(ServerSuffrage);
 
 function checkServer(name: string, server: unknown): void {
   if (typeof server !== 'object' || server === null) return throwInvalid(name, 'a Server', server);
   const { id, address, suffrage = ServerSuffrage.Voter } = server as Partial<Server>;
-  checkName(`${name}.id`, id);
-  checkName(`${name}.address`, address);
+  readServerName(`${name}.id`, id);
+  readServerName(`${name}.address`, address);
   if (!suffrages.includes(suffrage)) throwInvalid(`${name}.suffrage`, 'a ServerSuffrage', suffrage);
 }
 

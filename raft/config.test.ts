@@ -124,26 +124,21 @@ describe('validateConfig', () => {
     [{ electionTimeoutMax: '2s' }, 'electionTimeoutMax must be a finite number, got "2s"'],
     [{ commitTimeout: '50' }, 'commitTimeout must be a finite number, got "50"'],
     [{ protocolVersion: undefined }, /protocolVersion must be a finite number, got undefined/],
-    [{ trailingLogs: 1.5 }, 'trailingLogs must be a whole number from 0 on, got 1.5'],
-    [{ trailingLogs: -1 }, 'trailingLogs must be a whole number from 0 on, got -1'],
-    [{ snapshotThreshold: -1 }, 'snapshotThreshold must be a whole number from 0 on, got -1'],
+    [{ trailingLogs: 1.5 }, 'trailingLogs must be a whole number from 0, got 1.5'],
+    [{ trailingLogs: -1 }, 'trailingLogs must be a whole number from 0, got -1'],
+    [{ snapshotThreshold: -1 }, 'snapshotThreshold must be a whole number from 0, got -1'],
     [{ snapshotThreshold: 2 ** 53 }, /snapshotThreshold must be a whole number/],
     [{ maxAppendEntries: 2.5 }, 'maxAppendEntries must be a whole number, got 2.5'],
+    [{ preVoteDisabled: 'false' }, 'preVoteDisabled must be true or false, got "false"'],
     [{ localID: 7 }, 'localID must be a string, got 7'],
     [{ localID: 'ä'.repeat(257) }, /^localID must be a string of at most 512 bytes, got "ä/],
     [{ localID: 'a\ud800' }, /^localID must be a string that UTF-8 can carry, got /],
     [{ localID: '\ufeffa' }, /^localID must be a string that UTF-8 can carry, got /],
-    [
-      { maxCommandSize: 0.5 },
-      'maxCommandSize must be a whole number of bytes from 1 to 134217728, got 0.5',
-    ],
-    [
-      { maxCommandSize: 0 },
-      'maxCommandSize must be a whole number of bytes from 1 to 134217728, got 0',
-    ],
+    [{ maxCommandSize: 0.5 }, 'maxCommandSize must be a whole number from 1 to 134217728, got 0.5'],
+    [{ maxCommandSize: 0 }, 'maxCommandSize must be a whole number from 1 to 134217728, got 0'],
     [
       { maxCommandSize: 2 ** 27 + 1 },
-      'maxCommandSize must be a whole number of bytes from 1 to 134217728, got 134217729',
+      'maxCommandSize must be a whole number from 1 to 134217728, got 134217729',
     ],
   ])('refuses %o, which Go’s compiler would', (changes, message) => {
     expect(complaint(changes)).toMatch(message);
@@ -166,16 +161,16 @@ describe('the ports of a config', () => {
     validateConfig(config({ meter: silentMeter }));
     for (const meter of [null, 'otel', {}, { ...silentMeter, createGauge: 1 }]) {
       expect(() => validate({ ...config(), meter } as never)).toThrow(
-        /meter must have createCounter/,
+        /meter must be an object with create/,
       );
     }
   });
 
   it.each([
-    [{ logLevel: 'loud' }, /logLevel must be one of TRACE, .*, OFF, got "loud"/],
-    [{ logOutput: 'node.log' }, /logOutput must have the method write, got "node.log"/],
-    [{ logger: null }, /logger must have the methods of pino, got one without trace/],
-    [{ logger: { ...silentLogger, warn: 1 } }, /got one without warn/],
+    [{ logLevel: 'loud' }, /logLevel must be one of TRACE, .*, OFF, got "LOUD"/],
+    [{ logOutput: 'node.log' }, /logOutput must be an object with write\(\), got "node.log"/],
+    [{ logger: null }, /logger must be an object with trace\(\), got null/],
+    [{ logger: { ...silentLogger, warn: 1 } }, /logger must be an object with warn\(\)/],
   ])('include a way to log: not %o', (wrong, message) => {
     expect(() => validateConfig({ ...config(), ...wrong } as never)).toThrow(message);
   });

@@ -1,20 +1,31 @@
 import type { Channel } from '../internal/channel.ts';
-import { describe } from '../internal/checks.ts';
+import { checkMethods, checkObject, invalidConfig } from '../internal/checks.ts';
 import { findMisspelled } from '../internal/edit-distance.ts';
-import { hasMethod } from '../internal/has-method.ts';
 import type { LineOutput } from '../internal/log/line-logger.ts';
 import { type Logger, type LogLevel, logLevels, silentLogger } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { type Random, systemRandom } from '../internal/random.ts';
+import {
+  guarded,
+  listOf,
+  oneOf,
+  optional,
+  type Reader,
+  readFlag,
+  readIndex,
+  readNumber,
+  wholeNumber,
+  withCode,
+} from '../internal/readers.ts';
 import { type Clock, hasFakeTimers, systemClock } from '../internal/time/clock.ts';
 import { formatDuration } from '../internal/time/duration.ts';
 import { isEntryName } from './apply-failure.ts';
-import { isIndex, nameFault } from './arguments.ts';
+import { readServerName } from './arguments.ts';
 import type { ServerID } from './configuration.ts';
 import { type ProtocolVersion, ProtocolVersionMax } from './ports/messages.ts';
-import { isMeter, type Meter } from './ports/metrics.ts';
+import type { Meter } from './ports/metrics.ts';
 
 /**
  * Larger commands slow down replication; a recommendation, not a limit. In bytes. Go:
@@ -207,143 +218,107 @@ export function defaultConfig(): Config {
 /** The part of a config that may be changed while a node runs. Go: `fromConfig`. */
 export function reloadableOf(config: ReloadableConfig): ReloadableConfig {
   if (typeof config !== 'object' || config === null) {
-    throwInvalid(`config must be an object as reloadableConfig() makes it, got ${String(config)}`);
+    throw invalidConfig(
+      `config must be an object as reloadableConfig() makes it, got ${String(config)}`,
+    );
   }
   const { trailingLogs, snapshotInterval, snapshotThreshold } = config;
   const { heartbeatTimeout, electionTimeout } = config;
   return { trailingLogs, snapshotInterval, snapshotThreshold, heartbeatTimeout, electionTimeout };
 }
 
-function throwInvalid(message: string): never {
-  throw new RaftError('ERR_INVALID_CONFIG', message);
+/** For an optional part that must have these methods. */
+function withMethods(...methods: string[]): Reader<unknown> {
+  return optional((name, value) => checkMethods(name, value, methods));
 }
 
-/** Checks one field: null, or the rest of the sentence "the field must …". */
-type FieldCheck = (value: unknown) => string | null;
+const flag = optional(readFlag);
 
-function must(words: string, isRight: (value: unknown) => boolean): FieldCheck {
-  return (value) => (isRight(value) ? null : `${words}, got ${describe(value)}`);
-}
+const readLevel: Reader<unknown> = (name, value) =>
+  oneOf(...logLevels)(name, typeof value === 'string' ? value.toUpperCase() : value);
 
-function optional(check: FieldCheck): FieldCheck {
-  return (value) => (value === undefined ? null : check(value));
-}
+const readEntryName = guarded('an entry as the log names it, "57@2:0a1b2c3d"', isEntryName);
 
-function withMethods(words: string, ...methods: string[]): FieldCheck {
-  return must(words, (value) => methods.every((method) => hasMethod(value, method)));
-}
-
-const unchecked: FieldCheck = () => null;
-const finite = must('be a finite number', Number.isFinite);
-const whole = must('be a whole number', Number.isSafeInteger);
-const count = must('be a whole number from 0 on', isIndex);
-const commandSize = must(
-  `be a whole number of bytes from 1 to ${MAX_RAW_BYTES}`,
-  (value) => isIndex(value) && value >= 1 && value <= MAX_RAW_BYTES,
-);
-const level = must(`be one of ${logLevels.join(', ')}`, (value) =>
-  logLevels.some((known) => known === String(value).toUpperCase()),
-);
-
-const serverName: FieldCheck = (value) => {
-  const expected = typeof value === 'string' ? nameFault(value) : 'a string';
-  return expected === null ? null : `be ${expected}, got ${describe(value)}`;
-};
-
-const entryNames: FieldCheck = (value) => {
-  if (Array.isArray(value) && value.every(isEntryName)) return null;
-  const got = Array.isArray(value) ? value.join(', ') : describe(value);
-  return `list entries as the log names them, "57@2:0a1b2c3d", got ${got}`;
-};
-
-const pinoLike: FieldCheck = (value) => {
-  const missing = ['trace', 'debug', 'info', 'warn', 'error'].find((one) => !hasMethod(value, one));
-  return missing === undefined ? null : `have the methods of pino, got one without ${missing}`;
-};
-
-/** The type of each field; the compiler compares the keys with the interface. */
-const fieldChecks: Readonly<Record<keyof Config, FieldCheck>> = {
-  protocolVersion: finite,
-  heartbeatTimeout: finite,
-  electionTimeout: finite,
-  commitTimeout: finite,
-  maxAppendEntries: whole,
-  batchApplyCh: unchecked,
-  shutdownOnRemove: unchecked,
-  trailingLogs: count,
-  snapshotInterval: finite,
-  snapshotThreshold: count,
-  leaderLeaseTimeout: finite,
-  localID: serverName,
-  notifyCh: optional(withMethods('be a Channel', 'send')),
-  logOutput: optional(withMethods('have the method write', 'write')),
-  logLevel: optional(level),
-  logger: optional(pinoLike),
-  noSnapshotRestoreOnStart: unchecked,
-  preVoteDisabled: unchecked,
-  noLegacyTelemetry: unchecked,
-  restoreCommittedLogs: unchecked,
-  electionTimeoutMax: optional(finite),
-  slowApplyThreshold: optional(finite),
-  diskTimeout: optional(finite),
-  eagerCommit: unchecked,
-  meter: optional(must('have createCounter, createGauge and createHistogram', isMeter)),
-  maxCommandSize: optional(commandSize),
-  skipEntries: optional(entryNames),
-  clock: optional(withMethods('have the methods of systemClock', 'setTimer', 'monotonicMs')),
-  strictTestGuard: unchecked,
-  random: optional(withMethods('have next()', 'next')),
+/** The type of each field. Go's rules for the values follow in {@link validateConfig}. */
+const READERS: Readonly<Record<keyof Config, Reader<unknown>>> = {
+  protocolVersion: readNumber,
+  heartbeatTimeout: readNumber,
+  electionTimeout: readNumber,
+  commitTimeout: readNumber,
+  maxAppendEntries: guarded('a whole number', (value): value is number =>
+    Number.isSafeInteger(value),
+  ),
+  batchApplyCh: flag,
+  shutdownOnRemove: flag,
+  trailingLogs: readIndex,
+  snapshotInterval: readNumber,
+  snapshotThreshold: readIndex,
+  leaderLeaseTimeout: readNumber,
+  localID: readServerName,
+  notifyCh: withMethods('send'),
+  logOutput: withMethods('write'),
+  logLevel: optional(readLevel),
+  logger: withMethods('trace', 'debug', 'info', 'warn', 'error'),
+  noSnapshotRestoreOnStart: flag,
+  preVoteDisabled: flag,
+  noLegacyTelemetry: flag,
+  restoreCommittedLogs: flag,
+  electionTimeoutMax: optional(readNumber),
+  slowApplyThreshold: optional(readNumber),
+  diskTimeout: optional(readNumber),
+  eagerCommit: flag,
+  meter: withMethods('createCounter', 'createGauge', 'createHistogram'),
+  maxCommandSize: optional(wholeNumber(1, MAX_RAW_BYTES)),
+  skipEntries: optional(listOf(readEntryName)),
+  clock: withMethods('setTimer', 'monotonicMs'),
+  strictTestGuard: flag,
+  random: withMethods('next'),
 };
 
 /** The keys that a config may have. */
-export const CONFIG_KEYS: readonly string[] = Object.keys(fieldChecks);
+export const CONFIG_KEYS: readonly string[] = Object.keys(READERS);
 
 /** JavaScript callers can pass anything; NaN and strings would pass every comparison. */
-function checkTypes(config: Config): void {
-  if (typeof config !== 'object' || config === null) {
-    throwInvalid(`config must be an object as defaultConfig() makes it, got ${String(config)}`);
-  }
-  const misspelled = findMisspelled(config, CONFIG_KEYS);
-  if (misspelled !== null) throwInvalid(`config has no key ${misspelled}`);
-  for (const [field, check] of Object.entries(fieldChecks)) {
-    const fault = check(Reflect.get(config, field));
-    if (fault !== null) throwInvalid(`${field} must ${fault}`);
-  }
-}
+const checkTypes = withCode('ERR_INVALID_CONFIG', (name, config) => {
+  checkObject(name, 'an object as defaultConfig() makes it', config);
+  const misspelled = findMisspelled(Object(config), CONFIG_KEYS);
+  if (misspelled !== null) throw invalidConfig(`config has no key ${misspelled}`);
+  for (const [key, read] of Object.entries(READERS)) read(key, Object(config)[key]);
+});
 
 /** Throws a `RaftError` (`ERR_INVALID_CONFIG`) naming the first bad field. Go: `ValidateConfig`. */
 export function validateConfig(config: Config): void {
-  checkTypes(config);
+  checkTypes('config', config);
   if (!(config.protocolVersion >= 1 && config.protocolVersion <= ProtocolVersionMax)) {
-    throwInvalid(
+    throw invalidConfig(
       `ProtocolVersion ${config.protocolVersion} must be >= 1 and <= ${ProtocolVersionMax}`,
     );
   }
-  if (config.localID === '') throwInvalid('LocalID cannot be empty');
-  if (config.heartbeatTimeout < 5) throwInvalid('HeartbeatTimeout is too low');
-  if (config.electionTimeout < 5) throwInvalid('ElectionTimeout is too low');
-  if (config.commitTimeout < 1) throwInvalid('CommitTimeout is too low');
-  if (config.maxAppendEntries <= 0) throwInvalid('MaxAppendEntries must be positive');
-  if (config.maxAppendEntries > 1024) throwInvalid('MaxAppendEntries is too large');
-  if (config.snapshotInterval < 5) throwInvalid('SnapshotInterval is too low');
-  if (config.leaderLeaseTimeout < 5) throwInvalid('LeaderLeaseTimeout is too low');
-  if ((config.diskTimeout ?? 5) < 5) throwInvalid('DiskTimeout is too low');
-  if ((config.slowApplyThreshold ?? 0) < 0) throwInvalid('SlowApplyThreshold is too low');
+  if (config.localID === '') throw invalidConfig('LocalID cannot be empty');
+  if (config.heartbeatTimeout < 5) throw invalidConfig('HeartbeatTimeout is too low');
+  if (config.electionTimeout < 5) throw invalidConfig('ElectionTimeout is too low');
+  if (config.commitTimeout < 1) throw invalidConfig('CommitTimeout is too low');
+  if (config.maxAppendEntries <= 0) throw invalidConfig('MaxAppendEntries must be positive');
+  if (config.maxAppendEntries > 1024) throw invalidConfig('MaxAppendEntries is too large');
+  if (config.snapshotInterval < 5) throw invalidConfig('SnapshotInterval is too low');
+  if (config.leaderLeaseTimeout < 5) throw invalidConfig('LeaderLeaseTimeout is too low');
+  if ((config.diskTimeout ?? 5) < 5) throw invalidConfig('DiskTimeout is too low');
+  if ((config.slowApplyThreshold ?? 0) < 0) throw invalidConfig('SlowApplyThreshold is too low');
   if (config.leaderLeaseTimeout > config.heartbeatTimeout) {
-    throwInvalid(
+    throw invalidConfig(
       `LeaderLeaseTimeout (${formatDuration(config.leaderLeaseTimeout)}) cannot be larger than ` +
         `heartbeat timeout (${formatDuration(config.heartbeatTimeout)})`,
     );
   }
   if (config.electionTimeout < config.heartbeatTimeout) {
-    throwInvalid(
+    throw invalidConfig(
       `ElectionTimeout (${formatDuration(config.electionTimeout)}) must be equal or greater than ` +
         `Heartbeat Timeout (${formatDuration(config.heartbeatTimeout)})`,
     );
   }
   const { electionTimeout, electionTimeoutMax = Number.POSITIVE_INFINITY } = config;
   if (electionTimeoutMax <= electionTimeout) {
-    throwInvalid(
+    throw invalidConfig(
       `ElectionTimeoutMax (${formatDuration(electionTimeoutMax)}) must be greater than ` +
         `ElectionTimeout (${formatDuration(electionTimeout)})`,
     );

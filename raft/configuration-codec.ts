@@ -1,9 +1,9 @@
-import { checkBytes } from '../internal/checks.ts';
 import { Decoder } from '../internal/msgpack/decode.ts';
 import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
 import { type Draft, type Field, name, Struct } from '../internal/msgpack/struct.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { readBytes } from '../internal/readers.ts';
 import { serversOf } from './arguments.ts';
 import {
   Configuration,
@@ -94,7 +94,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
  * (`ERR_MALFORMED_CONFIGURATION`) where Go panics. Go: `DecodeConfiguration`.
  */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
-  checkBytes('bytes', bytes);
+  readBytes('bytes', bytes);
   return decoding('configuration', () => {
     const draft = configurationStruct.read(Decoder.ofWhole(bytes), { servers: null });
     return new Configuration(draft.servers ?? []);

@@ -1,7 +1,8 @@
 import type { Channel } from '../internal/channel.ts';
-import { checkBytes, checkStream } from '../internal/checks.ts';
+import { checkStream } from '../internal/checks.ts';
+import { readBytes } from '../internal/readers.ts';
 import { accessTo, type NodeAccess } from './access.ts';
-import { checkedMeta, copyConfiguration, readLogInput, wantsTransfer } from './arguments.ts';
+import { copyConfiguration, readLogInput, readRestoreMeta, wantsTransfer } from './arguments.ts';
 import {
   type Config,
   guardTimers,
@@ -67,7 +68,7 @@ export class Raft implements RaftNode {
   }
 
   apply(command: Uint8Array, timeout: Timeout = 0): ApplyFuture {
-    checkBytes('command', command);
+    readBytes('command', command);
     const entry = { type: LogType.LogCommand, data: command, extensions: null };
     return this.#runner.requests.propose(entry, timeout);
   }
@@ -181,7 +182,7 @@ export class Raft implements RaftNode {
     timeout: Timeout = 0,
   ): Future<void> {
     checkStream('reader', reader);
-    return this.#runner.requests.restore(checkedMeta(meta), reader, timeout);
+    return this.#runner.requests.restore(readRestoreMeta('meta', meta), reader, timeout);
   }
 
   shutdown(options: ShutdownOptions = {}): Future<void> {

@@ -1,5 +1,5 @@
 import { newRaft } from '../index.ts';
-import { checkObject } from '../internal/checks.ts';
+import { checkObject, invalidConfig } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
@@ -23,7 +23,6 @@ import {
 import { configOf } from './arguments/raft-config.ts';
 import {
   type AnyOptions,
-  invalid,
   readReplicaOptions,
   readStore,
   readStream,
@@ -107,12 +106,14 @@ function placeOf({
     if (id !== undefined && own !== undefined && names.includes(id)) {
       return { id, address: own, peers: new Map(Object.entries(peers)) };
     }
-    throw invalid(`id must be one of the peers, ${names.join(', ')}; got ${id}`);
+    throw invalidConfig(`id must be one of the peers, ${names.join(', ')}; got ${id}`);
   }
   if (id !== undefined && id !== '' && address !== undefined && names.length === 0) {
     return { id, address, peers: new Map([[id, address]]) };
   }
-  throw invalid(`expected an id with its address and no peers; got ${id}, ${address} and ${names}`);
+  throw invalidConfig(
+    `expected an id with its address and no peers; got ${id}, ${address} and ${names}`,
+  );
 }
 
 /** Gives a replica with `discover` an address, if nothing else does. */
@@ -132,7 +133,7 @@ function isVoter(options: AnyOptions, platform: Platform): boolean {
   const votes = options.voter ?? platform.isVoter;
   if (votes || !isFounder(options)) return votes;
   const why = 'only voters can found a cluster';
-  throw invalid(`expected join or voter: true, got neither: ${why}`);
+  throw invalidConfig(`expected join or voter: true, got neither: ${why}`);
 }
 
 /** What the options say of this replica. Throws if they are wrong, before anything is opened. */
@@ -179,7 +180,7 @@ function loggerOf({ logger, config }: AnyOptions): PartLogger {
  */
 async function refuseRecovery(stable: StableStore): Promise<void> {
   if ((await readRecord(stable, RECOVERY)) === null) return;
-  throw invalid(
+  throw invalidConfig(
     'expected peers or discover.expect for a recovery, got a replica that only joins: the empty ' +
       'ones could found a second cluster. Give all replicas the same peers, or move expect from ' +
       'a lost replica to this one',

@@ -3,9 +3,9 @@
  *
  * @packageDocumentation
  */
+import { invalidConfig } from '../internal/checks.ts';
 import { needsNode } from '../internal/needs-node.ts';
 import { isCommitTracking } from '../raft/ports/log.ts';
-import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import type { Machine } from './map/replicated-map.ts';
 import type { ReplicaOptions } from './options.ts';
@@ -21,18 +21,18 @@ const browser: Platform = {
   // A page shows what it has at once, also without a network.
   config: (store) => ({ restoreCommittedLogs: isCommitTracking(store) }),
   async openStore() {
-    throw invalid('a browser has no directories: expected a store, got none');
+    throw invalidConfig('a browser has no directories: expected a store, got none');
   },
   async openStream() {
-    throw invalid('a browser cannot listen: expected a stream layer as stream, got none');
+    throw invalidConfig('a browser cannot listen: expected a stream layer as stream, got none');
   },
   async findBackup({ restore }) {
     if (restore === undefined) return null;
-    throw invalid('a browser has no files: expected no restore, got one');
+    throw invalidConfig('a browser has no files: expected no restore, got one');
   },
   writeArchive: null,
   async openDiscovery() {
-    throw invalid('a browser cannot gossip: expected join, got discover');
+    throw invalidConfig('a browser cannot gossip: expected join, got discover');
   },
 };
 

@@ -1,4 +1,4 @@
-import { checkIndex } from '../raft/arguments.ts';
+import { readIndex } from '../internal/readers.ts';
 import {
   Configuration,
   hasVote,
@@ -270,7 +270,7 @@ export class Replica<
    * @returns rejects as `raft.snapshot()` does if there is none yet and none can be taken
    */
   async snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {
-    checkIndex('index', index);
+    readIndex('index', index);
     return await this.#runner.snapshot(index);
   }
 

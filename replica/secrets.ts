@@ -1,7 +1,8 @@
+import { invalidConfig } from '../internal/checks.ts';
 import { hasMethod } from '../internal/has-method.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { TLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
-import { invalid, readSecretKeys, readTLS } from './arguments/replica-options.ts';
+import { readSecretKeys, readTLS } from './arguments/replica-options.ts';
 import type { GossipDiscovery } from './membership/discovery.ts';
 
 // By their methods: the classes need Node, and this file is also in the bundle for pages.
@@ -24,13 +25,14 @@ export class Secrets {
 
   setTLS(tls: unknown): void {
     const checked = readTLS('tls', tls);
-    if (this.#tls === null) throw invalid('expected a replica with tls, got one without');
+    if (this.#tls === null) throw invalidConfig('expected a replica with tls, got one without');
     this.#tls.setCredentials(checked);
   }
 
   setSecretKeys(keys: unknown): void {
     const checked = readSecretKeys('keys', keys);
-    if (this.#gossip === null) throw invalid('expected a replica with discover, got one without');
+    if (this.#gossip === null)
+      throw invalidConfig('expected a replica with discover, got one without');
     this.#gossip.setSecretKeys(checked);
   }
 }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { invalidConfig } from '../internal/checks.ts';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
@@ -8,7 +9,6 @@ import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.t
 import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
-import { invalid } from './arguments/replica-options.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import { findRestoreRequest } from './backup/restore-request.ts';
 import type { Machine } from './map/replicated-map.ts';
@@ -23,7 +23,8 @@ const node: Platform = {
   isVoter: true,
   config: () => ({}),
   async openStore({ data }) {
-    if (data === undefined) throw invalid('expected a directory as data, or a store; got neither');
+    if (data === undefined)
+      throw invalidConfig('expected a directory as data, or a store; got neither');
     // Before the store is made: nothing is written into the directory of a Go server.
     await refuseGoFiles(data, 1);
     const store = await newWALStore({ path: join(data, 'raft') });

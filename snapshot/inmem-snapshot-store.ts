@@ -1,5 +1,5 @@
-import { checkBytes } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { readBytes } from '../internal/readers.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import type { Configuration } from '../raft/configuration.ts';
 import type {
@@ -101,7 +101,7 @@ export class InmemSnapshotSink implements ReadableSnapshotSink {
     if (this.#ended) {
       throw new RaftError('ERR_SNAPSHOT_CLOSED', `snapshot ${this.id()} is closed for writing`);
     }
-    checkBytes('chunk', chunk);
+    readBytes('chunk', chunk);
     this.#chunks.push(Uint8Array.from(chunk));
     this.#sizeBytes += chunk.length;
     return chunk.length;

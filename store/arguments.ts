@@ -1,20 +1,7 @@
-import { RaftError } from '../internal/raft-error.ts';
+import { invalidArgument } from '../internal/checks.ts';
+import { readCount, readIndex } from '../internal/readers.ts';
+import { isIndex } from '../raft/arguments.ts';
 import type { Log } from '../raft/ports/log.ts';
-
-/** Throws for an invalid argument. */
-export function throwInvalid(message: string): never {
-  throw new RaftError('ERR_INVALID_ARGUMENT', message);
-}
-
-function isInteger(value: number, least: number): boolean {
-  return Number.isSafeInteger(value) && value >= least;
-}
-
-/** Throws unless `value` is a whole number from `least` to 2^53-1; `what` names it in the text. */
-export function checkInteger(what: string, value: number, least: number): void {
-  if (isInteger(value, least)) return;
-  throwInvalid(`${what} must be an integer from ${least} to 2^53-1, got ${String(value)}`);
-}
 
 /**
  * Throws unless every entry can be stored. Checks all of them first, so that a batch with one
@@ -24,19 +11,19 @@ export function checkInteger(what: string, value: number, least: number): void {
  */
 export function checkLogs(logs: readonly Log[], from = 1): void {
   for (const log of logs) {
-    checkInteger('log index', log.index, 1);
-    if (!isInteger(log.term, 0)) checkInteger(`term of log ${log.index}`, log.term, 0);
+    readCount('log index', log.index);
+    if (!isIndex(log.term)) readIndex(`term of log ${log.index}`, log.term);
     if (log.index < from) {
       const expected = `logs that replace the tail from ${from} must not lie below it`;
-      throwInvalid(`${expected}, got ${log.index}`);
+      throw invalidArgument(`${expected}, got ${log.index}`);
     }
   }
 }
 
 /** Throws unless the range of a deletion is made of indexes. A range may be empty. */
 export function checkRange(min: number, max: number): void {
-  checkInteger('start of the range', min, 0);
-  checkInteger('end of the range', max, 0);
+  readIndex('start of the range', min);
+  readIndex('end of the range', max);
 }
 
 /** Throws if the entries leave a gap after `last`, the last one of the log; 0 for an empty log. */
@@ -44,7 +31,9 @@ export function checkConsecutive(logs: readonly Pick<Log, 'index'>[], last: numb
   let before = last;
   for (const { index } of logs) {
     if (before !== 0 && index !== before + 1) {
-      throwInvalid(`non-monotonic log entries: tried to append index ${index} after ${before}`);
+      throw invalidArgument(
+        `non-monotonic log entries: tried to append index ${index} after ${before}`,
+      );
     }
     before = index;
   }
@@ -53,7 +42,7 @@ export function checkConsecutive(logs: readonly Pick<Log, 'index'>[], last: numb
 /** Throws if deleting `min` to `max` would leave a gap in a log from `first` to `last`. */
 export function checkDeletion(min: number, max: number, first: number, last: number): void {
   if (min <= first || max >= last) return;
-  throwInvalid(
+  throw invalidArgument(
     'only the head or the tail of the log can be deleted: ' +
       `got ${min} to ${max} of ${first} to ${last}`,
   );

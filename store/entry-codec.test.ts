@@ -153,11 +153,14 @@ describe('encodeLog and decodeRecord', () => {
 
   it('refuse what callers without types may pass', () => {
     const cases: [RegExp, object][] = [
-      [/type: a LogType expected, got 6/, { type: 6 }],
-      [/data: bytes or null expected, got text/, { data: 'text' }],
-      [/extensions: bytes or null expected, got undefined/, { extensions: undefined }],
-      [/appendedAt: a valid Date expected, got Invalid Date/, { appendedAt: new Date(Number.NaN) }],
-      [/appendedAt: a valid Date expected, got null/, { appendedAt: null }],
+      [/type of log \d+ must be a LogType, got 6/, { type: 6 }],
+      [/data of log \d+ must be bytes or null, got "text"/, { data: 'text' }],
+      [/extensions of log \d+ must be bytes or null, got undefined/, { extensions: undefined }],
+      [
+        /appendedAt of log \d+ must be a valid Date, got a Date/,
+        { appendedAt: new Date(Number.NaN) },
+      ],
+      [/appendedAt of log \d+ must be a valid Date, got null/, { appendedAt: null }],
     ];
     for (const [message, change] of cases) {
       expect(() => encodeLog(Object.assign({ ...SAMPLE }, change))).toThrow(

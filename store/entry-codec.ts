@@ -1,4 +1,5 @@
 import { copyBytes } from '../internal/bytes.ts';
+import { throwInvalid } from '../internal/checks.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
@@ -129,25 +130,20 @@ function recordSizeBytes(log: Log): number {
   return LOG_HEADER_BYTES + (log.extensions?.length ?? 0) + (log.data?.length ?? 0);
 }
 
-function throwInvalid(log: Log, expected: string, came: unknown): never {
-  const text = `log ${log.index}: ${expected} expected, got ${String(came)}`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', text);
-}
-
 const isBytesOrNull = (value: unknown): boolean => value === null || value instanceof Uint8Array;
 
 /** Callers without types can pass anything; it must be rejected before a byte is written. */
 function checkEncodable(log: Log): void {
   const { type, data, extensions, appendedAt } = log;
-  if (!isLogType(type)) throwInvalid(log, 'type: a LogType', type);
-  if (!isBytesOrNull(data)) throwInvalid(log, 'data: bytes or null', data);
-  if (!isBytesOrNull(extensions)) throwInvalid(log, 'extensions: bytes or null', extensions);
+  if (!isLogType(type)) throwInvalid(`type of log ${log.index}`, 'a LogType', type);
+  if (!isBytesOrNull(data)) throwInvalid(`data of log ${log.index}`, 'bytes or null', data);
+  if (!isBytesOrNull(extensions))
+    throwInvalid(`extensions of log ${log.index}`, 'bytes or null', extensions);
   if (!(appendedAt instanceof Date) || Number.isNaN(appendedAt.getTime())) {
-    throwInvalid(log, 'appendedAt: a valid Date', appendedAt);
+    throwInvalid(`appendedAt of log ${log.index}`, 'a valid Date', appendedAt);
   }
   if (recordSizeBytes(log) > MAX_RECORD_BYTES) {
-    const expected = `data and extensions of ${MAX_RECORD_BYTES} bytes or less`;
-    throwInvalid(log, expected, recordSizeBytes(log));
+    throwInvalid(`log ${log.index}`, `${MAX_RECORD_BYTES} bytes or less`, recordSizeBytes(log));
   }
 }
 

@@ -66,7 +66,7 @@ describe('InmemStore', () => {
       );
     }
     expect(() => store.replaceTail(5, [entry(4)])).toThrow('must not lie below it, got 4');
-    expect(() => store.deleteRange(-1, 4)).toThrow('start of the range must be an integer');
+    expect(() => store.deleteRange(-1, 4)).toThrow('start of the range must be a whole number');
     expect(store.lastIndex()).toBe(0);
     expect(() => store.getLog(1)).toThrow(ErrLogNotFound);
   });

@@ -1,4 +1,5 @@
 import { copyBytes } from '../internal/bytes.ts';
+import { readCount, readIndex } from '../internal/readers.ts';
 import { ErrKeyNotFound, ErrLogNotFound } from '../raft/errors.ts';
 import type {
   CommitTrackingLogStore,
@@ -7,7 +8,7 @@ import type {
   TailReplacingLogStore,
 } from '../raft/ports/log.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
-import { checkInteger, checkLogs, checkRange, collectRange } from './arguments.ts';
+import { checkLogs, checkRange, collectRange } from './arguments.ts';
 import { StagedCommitIndex } from './staged-commit-index.ts';
 
 /** Converts bytes to a `Map` key, even if they are not valid UTF-8. */
@@ -71,7 +72,7 @@ export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, 
 
   /** Deletes everything from `from` on and stores `logs` there. Beyond Go. */
   replaceTail(from: number, logs: readonly Log[]): void {
-    checkInteger('start of the tail', from, 1);
+    readCount('start of the tail', from);
     checkLogs(logs, from);
     this.#delete(from, this.#last);
     this.#insert(logs);
@@ -91,7 +92,7 @@ export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, 
 
   /** Keeps a number, 0 to 2^53-1, in a space of its own: `get` does not see it. Go: `SetUint64`. */
   setUint64(key: Uint8Array, value: number): void {
-    checkInteger('value', value, 0);
+    readIndex('value', value);
     this.#numbers.set(mapKey(key), value);
   }
 
@@ -103,7 +104,7 @@ export class InmemStore implements TailReplacingLogStore, RangeReadingLogStore, 
   /** Keeps several values, all or none. Beyond Go. */
   setMany(writes: readonly StableWrite[]): void {
     for (const { value } of writes) {
-      if (typeof value === 'number') checkInteger('value', value, 0);
+      if (typeof value === 'number') readIndex('value', value);
     }
     for (const { key, value } of writes) {
       if (typeof value === 'number') this.setUint64(key, value);

@@ -1,3 +1,4 @@
+import { invalidArgument } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { checkParts } from '../raft/arguments.ts';
 import { asError } from '../raft/errors.ts';
@@ -17,7 +18,7 @@ import {
   type TailReplacingLogStore,
 } from '../raft/ports/log.ts';
 import { type Meter, supportsMeter, type WithMeter } from '../raft/ports/metrics.ts';
-import { collectRange, throwInvalid } from './arguments.ts';
+import { collectRange } from './arguments.ts';
 
 /** Wraps an error like hashicorp/raft; keeps the code of the cause, which callers compare. */
 function wrapped(thrown: unknown): RaftError {
@@ -52,7 +53,8 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
 
   /** Prefer {@link newLogCache}. */
   constructor(capacity: number, store: LogStore) {
-    if (!Number.isSafeInteger(capacity) || capacity <= 0) throwInvalid('capacity must be positive');
+    if (!Number.isSafeInteger(capacity) || capacity <= 0)
+      throw invalidArgument('capacity must be positive');
     checkParts({ store });
     this.#store = store;
     this.diskReport = store.diskReport;

@@ -51,14 +51,14 @@ describe('readPeersJSON', () => {
   });
 
   it.each([
-    ['', 'peers.json: expected a JSON array of addresses, got nothing'],
-    ['{"a":1}', 'peers.json: expected a JSON array of addresses, got {"a":1}'],
-    ['nullify', 'peers.json: expected a JSON array of addresses, got nullify'],
-    ['["a", 7]', 'peers.json, entry 1: expected an address, got 7'],
-    ['[["a"]]', 'peers.json, entry 0: expected an address, got ["a"]'],
-    ['["a"', 'got what is no JSON'],
-    ['["a",]', 'got what is no JSON'],
-    ['["a"}', 'got what is no JSON'],
+    ['', 'malformed peers.json: '],
+    ['{"a":1}', 'peers must be an array, got an object'],
+    ['nullify', 'malformed peers.json: '],
+    ['["a", 7]', 'malformed peers.json: peers[1] must be a string, got 7'],
+    ['[["a"]]', 'peers[0] must be a string, got an array'],
+    ['["a"', 'malformed peers.json: '],
+    ['["a",]', 'malformed peers.json: '],
+    ['["a"}', 'malformed peers.json: '],
     ['["a", null]', 'empty ID in configuration'],
     ['["a", "a"]', 'found duplicate ID in configuration: a'],
     ['[]', 'need at least one voter in configuration'],
@@ -102,11 +102,11 @@ describe('readConfigJSON', () => {
   });
 
   it.each([
-    ['["a"]', 'peers.json, entry 0: expected an object with id and address, got a'],
-    ['[[]]', 'peers.json, entry 0: expected an object with id and address, got []'],
-    ['[{"id":7,"address":"a:1"}]', 'peers.json, entry 0, id: expected a string, got 7'],
-    ['[{"id":"a","address":[]}]', 'peers.json, entry 0, address: expected a string, got []'],
-    ['[{"id":"a","address":"b","non_voter":"no"}]', 'non_voter: expected true or false, got no'],
+    ['["a"]', 'peers[0] must be an object, got "a"'],
+    ['[[]]', 'peers[0] must be an object, got an array'],
+    ['[{"id":7,"address":"a:1"}]', 'peers[0].id must be a string, got 7'],
+    ['[{"id":"a","address":[]}]', 'peers[0].address must be a string, got an array'],
+    ['[{"id":"a","address":"b","non_voter":"no"}]', 'non_voter must be true or false, got "no"'],
     ['[{"id":"a"}]', 'empty address in configuration'],
     ['[null]', 'empty ID in configuration'],
     ['[{"id":"a","address":"x"},{"id":"b","address":"x"}]', 'found duplicate address'],

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { RaftError } from '../internal/raft-error.ts';
+import { listOf, type Reader, readFlag, readGoObject, readString } from '../internal/readers.ts';
 import {
   Configuration,
   checkConfiguration,
@@ -7,12 +7,6 @@ import {
   ServerSuffrage,
 } from '../raft/configuration.ts';
 import { wrapError } from '../raft/errors.ts';
-
-function malformed(what: string, expected: string, got: unknown): RaftError {
-  const shown = typeof got === 'string' ? got : (JSON.stringify(got) ?? String(got));
-  const short = shown.length > 60 ? `${shown.slice(0, 60)}…` : shown;
-  return new RaftError('ERR_PEERS_JSON', `${what}: expected ${expected}, got ${short}`);
-}
 
 /**
  * The end of the first array in a text; the length of the text if it does not end. As in Go, the
@@ -36,25 +30,17 @@ function endOfArray(text: string): number {
   return text.length;
 }
 
-/** Parses the array at the beginning of a text; `null` is Go's empty one. */
-function parseArray(text: string, elements: string): readonly unknown[] {
+/** Reads the servers in the array at the beginning of a text; `null` is Go's empty one. */
+function parseServers(text: string, readServer: Reader<Server>): Configuration {
   const trimmed = text.trimStart();
-  const expected = `a JSON array of ${elements}`;
-  if (/^null(?!\S)/.test(trimmed)) return [];
-  if (!trimmed.startsWith('[')) {
-    throw malformed('peers.json', expected, trimmed || 'nothing');
-  }
-  let value: unknown;
+  let servers: Server[] = [];
   try {
-    value = JSON.parse(trimmed.slice(0, endOfArray(trimmed)));
+    if (!/^null(?!\S)/.test(trimmed)) {
+      servers = listOf(readServer)('peers', JSON.parse(trimmed.slice(0, endOfArray(trimmed))));
+    }
   } catch (error) {
-    const failure = `peers.json: expected ${expected}, got what is no JSON`;
-    throw wrapError('ERR_PEERS_JSON', failure, error);
+    throw wrapError('ERR_PEERS_JSON', 'malformed peers.json', error);
   }
-  return Array.isArray(value) ? value : [];
-}
-
-function checked(servers: readonly Server[]): Configuration {
   const configuration = new Configuration(servers);
   checkConfiguration(configuration);
   return configuration;
@@ -68,29 +54,10 @@ function checked(servers: readonly Server[]): Configuration {
  *   servers cannot be a cluster
  */
 export function parsePeersJSON(text: string): Configuration {
-  const servers = parseArray(text, 'addresses').map((peer, at) => {
-    const address = peer ?? '';
-    if (typeof address !== 'string') {
-      throw malformed(`peers.json, entry ${at}`, 'an address', peer);
-    }
+  return parseServers(text, (name, peer) => {
+    const address = readString(name, peer ?? '');
     return { suffrage: ServerSuffrage.Voter, id: address, address };
   });
-  return checked(servers);
-}
-
-/** A field of an entry. As in Go, case is ignored and the last duplicate counts. */
-function fieldOf(entry: object, name: string): unknown {
-  let found: unknown = null;
-  for (const [key, value] of Object.entries(entry)) {
-    if (key.toLowerCase() === name && value !== null) found = value;
-  }
-  return found;
-}
-
-function textOf(entry: object, name: string, what: string): string {
-  const value = fieldOf(entry, name) ?? '';
-  if (typeof value === 'string') return value;
-  throw malformed(`${what}, ${name}`, 'a string', value);
 }
 
 /**
@@ -102,20 +69,12 @@ function textOf(entry: object, name: string, what: string): string {
  *   the servers cannot be a cluster
  */
 function parseConfigJSON(text: string): Configuration {
-  const servers = parseArray(text, 'servers').map((given, at) => {
-    const what = `peers.json, entry ${at}`;
-    const entry = given ?? {};
-    if (typeof entry !== 'object' || Array.isArray(entry)) {
-      throw malformed(what, 'an object with id and address', given);
-    }
-    const nonVoter = fieldOf(entry, 'non_voter') ?? false;
-    if (typeof nonVoter !== 'boolean') {
-      throw malformed(`${what}, non_voter`, 'true or false', nonVoter);
-    }
-    const suffrage = nonVoter ? ServerSuffrage.Nonvoter : ServerSuffrage.Voter;
-    return { suffrage, id: textOf(entry, 'id', what), address: textOf(entry, 'address', what) };
+  return parseServers(text, (name, entry) => {
+    const field = readGoObject(name, entry ?? {});
+    const { Nonvoter, Voter } = ServerSuffrage;
+    const suffrage = field('non_voter', readFlag, false) ? Nonvoter : Voter;
+    return { suffrage, id: field('id', readString, ''), address: field('address', readString, '') };
   });
-  return checked(servers);
 }
 
 async function readText(path: string): Promise<string> {

@@ -1,10 +1,11 @@
 import { utf8ToString } from '../internal/bytes.ts';
+import { invalidArgument } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { readCount, readIndex } from '../internal/readers.ts';
 import { asError, ErrKeyNotFound, hasCode, wrapError } from '../raft/errors.ts';
 import type { DiskReport, Log } from '../raft/ports/log.ts';
 import { type Meter, silentMeter, type WithMeter } from '../raft/ports/metrics.ts';
 import type { AtomicStableStore, StableWrite } from '../raft/ports/stable.ts';
-import { checkInteger, throwInvalid } from './arguments.ts';
 import {
   corrupt,
   decodeUint64,
@@ -191,11 +192,11 @@ export function putValues(
   writes: readonly StableWrite[],
 ): () => Promise<void> {
   const records = writes.map(({ key, value }) => {
-    checkInteger('length of a key', key.length, 1);
+    readCount('length of a key', key.length);
     if (key.length > MAX_KEY_BYTES) {
-      throwInvalid(`a key must have ${MAX_KEY_BYTES} bytes or fewer, got ${key.length}`);
+      throw invalidArgument(`a key must have ${MAX_KEY_BYTES} bytes or fewer, got ${key.length}`);
     }
-    if (typeof value === 'number') checkInteger('value', value, 0);
+    if (typeof value === 'number') readIndex('value', value);
     return encodeValue(key, typeof value === 'number' ? encodeUint64(value) : value);
   });
   return () => database.putRecords(records);

@@ -1,5 +1,5 @@
+import { readIndex } from '../internal/readers.ts';
 import type { Log } from '../raft/ports/log.ts';
-import { checkInteger } from './arguments.ts';
 
 /**
  * The commit index that is stored with the next entries. It is never above the last of them, and it
@@ -15,7 +15,7 @@ export class StagedCommitIndex {
 
   /** Entries up to `index` are committed. */
   stage(index: number): void {
-    checkInteger('commit index', index, 0);
+    readIndex('commit index', index);
     this.#index = index;
   }
 

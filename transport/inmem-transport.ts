@@ -1,8 +1,9 @@
 import { copyBytes, utf8, utf8ToString } from '../internal/bytes.ts';
 import type { Channel } from '../internal/channel.ts';
-import { checkMethods, checkString } from '../internal/checks.ts';
+import { checkMethods } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { type Random, randomInteger, systemRandom } from '../internal/random.ts';
+import { readString } from '../internal/readers.ts';
 import { type Clock, systemClock, type TimerHandle } from '../internal/time/clock.ts';
 import { checkTimeout } from '../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
@@ -86,7 +87,7 @@ export class InmemTransport implements LoopbackTransport, WithDisconnectHandler 
   #disconnectHandler: (peer: PeerName) => void = () => {};
 
   constructor(localAddr: ServerAddress, timeoutMs: number, options: InmemTransportOptions = {}) {
-    checkString('addr', localAddr);
+    readString('addr', localAddr);
     checkTimeout(timeoutMs);
     this.#localAddr = localAddr;
     this.#timeoutMs = timeoutMs;

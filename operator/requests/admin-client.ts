@@ -1,6 +1,7 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { readBytes } from '../../internal/readers.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
@@ -10,7 +11,7 @@ import { encodeParts, readAppendEntriesResponse } from '../../transport/network/
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import { PROTOCOL_HEADER } from '../protocol/frames.ts';
 import { RequestClient } from '../protocol/request-client.ts';
-import { decodeBody, encodeBody, readBytes } from './bodies.ts';
+import { decodeBody, encodeBody } from './bodies.ts';
 import { CHALLENGE_KIND, PROOF_KIND, proofOf } from './token.ts';
 
 type Dial = StreamLayer['dial'];

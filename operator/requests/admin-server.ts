@@ -1,8 +1,9 @@
 import { RaftError } from '../../internal/raft-error.ts';
+import { readBytes } from '../../internal/readers.ts';
 import type { StreamConnection } from '../../transport/stream/stream-layer.ts';
 import { Comparisons } from '../compare/comparisons.ts';
 import { backupHandlers } from './backup.ts';
-import { decodeBody, encodeBody, readBytes } from './bodies.ts';
+import { decodeBody, encodeBody } from './bodies.ts';
 import { compareHandlers } from './compare.ts';
 import { membersHandlers } from './members.ts';
 import { logHandlers } from './read-log.ts';

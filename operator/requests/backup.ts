@@ -1,9 +1,9 @@
 import { HeldReader } from '../../internal/held-reader.ts';
-import { readNumber, readText } from '../../internal/readers.ts';
+import { objectOf, orNull, readBytes, readNumber, readText } from '../../internal/readers.ts';
 import { openState } from '../../raft/durable/open-state.ts';
 import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
 import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
-import { objectOf, orNull, readBytes, readNothing, readShown } from './bodies.ts';
+import { readNothing, readShown } from './bodies.ts';
 import { expectCluster } from './members.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';

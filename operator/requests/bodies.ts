@@ -1,6 +1,5 @@
-import { throwInvalid } from '../../internal/checks.ts';
 import { printable } from '../../internal/log/printable.ts';
-import { type Reader, readString } from '../../internal/readers.ts';
+import { type Reader, readBytes, readString } from '../../internal/readers.ts';
 import { wrapError } from '../../raft/errors.ts';
 import { readValue } from '../../snapshot/value/read-value.ts';
 import type { ValueLimits } from '../../snapshot/value/value-format.ts';
@@ -25,32 +24,5 @@ export function decodeBody<T>(name: string, body: unknown, read: Reader<T>): T {
 /** Reads the body of a request or an answer that has no content. */
 export const readNothing: Reader<null> = () => null;
 
-/** Reads bytes. */
-export const readBytes: Reader<Uint8Array> = (name, value) =>
-  value instanceof Uint8Array ? value : throwInvalid(name, 'bytes', value);
-
 /** Reads a string that a person will see, without the characters that control a terminal. */
 export const readShown: Reader<string> = (name, value) => printable(readString(name, value));
-
-/** Reads `null`, or what `read` accepts. */
-export function orNull<T>(read: Reader<T>): Reader<T | null> {
-  return (name, value) => (value === null ? null : read(name, value));
-}
-
-/**
- * Reads an object. Another release may know other fields: those without a reader are ignored, and
- * missing ones come from `defaults`.
- */
-export function objectOf<T>(
-  readers: { readonly [Key in keyof T]-?: Reader<T[Key]> },
-  defaults: Partial<T> = {},
-): Reader<T> {
-  const entries = Object.entries<Reader<unknown>>(readers);
-  return (name, value) => {
-    if (typeof value !== 'object' || value === null) throwInvalid(name, 'an object', value);
-    const given: Record<string, unknown> = { ...defaults, ...Object(value) };
-    return Object(
-      Object.fromEntries(entries.map(([key, read]) => [key, read(`${name}.${key}`, given[key])])),
-    );
-  };
-}

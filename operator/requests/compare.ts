@@ -1,8 +1,16 @@
 import { shownText } from '../../internal/log/shown-value.ts';
-import { listOf, readFlag, readNumber, readString, readText } from '../../internal/readers.ts';
+import {
+  listOf,
+  objectOf,
+  orNull,
+  readFlag,
+  readNumber,
+  readString,
+  readText,
+} from '../../internal/readers.ts';
 import { type ComparisonProgress, type Comparisons, markOf } from '../compare/comparisons.ts';
 import type { Digest, HashedItem, MachineDigest } from '../compare/digest.ts';
-import { objectOf, orNull, readNothing, readShown } from './bodies.ts';
+import { readNothing, readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 
 const MAX_FAILURE_LENGTH = 500;

@@ -1,11 +1,18 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { listOf, oneOf, readNumber, readString, readText } from '../../internal/readers.ts';
+import {
+  listOf,
+  objectOf,
+  oneOf,
+  readNumber,
+  readString,
+  readText,
+} from '../../internal/readers.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { ErrNotLeader, ErrRaftShutdown } from '../../raft/errors.ts';
 import type { RaftNode } from '../../raft/node.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import { RaftState } from '../../raft/state.ts';
-import { objectOf, readNothing } from './bodies.ts';
+import { readNothing } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 import { readServer } from './status.ts';
 

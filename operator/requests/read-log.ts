@@ -1,7 +1,7 @@
-import { listOf, readNumber } from '../../internal/readers.ts';
+import { listOf, objectOf, orNull, readBytes, readNumber } from '../../internal/readers.ts';
 import { nameOfEntry } from '../../raft/apply-failure.ts';
 import type { Log, LogStore } from '../../raft/ports/log.ts';
-import { objectOf, orNull, readBytes, readShown } from './bodies.ts';
+import { readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
 
 /** Of a larger entry, only the beginning is sent. */

@@ -1,8 +1,16 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { oneOf, type Reader, readCount, readNumber, readText } from '../../internal/readers.ts';
+import {
+  objectOf,
+  oneOf,
+  type Reader,
+  readBytes,
+  readCount,
+  readNumber,
+  readText,
+} from '../../internal/readers.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { AdminClient, type EncodedRequest, NotDialled, type RaftFacts } from './admin-client.ts';
-import { encodeBody, objectOf, readBytes, readShown } from './bodies.ts';
+import { encodeBody, readShown } from './bodies.ts';
 import type { AdminTarget, Right } from './request.ts';
 import type { KnownCaller } from './rights.ts';
 

@@ -1,7 +1,14 @@
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { readFlag, readNumber, readText } from '../../internal/readers.ts';
+import {
+  objectOf,
+  orNull,
+  readBytes,
+  readFlag,
+  readNumber,
+  readText,
+} from '../../internal/readers.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { LogType } from '../../raft/ports/log.ts';
 import {
@@ -10,7 +17,7 @@ import {
   SnapshotVersionMax,
 } from '../../raft/ports/snapshot.ts';
 import { RaftState } from '../../raft/state.ts';
-import { objectOf, orNull, readBytes, readNothing, readShown } from './bodies.ts';
+import { readNothing, readShown } from './bodies.ts';
 import { expectCluster } from './members.ts';
 import {
   type AdminRequest,

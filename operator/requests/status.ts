@@ -1,5 +1,12 @@
 import { throwInvalid } from '../../internal/checks.ts';
-import { listOf, type Reader, readFlag, readNumber } from '../../internal/readers.ts';
+import {
+  listOf,
+  objectOf,
+  orNull,
+  type Reader,
+  readFlag,
+  readNumber,
+} from '../../internal/readers.ts';
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import {
   EMPTY_STATUS,
@@ -7,7 +14,7 @@ import {
   type NodeFailure,
   type NodeStatus,
 } from '../../raft/node-status.ts';
-import { objectOf, orNull, readNothing, readShown } from './bodies.ts';
+import { readNothing, readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
 
 const readSuffrage: Reader<ServerSuffrage> = (name, value) =>

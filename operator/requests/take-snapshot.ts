@@ -1,8 +1,7 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { readFlag, readNumber, readString } from '../../internal/readers.ts';
+import { objectOf, readFlag, readNumber, readString } from '../../internal/readers.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState } from '../../raft/state.ts';
-import { objectOf } from './bodies.ts';
 import { BEGIN_TIMEOUT_MS, expectCluster } from './members.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
 

@@ -6,7 +6,7 @@ import { MockFSM } from '../../testing/kit/mock-fsm.ts';
 import { encodeParts } from '../../transport/network/wire.ts';
 import { MAX_ENTRIES } from '../../transport/network/wire-structs.ts';
 import { typedFSM } from '../../typed.ts';
-import { checkedMeta, checkName, copyConfiguration } from '../arguments.ts';
+import { copyConfiguration, readRestoreMeta, readServerName } from '../arguments.ts';
 import { type Config, defaultConfig, validateConfig } from '../config.ts';
 import { Configuration, ConfigurationChangeCommand, nextConfiguration } from '../configuration.ts';
 import { LogType } from '../ports/log.ts';
@@ -51,10 +51,13 @@ const rows: Readonly<Record<string, readonly (readonly [() => unknown, () => unk
   ],
   'id of a server': [
     [() => config({ localID: 'i'.repeat(512) }), () => config({ localID: 'i'.repeat(513) })],
-    [() => checkName('id', 'ä'.repeat(256)), () => checkName('id', 'ä'.repeat(257))],
+    [() => readServerName('id', 'ä'.repeat(256)), () => readServerName('id', 'ä'.repeat(257))],
   ],
   'address of a server': [
-    [() => checkName('address', 'a'.repeat(512)), () => checkName('address', 'a'.repeat(513))],
+    [
+      () => readServerName('address', 'a'.repeat(512)),
+      () => readServerName('address', 'a'.repeat(513)),
+    ],
   ],
   'servers of a configuration': [
     [
@@ -72,7 +75,7 @@ function refused(log: ReturnType<typeof command>): void {
 }
 
 function restored(index: number): void {
-  checkedMeta({ version: 1, index, size: 1 });
+  readRestoreMeta('meta', { version: 1, index, size: 1 });
 }
 
 describe('the limits that docs/limits.md names', () => {

@@ -44,12 +44,6 @@ export interface Meter {
   createHistogram(name: string, options?: InstrumentOptions): Recorder;
 }
 
-/** True for something with the three methods of a meter. */
-export function isMeter(value: unknown): value is Meter {
-  const methods = ['createCounter', 'createGauge', 'createHistogram'];
-  return methods.every((method) => hasMethod(value, method));
-}
-
 /** A part of a node that records its own metrics; the node sets its meter at start. */
 export interface WithMeter {
   /** Writes to `meter` from now on. */

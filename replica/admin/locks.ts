@@ -1,6 +1,6 @@
 import { wellFormed } from '../../internal/bytes.ts';
-import { listOf, oneOf, readNumber } from '../../internal/readers.ts';
-import { objectOf, orNull, readNothing, readShown } from '../../operator/requests/bodies.ts';
+import { listOf, objectOf, oneOf, orNull, readNumber } from '../../internal/readers.ts';
+import { readNothing, readShown } from '../../operator/requests/bodies.ts';
 import { type AdminRequest, type Handler, handlerOf } from '../../operator/requests/request.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { LockMode } from '../locks/lock-command.ts';

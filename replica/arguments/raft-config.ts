@@ -1,6 +1,5 @@
-import { describe, readOptions } from '../../internal/checks.ts';
+import { describe, invalidConfig, readOptions } from '../../internal/checks.ts';
 import { newLineLogger } from '../../internal/log/line-logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import type { Reader } from '../../internal/readers.ts';
 import { CONFIG_KEYS, type Config, defaultConfig, validateConfig } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
@@ -9,20 +8,9 @@ import type { ReplicaOptions } from '../options.ts';
 /** The entries of sessions and locks count as commands, and hold names of up to 512 bytes. */
 const MIN_COMMAND_BYTES = 4096;
 
-const FLAGS = [
-  'batchApplyCh',
-  'shutdownOnRemove',
-  'noSnapshotRestoreOnStart',
-  'preVoteDisabled',
-  'noLegacyTelemetry',
-  'restoreCommittedLogs',
-  'eagerCommit',
-  'strictTestGuard',
-] as const;
-
 function refuse(key: keyof Config, expected: string, value: unknown, why?: string): never {
   const text = `config.${key} must be ${expected}, got ${describe(value)}`;
-  throw new RaftError('ERR_INVALID_CONFIG', why === undefined ? text : `${text}: ${why}`);
+  throw invalidConfig(why === undefined ? text : `${text}: ${why}`);
 }
 
 /** Copies the option `config`, without what is `undefined`. {@link configOf} checks the values. */
@@ -36,10 +24,6 @@ export const readConfig: Reader<Partial<Config>> = (name, value) => {
 
 /** Refuses what a plain node can do, but a replica cannot. */
 function checkForReplica(config: Config): void {
-  for (const key of FLAGS) {
-    if (config[key] === undefined || typeof config[key] === 'boolean') continue;
-    refuse(key, 'true or false', config[key]);
-  }
   const { protocolVersion, maxCommandSize = MIN_COMMAND_BYTES } = config;
   if (config.noSnapshotRestoreOnStart) {
     const why = 'the snapshot also has the sessions and locks of the replicas';

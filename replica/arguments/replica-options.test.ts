@@ -84,7 +84,10 @@ describe.each([
     ['secretKeys must be an array, got a value of type string', { discover: { secretKeys: 'k' } }],
     ['discover.config has no key "probe"', { discover: { config: { probe: 1 } } }],
     ['with parseCommand()', { machine: Object.assign(new Words(), { parseCommand: 1 }) }],
-    ['version must be an integer from 1', { machine: Object.assign(new Words(), { version: 0 }) }],
+    [
+      'version must be a whole number from 1',
+      { machine: Object.assign(new Words(), { version: 0 }) },
+    ],
     ['did you mean version?', { machine: Object.assign(new Words(), { verison: 2 }) }],
     ['must be true or false', { machine: Object.assign(new Words(), { immutableItems: 1 }) }],
     ['a name in machines must be a string that is not empty', { machines: { '': twice } }],

@@ -1,5 +1,5 @@
 import { LAN_PROFILE } from '../../gossip/core/config.ts';
-import { checkMethods, readOptions, throwInvalid } from '../../internal/checks.ts';
+import { checkMethods, invalidConfig, readOptions, throwInvalid } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import {
@@ -14,13 +14,12 @@ import {
   readText,
   recordOf,
 } from '../../internal/readers.ts';
-import { checkName, checkParts } from '../../raft/arguments.ts';
+import { checkParts, readServerName } from '../../raft/arguments.ts';
 import { MAX_SERVERS } from '../../raft/configuration.ts';
 import { DURABLE_METHODS, isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import type { PEM, TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
 import type { AnyMachine } from '../commands/state-machine.ts';
-import { isVersion } from '../commands/version-list.ts';
 import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
 import { machineOf } from '../map/replicated-map.ts';
 import type { DiscoverOptions } from '../membership/discovery.ts';
@@ -34,16 +33,9 @@ export type AnyOptions = ReplicaOptions<AnyMachine, Record<string, AnyMachine>>;
 /** The entry that opens a session lists the machines, and an entry has a limit for its parts. */
 const MAX_MACHINES = 256;
 
-/** An error for options that contradict each other, or are not there. */
-export function invalid(text: string): RaftError {
-  return new RaftError('ERR_INVALID_CONFIG', text);
-}
-
 /** Reads an id or an address. */
-export const readName: Reader<string> = (name, value) => {
-  checkName(name, value);
-  return value === '' ? throwInvalid(name, 'a string that is not empty', value) : String(value);
-};
+export const readName: Reader<string> = (name, value) =>
+  readServerName(name, value) || throwInvalid(name, 'a string that is not empty', value);
 
 const readCluster: Reader<string> = (name, value) =>
   typeof value === 'string' && isClusterName(value)
@@ -80,10 +72,8 @@ const readMachine: Reader<AnyMachine> = (name, given) => {
   checkMethods(name, value, optional);
   checkSpelling(name, Object(value));
   const { version = 1, immutableItems = false } = Object(value);
-  if (!isVersion(version)) throwInvalid(`${name}.version`, 'an integer from 1', version);
-  if (typeof immutableItems !== 'boolean') {
-    throwInvalid(`${name}.immutableItems`, 'true or false', immutableItems);
-  }
+  readCount(`${name}.version`, version);
+  readFlag(`${name}.immutableItems`, immutableItems);
   return value as AnyMachine;
 };
 
@@ -214,10 +204,11 @@ const ALTERNATIVES = [
 function checkPeers({ peers = {} }: AnyOptions): void {
   const known = Object.values(peers);
   if (known.length > MAX_SERVERS) {
-    throw invalid(`expected at most ${MAX_SERVERS} peers, got ${known.length}`);
+    throw invalidConfig(`expected at most ${MAX_SERVERS} peers, got ${known.length}`);
   }
   const twice = known.find((one, place) => known.indexOf(one) < place);
-  if (twice !== undefined) throw invalid(`expected an address for each peer, got ${twice} twice`);
+  if (twice !== undefined)
+    throw invalidConfig(`expected an address for each peer, got ${twice} twice`);
 }
 
 /**
@@ -228,15 +219,17 @@ export function readReplicaOptions(given: unknown): AnyOptions {
   const options = readFields('options', given);
   for (const [one, other] of ALTERNATIVES) {
     if (options[one] === undefined || options[other] === undefined) continue;
-    throw invalid(`expected ${one} or ${other}, got both`);
+    throw invalidConfig(`expected ${one} or ${other}, got both`);
   }
   const count = Object.keys(options.machines ?? {}).length;
   if (count > MAX_MACHINES)
-    throw invalid(`expected at most ${MAX_MACHINES} machines, got ${count}`);
+    throw invalidConfig(`expected at most ${MAX_MACHINES} machines, got ${count}`);
   checkPeers(options);
   if (options.discover !== undefined && options.cluster === undefined) {
     const why = 'without a name, a replica could join another service';
-    throw invalid(`expected cluster with discover, such as cluster: 'orders', got none: ${why}`);
+    throw invalidConfig(
+      `expected cluster with discover, such as cluster: 'orders', got none: ${why}`,
+    );
   }
   return options;
 }

@@ -1,5 +1,4 @@
-import { describe, readOptions, throwInvalid } from '../../internal/checks.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { describe, invalidArgument, readOptions, throwInvalid } from '../../internal/checks.ts';
 import { MAX_KEY_LENGTH } from '../../snapshot/value/value-format.ts';
 import type { MapKey } from './map-key.ts';
 
@@ -54,7 +53,7 @@ function parseTransaction(fields: Fields<typeof COMMAND_FIELDS>): ParsedCommand 
   const other =
     'expected' in fields ? 'expected' : WRITE_FIELDS.find((name) => fields[name] !== undefined);
   if (other !== undefined) {
-    throw invalid(`a transaction must have only checks and changes, got ${other}, too`);
+    throw invalidArgument(`a transaction must have only checks and changes, got ${other}, too`);
   }
   const { checks: givenChecks = [], changes } = fields;
   const checks = parseList('command.checks', givenChecks, parseCheck);
@@ -62,7 +61,9 @@ function parseTransaction(fields: Fields<typeof COMMAND_FIELDS>): ParsedCommand 
   const writes = parseList('command.changes', changes, (name, change) => {
     const write = parseWrite(name, readOptions(name, change, WRITE_FIELDS));
     if (keys.has(write.key)) {
-      throw invalid(`${name} must change another key, got ${describe(write.key)} a second time`);
+      throw invalidArgument(
+        `${name} must change another key, got ${describe(write.key)} a second time`,
+      );
     }
     keys.add(write.key);
     return write;
@@ -73,7 +74,7 @@ function parseTransaction(fields: Fields<typeof COMMAND_FIELDS>): ParsedCommand 
 function parseList<T>(name: string, list: unknown, parse: (name: string, item: unknown) => T): T[] {
   if (!Array.isArray(list)) return throwInvalid(name, 'an array', list);
   if (list.length > MAX_PARTS) {
-    throw invalid(`${name} must have at most ${MAX_PARTS} items, got ${list.length}`);
+    throw invalidArgument(`${name} must have at most ${MAX_PARTS} items, got ${list.length}`);
   }
   return Array.from(list, (item, place) => parse(`${name}[${place}]`, item));
 }
@@ -82,7 +83,7 @@ function parseWrite(name: string, fields: Fields<typeof WRITE_FIELDS>): Write {
   const { set, delete: deleted, ttl } = fields;
   if ((set === undefined) === (deleted === undefined)) {
     const got = set === undefined ? 'neither' : 'both';
-    throw invalid(`${name} must have either set or delete, got ${got}`);
+    throw invalidArgument(`${name} must have either set or delete, got ${got}`);
   }
   if (set === undefined) {
     if (ttl !== undefined) throwInvalid(`${name}.ttl`, 'left out with delete', ttl);
@@ -103,7 +104,7 @@ function parseCheck(name: string, value: unknown): Check {
   const comparesValue = 'value' in fields;
   if (revision !== null || comparesValue)
     return { key, revision, comparesValue, value: fields.value };
-  throw invalid(`${name} must have revision or value, got neither`);
+  throw invalidArgument(`${name} must have revision or value, got neither`);
 }
 
 function parseKey(name: string, key: unknown): MapKey {
@@ -128,8 +129,4 @@ function parseRevision(name: string, revision: unknown): number {
     return revision;
   }
   return throwInvalid(name, 'a revision, or 0 for a key that is absent', revision);
-}
-
-function invalid(text: string): RaftError {
-  return new RaftError('ERR_INVALID_ARGUMENT', text);
 }

@@ -1,4 +1,5 @@
-import { checkString, readOptions, throwInvalid } from '../../internal/checks.ts';
+import { readOptions, throwInvalid } from '../../internal/checks.ts';
+import { readString } from '../../internal/readers.ts';
 import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import type { AnyMachine, StateMachine } from '../commands/state-machine.ts';
 import { compareKeys, type MapKey } from './map-key.ts';
@@ -126,7 +127,7 @@ export class ReplicatedMap<K extends MapKey, V> {
    * @param prefix as in {@link ListOptions}
    */
   watch(prefix = '', options: WatchOptions = {}): AsyncGenerator<MapChange<K, V>, undefined> {
-    checkString('prefix', prefix);
+    readString('prefix', prefix);
     const { after, signal } = readOptions('options', options, ['after', 'signal']);
     if (after !== undefined && typeof after !== 'string') {
       return throwInvalid('after', 'the position of a change', after);

@@ -14,13 +14,27 @@ import {
   type StreamLayer,
 } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
-import { decodeVersions, encodeVersions } from '../commands/version-list.ts';
+import { encodeVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/founding.ts';
 import type { Asker } from '../membership/joining.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
-import { REPLICA_LIMITS, type ReplicaLimits } from '../replica-limits.ts';
+import type { ReplicaLimits } from '../replica-limits.ts';
 import type { Greetings } from './greetings.ts';
+import {
+  addressOf,
+  applicantOf,
+  askerOf,
+  clusterIDOf,
+  entriesOf,
+  indexOf,
+  introductionOf,
+  type Removal,
+  refusalOf,
+  removalOf,
+  reportOf,
+  toleranceOf,
+} from './peer-bodies.ts';
 import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
 /** Limits for an answer, in milliseconds. */
@@ -30,18 +44,6 @@ const PROPOSE_TIMEOUT_MS = 10_000;
 const ADMIT_TIMEOUT_MS = 60_000;
 /** How often a leader that takes long to answer is asked for a sign of life. */
 const LIFE_INTERVAL_MS = 1000;
-/**
- * Bytes of the entries of one request, without the last. The leader decodes them all in one turn of
- * the event loop. A replica adds no command once it has `inFlightBytes`; the rest is for headers.
- */
-const MAX_BATCH_BYTES = REPLICA_LIMITS.inFlightBytes + 1024 * 1024;
-
-/** A member that is to be removed. */
-interface Removal {
-  readonly clusterID: string;
-  readonly id: ServerID;
-  readonly address: ServerAddress;
-}
 
 /** What {@link PeerRequests} need. */
 export interface PeerRequestsOptions {
@@ -123,10 +125,7 @@ export class PeerRequests {
   /** Asks the replica at an address for its report, and tells it how many voters may fail. */
   async reportOf(id: ServerID, address: ServerAddress, tolerance: Tolerance): Promise<VoterReport> {
     const body = { clusterID: this.#ownCluster(), ...tolerance };
-    const answer = await this.#ask({ id, address }, RequestKind.Stats, body);
-    const numbers = { founders: 0, priority: 0, lastIndex: 0 };
-    if (hasShape(answer, { id: '', process: '', isReady: true, ...numbers })) return answer;
-    throw malformed('a report', answer);
+    return reportOf(await this.#ask({ id, address }, RequestKind.Stats, body));
   }
 
   /** See `VoterWatch.confirmSeat`. */
@@ -175,7 +174,10 @@ export class PeerRequests {
     const body = [this.#ownCluster(), ...entries];
     const id = this.#idOfLeaderAt(leader);
     const answer = this.#client.call(leader, RequestKind.Propose, body, PROPOSE_TIMEOUT_MS, id);
-    return decodeRejection(await answer);
+    const refusal = refusalOf(await answer);
+    if (refusal === null) return null;
+    const error = new RaftError('ERR_INVALID_COMMAND', shortened(refusal.message));
+    return { place: refusal.place, error };
   }
 
   /** The index at which a linearizable read may take place; all calls of a tick share a request. */
@@ -232,9 +234,7 @@ export class PeerRequests {
     const duties = this.#dutiesAt(leader);
     if (duties !== null) return duties.readIndex();
     const cluster = this.#ownCluster();
-    const index = await this.#askLeader(leader, RequestKind.ReadIndex, cluster, READ_TIMEOUT_MS);
-    if (typeof index === 'number') return index;
-    throw malformed('an index', index);
+    return indexOf(await this.#askLeader(leader, RequestKind.ReadIndex, cluster, READ_TIMEOUT_MS));
   }
 
   /** Where the leader is. */
@@ -265,7 +265,7 @@ export class PeerRequests {
     if (kind === RequestKind.Greet) return this.#options.greetings.answer(body);
     if (kind === RequestKind.Hello) return this.#options.introduce(askerOf(body));
     if (kind === RequestKind.Invite) {
-      this.#options.invited(textOf(body));
+      this.#options.invited(addressOf(body));
       return this.#options.introduce({ process: '' });
     }
     if (kind === RequestKind.Leave) return this.#leave(removalOf(body));
@@ -290,7 +290,9 @@ export class PeerRequests {
       this.#checkCluster(body);
       return duties.readIndex();
     }
-    if (kind !== RequestKind.Propose) throw malformed('a known request', kind);
+    if (kind !== RequestKind.Propose) {
+      throw new RaftError('ERR_MALFORMED_MESSAGE', `expected a known request, got ${kind}`);
+    }
     const [cluster, ...entries] = Array.isArray(body) ? body : [];
     this.#checkCluster(cluster);
     const refusal = await duties.propose(entriesOf(entries));
@@ -316,75 +318,11 @@ export class PeerRequests {
    * followers still send here. With the read index of this cluster, they would miss their own
    * newest writes.
    */
-  #checkCluster(cluster: unknown): void {
-    if (typeof cluster !== 'string') throw malformed('the ID of a cluster', cluster);
+  #checkCluster(body: unknown): void {
+    const cluster = clusterIDOf(body);
     const own = this.#ownCluster();
     if (cluster === own || cluster === '' || own === '') return;
     const text = `expected a request of cluster ${own}, got one of cluster ${cluster}`;
     throw new RaftError('ERR_OTHER_CLUSTER', text);
   }
-}
-
-function malformed(expected: string, got: unknown): RaftError {
-  // `String()` of bytes lists each of them, which takes seconds for a large request.
-  const text = typeof got === 'object' && got !== null ? 'another object' : shortened(String(got));
-  return new RaftError('ERR_MALFORMED_MESSAGE', `expected ${expected}, got ${text}`);
-}
-
-/** True when `value` has what `example` has, each of the same type. */
-function hasShape<T extends object>(value: unknown, example: T): value is T {
-  const given: Record<string, unknown> = Object(value);
-  return Object.entries(example).every(([key, part]) => typeof given[key] === typeof part);
-}
-
-function textOf(body: unknown): string {
-  if (typeof body === 'string') return body;
-  throw malformed('a name', body);
-}
-
-function askerOf(body: unknown): Asker {
-  if (hasShape(body, { process: '' })) return body;
-  throw malformed('the name of a process', body);
-}
-
-function removalOf(body: unknown): Removal {
-  if (hasShape(body, { clusterID: '', id: '', address: '' })) return body;
-  throw malformed('a member', body);
-}
-
-function toleranceOf(body: unknown): Tolerance {
-  if (hasShape(body, { term: 0, failures: 0, silent: '' })) {
-    return { term: body.term, failures: body.failures, silent: body.silent };
-  }
-  throw malformed('a failure tolerance', body);
-}
-
-function applicantOf(body: unknown): Applicant {
-  const example = { id: '', address: '', isRunning: true, isVoter: true, process: '' };
-  const code = decodeVersions(Object(body).code);
-  if (hasShape(body, example) && code !== null) return { ...body, code };
-  throw malformed('a server', body);
-}
-
-function entriesOf(values: readonly unknown[]): readonly Uint8Array[] {
-  if (!values.every((value) => value instanceof Uint8Array)) throw malformed('commands', values);
-  const sizeBytes = values.slice(0, -1).reduce((sum, { length }) => sum + length, 0);
-  if (sizeBytes <= MAX_BATCH_BYTES) return values;
-  throw malformed(`at most ${MAX_BATCH_BYTES} bytes before the last command`, sizeBytes);
-}
-
-function introductionOf(answer: unknown): Introduction {
-  const texts = { id: '', process: '', cluster: '', peers: '', clusterID: '', leader: '' };
-  const flags = { hasData: true, isDamaged: true, knowsYou: true };
-  if (hasShape(answer, { ...texts, ...flags, backupSource: '', voters: 0 })) return answer;
-  throw malformed('an introduction', answer);
-}
-
-function decodeRejection(answer: unknown): Rejection | null {
-  if (answer === null) return null;
-  if (!hasShape(answer, { place: 0, message: '' })) throw malformed('a refusal', answer);
-  return {
-    place: answer.place,
-    error: new RaftError('ERR_INVALID_COMMAND', shortened(answer.message)),
-  };
 }

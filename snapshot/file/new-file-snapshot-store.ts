@@ -1,8 +1,8 @@
-import { checkString } from '../../internal/checks.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { type LineOutput, newLineLogger } from '../../internal/log/line-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
+import { readString } from '../../internal/readers.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';
 import type { FileWorkers } from './state-file.ts';
 
@@ -25,7 +25,7 @@ export async function newFileSnapshotStoreWithLogger(
   retain: number,
   logger: Logger | null,
 ): Promise<FileSnapshotStore> {
-  checkString('base', base);
+  readString('base', base);
   await refuseGoFiles(base, 1);
   const init = { fileSystem: nodeFileSystem, logger: logger ?? undefined, workers };
   return FileSnapshotStore.open(base, retain, init);

@@ -118,22 +118,31 @@ describe('meta.json', () => {
 
   it.each([
     ['', 'malformed meta.json: '],
-    ['null', 'meta.json must be an object, got null'],
-    ['[]', 'meta.json must be an object, got []'],
-    ['{"Index":9007199254740993}', 'Index must be an integer from 0 to 9007199254740991'],
-    ['{"Term":18446744073709551615}', 'Term must be an integer from 0 to 9007199254740991'],
-    ['{"Size":-1}', 'Size must be an integer from 0 to 9007199254740991, got -1'],
-    ['{"Version":"1"}', 'Version must be an integer from 0 to 9007199254740991, got "1"'],
+    ['null', 'meta must be an object, got null'],
+    ['[]', 'meta must be an object, got an array'],
+    ['{"Index":9007199254740993}', 'Index must be a whole number from 0'],
+    ['{"Term":18446744073709551615}', 'Term must be a whole number from 0'],
+    ['{"Size":-1}', 'Size must be a whole number from 0, got -1'],
+    ['{"Version":"1"}', 'Version must be a whole number from 0, got "1"'],
     ['{"ID":1}', 'ID must be a string, got 1'],
     ['{"CRC":"*"}', 'CRC must be base64, got "*"'],
-    ['{"Peers":[1]}', 'Peers must be base64, got [1]'],
-    ['{"Configuration":[]}', 'Configuration must be an object, got []'],
-    ['{"Configuration":{"Servers":{}}}', 'Servers must be an array, got {}'],
-    ['{"Configuration":{"Servers":[1]}}', 'Server must be an object, got 1'],
-    ['{"Configuration":{"Servers":[{"Suffrage":3}]}}', 'Suffrage must be 0, 1 or 2, got 3'],
-    ['{"Configuration":{"Servers":[{"Suffrace":1,"ID":"a","Address":"b"}]}}', 'no Suffrage in {'],
-    ['{"Configuration":{"Servers":[{"Suffrage":1,"IE":"a","Address":"b"}]}}', 'no ID in {'],
-    ['{"Configuration":{"Servers":[{"Suffrage":1,"ID":"a","Addrest":"b"}]}}', 'no Address in {'],
+    ['{"Peers":[1]}', 'Peers must be a string, got an array'],
+    ['{"Configuration":[]}', 'Configuration must be an object, got an array'],
+    ['{"Configuration":{"Servers":{}}}', 'Servers must be an array, got an object'],
+    ['{"Configuration":{"Servers":[1]}}', 'Servers[0] must be an object, got 1'],
+    ['{"Configuration":{"Servers":[{"Suffrage":3}]}}', 'Suffrage must be one of 0, 1, 2, got 3'],
+    [
+      '{"Configuration":{"Servers":[{"Suffrace":1,"ID":"a","Address":"b"}]}}',
+      'Suffrage must be one of 0, 1, 2, got undefined',
+    ],
+    [
+      '{"Configuration":{"Servers":[{"Suffrage":1,"IE":"a","Address":"b"}]}}',
+      'ID must be a string, got undefined',
+    ],
+    [
+      '{"Configuration":{"Servers":[{"Suffrage":1,"ID":"a","Addrest":"b"}]}}',
+      'Address must be a string, got undefined',
+    ],
   ])('refuses %s (S199)', (text, complaint) => {
     expect(() => decodeSnapshotMeta(text)).toThrow(complaint);
   });

@@ -1,7 +1,17 @@
 import { base64ToBytes, bytesToBase64 } from '../../internal/base64.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { throwInvalid } from '../../internal/checks.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import {
+  listOf,
+  oneOf,
+  orNull,
+  type Reader,
+  readGoObject,
+  readIndex,
+  readString,
+} from '../../internal/readers.ts';
 import { Configuration, type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
@@ -57,65 +67,42 @@ export function encodeSnapshotMeta({ meta, crc }: StoredSnapshotMeta): string {
   return meta.clusterID === undefined ? `${escaped}\n` : withChecksum(escaped.slice(0, -1));
 }
 
-function malformed(text: string, cause?: Error): RaftError {
-  const options = cause === undefined ? undefined : { cause };
+function malformed(text: string, options?: ErrorOptions): RaftError {
   return new RaftError('ERR_MALFORMED_SNAPSHOT_META', `malformed meta.json: ${text}`, options);
 }
 
-/** A JSON object as Go reads it: keys in any case, and null the same as absent. */
-class JSONFields {
-  readonly #values: ReadonlyMap<string, unknown>;
+const readBase64 = orNull(
+  (name, value) => base64ToBytes(readString(name, value)) ?? throwInvalid(name, 'base64', value),
+);
 
-  constructor(name: string, value: unknown) {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw malformed(`${name} must be an object, got ${JSON.stringify(value)}`);
-    }
-    const entries = Object.entries(value).filter(([, field]) => field !== null);
-    this.#values = new Map(entries.map(([key, field]) => [key.toLowerCase(), field]));
-  }
+/** Go's files have no checksum, and a damaged key `Suffrage` would turn a nonvoter into a voter. */
+const readServer: Reader<Server> = (name, value) => {
+  const field = readGoObject(name, value);
+  const suffrage = field('Suffrage', oneOf(...Object.values(ServerSuffrage)));
+  return { suffrage, id: field('ID', readString), address: field('Address', readString) };
+};
 
-  get(name: string): unknown {
-    return this.#values.get(name.toLowerCase());
-  }
+const readConfiguration: Reader<Configuration> = (name, value) =>
+  new Configuration(readGoObject(name, value)('Servers', listOf(readServer), []));
 
-  integer(name: string): number {
-    const value = this.get(name) ?? 0;
-    if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-    const limit = Number.MAX_SAFE_INTEGER;
-    throw malformed(`${name} must be an integer from 0 to ${limit}, got ${JSON.stringify(value)}`);
-  }
-
-  text(name: string): string {
-    const value = this.get(name) ?? '';
-    if (typeof value === 'string') return value;
-    throw malformed(`${name} must be a string, got ${JSON.stringify(value)}`);
-  }
-
-  bytes(name: string): Uint8Array | null {
-    const value = this.get(name);
-    if (value === undefined) return null;
-    const bytes = typeof value === 'string' ? base64ToBytes(value) : undefined;
-    if (bytes !== undefined) return bytes;
-    throw malformed(`${name} must be base64, got ${JSON.stringify(value)}`);
-  }
-}
-
-function decodeServer(value: unknown): Server {
-  const fields = new JSONFields('Server', value);
-  const suffrage = fields.integer('Suffrage');
-  const known = Object.values(ServerSuffrage).find((candidate) => candidate === suffrage);
-  if (known === undefined) throw malformed(`Suffrage must be 0, 1 or 2, got ${suffrage}`);
-  // Go's files have no checksum, and a damaged key `Suffrage` would turn a nonvoter into a voter.
-  const missing = ['Suffrage', 'ID', 'Address'].find((key) => fields.get(key) === undefined);
-  if (missing !== undefined) throw malformed(`no ${missing} in ${JSON.stringify(value)}`);
-  return { suffrage: known, id: fields.text('ID'), address: fields.text('Address') };
-}
-
-function decodeConfiguration(value: unknown): Configuration {
-  const servers = new JSONFields('Configuration', value).get('Servers') ?? [];
-  if (Array.isArray(servers)) return new Configuration(servers.map(decodeServer));
-  throw malformed(`Servers must be an array, got ${JSON.stringify(servers)}`);
-}
+const readMeta: Reader<StoredSnapshotMeta> = (name, value) => {
+  const field = readGoObject(name, value);
+  const clusterID = field('ClusterID', readString, '');
+  return {
+    meta: {
+      version: field('Version', readIndex, 0),
+      id: field('ID', readString, ''),
+      index: field('Index', readIndex, 0),
+      term: field('Term', readIndex, 0),
+      peers: field('Peers', readBase64, null),
+      configuration: field('Configuration', readConfiguration, {}),
+      configurationIndex: field('ConfigurationIndex', readIndex, 0),
+      size: field('Size', readIndex, 0),
+      ...(clusterID !== '' && { clusterID }),
+    },
+    crc: field('CRC', readBase64, null),
+  };
+};
 
 /**
  * What meta.json says. Keys may be in any case, unknown ones are skipped, absent ones are zero (an
@@ -127,22 +114,11 @@ export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   if (checksum !== null && `${text.trimEnd()}\n` !== withChecksum(text.slice(0, checksum.index))) {
     throw malformed('its checksum is wrong');
   }
-  const fields = new JSONFields('meta.json', parseJSON(text));
-  const clusterID = fields.text('ClusterID');
-  return {
-    meta: {
-      version: fields.integer('Version'),
-      id: fields.text('ID'),
-      index: fields.integer('Index'),
-      term: fields.integer('Term'),
-      peers: fields.bytes('Peers'),
-      configuration: decodeConfiguration(fields.get('Configuration') ?? {}),
-      configurationIndex: fields.integer('ConfigurationIndex'),
-      size: fields.integer('Size'),
-      ...(clusterID !== '' && { clusterID }),
-    },
-    crc: fields.bytes('CRC'),
-  };
+  try {
+    return readMeta('meta', JSON.parse(text));
+  } catch (cause) {
+    throw malformed(asError(cause).message, { cause });
+  }
 }
 
 /** hashicorp/raft 1.0 added these keys together. If one alone is missing, its name is damaged. */
@@ -162,12 +138,4 @@ export function decodeMetaOf(name: string, text: string): StoredSnapshotMeta {
   const age = ageOf(name);
   if (age === null || (age.term === term && age.index === index)) return stored;
   throw malformed(`expected entry ${age.index} of term ${age.term}, got ${index} of term ${term}`);
-}
-
-function parseJSON(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (thrown) {
-    throw malformed(asError(thrown).message, asError(thrown));
-  }
 }

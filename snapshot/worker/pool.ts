@@ -2,8 +2,9 @@ import { createRequire } from 'node:module';
 import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
 import { Piscina } from 'piscina';
-import { checkObject, describe } from '../../internal/checks.ts';
+import { checkObject } from '../../internal/checks.ts';
 import { RaftError, receivedError } from '../../internal/raft-error.ts';
+import { optional, wholeNumber } from '../../internal/readers.ts';
 import { asError } from '../../raft/errors.ts';
 import type { StateFile } from '../file/state-file.ts';
 import type { FileSummary, Task, TaskOutcome } from './tasks.ts';
@@ -50,12 +51,6 @@ export interface SnapshotWorkersInit {
   readonly maxHeapMiB?: number;
 }
 
-function checkInit(name: string, value: number | undefined, least: number): void {
-  if (value === undefined || (Number.isSafeInteger(value) && value >= least)) return;
-  const text = `expected ${name} to be an integer from ${least}, got ${describe(value)}`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', text);
-}
-
 function failed(cause: Error): RaftError {
   const text = `the worker thread of a snapshot failed: ${cause.message}`;
   return new RaftError('ERR_SNAPSHOT_WORKER', text, { cause });
@@ -81,8 +76,8 @@ export class SnapshotWorkers {
   /** Throws `ERR_INVALID_ARGUMENT` for a bad number. No thread is started before it is needed. */
   constructor(init: SnapshotWorkersInit = {}) {
     checkObject('init', 'an object', init);
-    checkInit('maxThreads', init.maxThreads, 1);
-    checkInit('maxHeapMiB', init.maxHeapMiB, 16);
+    optional(wholeNumber(1))('maxThreads', init.maxThreads);
+    optional(wholeNumber(16))('maxHeapMiB', init.maxHeapMiB);
     this.#threads = new ThreadScheduler(() => startThread(init), init.maxThreads ?? MAX_THREADS);
   }
 

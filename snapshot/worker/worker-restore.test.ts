@@ -225,7 +225,7 @@ describe('a pool of workers', () => {
   });
 
   it.each([{ maxThreads: 0 }, { maxThreads: 1.5 }, { maxHeapMiB: 15 }])('refuses %j', (init) => {
-    expect(() => new SnapshotWorkers(init)).toThrow('to be an integer from');
+    expect(() => new SnapshotWorkers(init)).toThrow('must be a whole number from');
   });
 });
 

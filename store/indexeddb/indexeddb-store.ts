@@ -1,4 +1,5 @@
 import { utf8 } from '../../internal/bytes.ts';
+import { readCount } from '../../internal/readers.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import type {
   CommitTrackingLogStore,
@@ -11,7 +12,6 @@ import type { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.
 import {
   checkConsecutive,
   checkDeletion,
-  checkInteger,
   checkLogs,
   checkRange,
   collectRange,
@@ -155,7 +155,7 @@ export class IndexedDBStore
 
   /** Deletes everything from `from` on and stores `logs` there, in one transaction. */
   async replaceTail(from: number, logs: readonly Log[]): Promise<void> {
-    checkInteger('start of the tail', from, 1);
+    readCount('start of the tail', from);
     checkLogs(logs, from);
     await this.#replace(from, Number.MAX_SAFE_INTEGER, logs);
   }

@@ -10,8 +10,10 @@
  *
  * @packageDocumentation
  */
+
 import { utf8 } from '../../internal/bytes.ts';
 import { checkObject } from '../../internal/checks.ts';
+import { readCount } from '../../internal/readers.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import type {
   CommitTrackingLogStore,
@@ -20,7 +22,7 @@ import type {
   RangeReadingLogStore,
   TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
-import { checkInteger, checkLogs, checkRange, collectRange } from '../arguments.ts';
+import { checkLogs, checkRange, collectRange } from '../arguments.ts';
 import { decodeRecord, decodeUint64, encodeLog, encodeUint64, type Pair } from '../entry-codec.ts';
 import { StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
@@ -149,7 +151,7 @@ export class LMDBStore
 
   /** Deletes everything from `from` on and stores `logs` there, in one transaction. */
   async replaceTail(from: number, logs: readonly Log[]): Promise<void> {
-    checkInteger('start of the tail', from, 1);
+    readCount('start of the tail', from);
     checkLogs(logs, from);
     await this.writeLogs(logs, this.#replace(from, Number.MAX_SAFE_INTEGER, logs));
   }

@@ -2,12 +2,12 @@ import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Database, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import { invalidArgument } from '../../internal/checks.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
-import { throwInvalid } from '../arguments.ts';
 import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
 import type { Pair } from '../entry-codec.ts';
@@ -153,7 +153,7 @@ export class LMDBEnvironment implements KeyDatabase {
   /** Opens or makes the environment in the directory `path`; see `newLMDBStore` for the errors. */
   static async open(path: string, opener: Opener): Promise<LMDBEnvironment> {
     if (typeof path !== 'string' || path === '')
-      throwInvalid(`path must name a directory, got ${String(path)}`);
+      throw invalidArgument(`path must name a directory, got ${String(path)}`);
     let lock: DirectoryLock | null = null;
     try {
       await refuseGoFiles(path, 1);

@@ -13,7 +13,7 @@
 
 import { checkObject } from '../../internal/checks.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { checkInteger } from '../arguments.ts';
+import { wholeNumber } from '../../internal/readers.ts';
 import { LMDBEnvironment } from '../lmdb/lmdb-environment.ts';
 import { openError } from '../lmdb/lmdb-errors.ts';
 import { openSegments, WALStore } from './wal-store.ts';
@@ -49,7 +49,7 @@ const MIN_SEGMENT_BYTES = 1 << 20;
 export async function newWALStore(options: WALStoreOptions): Promise<WALStore> {
   checkObject('options', 'an object with path', options);
   const { path, segmentBytes = DEFAULT_SEGMENT_BYTES } = options;
-  checkInteger('segmentBytes', segmentBytes, MIN_SEGMENT_BYTES);
+  wholeNumber(MIN_SEGMENT_BYTES)('segmentBytes', segmentBytes);
   const environment = await LMDBEnvironment.open(path, 'newWALStore');
   try {
     const { owner } = environment;

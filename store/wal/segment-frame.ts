@@ -1,7 +1,7 @@
 import { utf8 } from '../../internal/bytes.ts';
+import { invalidArgument } from '../../internal/checks.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { isTracked, type Log } from '../../raft/ports/log.ts';
-import { throwInvalid } from '../arguments.ts';
 import {
   corrupt,
   decodeRecord,
@@ -55,7 +55,9 @@ export function frameBytes(logs: readonly Log[]): number {
   let sizeBytes = 0;
   for (const log of logs) sizeBytes += entryBytes(log);
   if (sizeBytes < TWO_TO_32) return sectorsOf(sizeBytes);
-  throwInvalid(`entries of one write must have less than ${TWO_TO_32} bytes, got ${sizeBytes}`);
+  throw invalidArgument(
+    `entries of one write must have less than ${TWO_TO_32} bytes, got ${sizeBytes}`,
+  );
 }
 
 /** Writes a frame to the beginning of `into`, and zeros behind it; `offset` is its place. */

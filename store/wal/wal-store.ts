@@ -1,4 +1,5 @@
 import type { EditableFileSystem } from '../../internal/files/file-system.ts';
+import { readCount } from '../../internal/readers.ts';
 import { ErrLogNotFound } from '../../raft/errors.ts';
 import type {
   CommitTrackingLogStore,
@@ -8,7 +9,7 @@ import type {
   RangeReadingLogStore,
   TailReplacingLogStore,
 } from '../../raft/ports/log.ts';
-import { checkInteger, checkLogs, checkRange } from '../arguments.ts';
+import { checkLogs, checkRange } from '../arguments.ts';
 import { type KeyDatabase, putValues, readNumber, readValue, StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
 import { dataBytes } from '../store-telemetry.ts';
@@ -123,7 +124,7 @@ export class WALStore
 
   /** Deletes everything from `from` on and stores `logs` there, all at once. */
   async replaceTail(from: number, logs: readonly Log[]): Promise<void> {
-    checkInteger('start of the tail', from, 1);
+    readCount('start of the tail', from);
     checkLogs(logs, from);
     const taken = [...logs];
     this.#staged.forget(from);

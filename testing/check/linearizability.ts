@@ -1,4 +1,5 @@
-import { checkArray, checkMethods } from '../../internal/checks.ts';
+import { checkMethods } from '../../internal/checks.ts';
+import { readArray } from '../../internal/readers.ts';
 import type { Operation, SequentialModel } from './history.ts';
 
 /** Limits of the search. */
@@ -234,7 +235,7 @@ export function checkLinearizable<State, Input, Output>(
   model: SequentialModel<State, Input, Output>,
   { maxSteps = 2_000_000 }: CheckOptions = {},
 ): LinearizabilityReport {
-  checkArray('history', history);
+  readArray('history', history);
   checkMethods('model', model, ['step', 'describe']);
   const parts = new Map<string, Operation<Input, Output>[]>();
   for (const operation of history) {

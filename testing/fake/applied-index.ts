@@ -1,6 +1,6 @@
 import { RaftError } from '../../internal/raft-error.ts';
+import { readIndex } from '../../internal/readers.ts';
 import { systemClock } from '../../internal/time/clock.ts';
-import { checkIndex } from '../../raft/arguments.ts';
 import { ErrRaftShutdown } from '../../raft/errors.ts';
 import { type Future, SettableFuture } from '../../raft/future.ts';
 import { giveUpOn, parseTimeout, type Timeout } from '../../raft/timeout.ts';
@@ -22,7 +22,7 @@ export class AppliedIndex {
 
   /** See `RaftNode.untilApplied`. */
   until(index: number, timeout: Timeout): Future<void> {
-    checkIndex('index', index);
+    readIndex('index', index);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const future = new SettableFuture<void>();
     this.#waiting.set(future, index);

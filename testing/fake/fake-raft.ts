@@ -1,12 +1,13 @@
 import type { Channel } from '../../internal/channel.ts';
-import { checkBytes, checkStream } from '../../internal/checks.ts';
+import { checkStream } from '../../internal/checks.ts';
 import { newDeferred } from '../../internal/deferred.ts';
+import { readBytes } from '../../internal/readers.ts';
 import {
   checkChange,
-  checkedMeta,
   copyConfiguration,
   isUnchecked,
   readLogInput,
+  readRestoreMeta,
   wantsTransfer,
 } from '../../raft/arguments.ts';
 import {
@@ -127,7 +128,7 @@ export class FakeRaft implements RaftNode {
   }
 
   apply(command: Uint8Array, timeout: Timeout = 0): ApplyFuture {
-    checkBytes('command', command);
+    readBytes('command', command);
     return this.applyLog({ data: command }, timeout);
   }
 
@@ -260,7 +261,7 @@ export class FakeRaft implements RaftNode {
     timeout: Timeout = 0,
   ): Future<void> {
     checkStream('reader', reader);
-    checkedMeta(meta);
+    readRestoreMeta('meta', meta);
     return this.#propose({ type: LogType.LogNoop }, parseTimeout(timeout).signal, () =>
       restoreChecked(this.#fsm, { meta, reader }),
     );

@@ -2,6 +2,7 @@ import { checkObject } from '../../internal/checks.ts';
 import { newLineLogger } from '../../internal/log/line-logger.ts';
 import { type Logger, silentLogger } from '../../internal/log/logger.ts';
 import { type Random, seededRandom } from '../../internal/random.ts';
+import { readCount } from '../../internal/readers.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';
 import { type Config, clockOf, defaultConfig, randomOf } from '../../raft/config.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
@@ -9,7 +10,6 @@ import { type DurableFSM, isDurable } from '../../raft/ports/durable-fsm.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
 import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
-import { checkInteger } from '../../store/arguments.ts';
 import {
   type InmemStore,
   newInmemCommitTrackingStore,
@@ -154,7 +154,7 @@ function renewed(parts: ClusterParts, opts: MakeClusterOpts): ClusterParts {
  */
 export async function makeClusterCustom(opts: MakeClusterOpts): Promise<Cluster> {
   checkObject('opts', 'a MakeClusterOpts', opts);
-  checkInteger('number of nodes', opts.peers, 1);
+  readCount('number of nodes', opts.peers);
   const conf = opts.conf ?? inmemConfig();
   const { longstopTimeout = LONGSTOP_MS } = opts;
   const renew = (parts: ClusterParts) => renewed(parts, opts);

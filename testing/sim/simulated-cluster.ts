@@ -1,6 +1,6 @@
 import { copyBytes } from '../../internal/bytes.ts';
-import { checkBytes } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { readBytes } from '../../internal/readers.ts';
 import { DEFAULT_MAX_COMMAND_BYTES } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
@@ -187,7 +187,7 @@ export class SimulatedCluster<F extends FSM> {
    * reports an unknown outcome.
    */
   async apply(command: Uint8Array): Promise<unknown> {
-    checkBytes('command', command);
+    readBytes('command', command);
     for (;;) {
       const { future } = await this.#propose(await this.leader(), copyBytes(command));
       if (future === null) continue;
@@ -199,7 +199,7 @@ export class SimulatedCluster<F extends FSM> {
 
   /** Proposes a command to the current leader, if there is one, and does not wait. */
   propose(command: Uint8Array): void {
-    checkBytes('command', command);
+    readBytes('command', command);
     this.#write?.('--', `command ${readable(command)}`);
     const data = copyBytes(command);
     const node = this.#cluster.newestLeader();

@@ -1,6 +1,6 @@
+import { invalidConfig } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { supportsLogger } from '../../internal/log/part-logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
@@ -68,13 +68,13 @@ export class Mux {
 
   #checkHeader(header: number | null): void {
     const isByte = header === null || (Number.isInteger(header) && header >= 0 && header <= 255);
-    if (!isByte) throw invalid(`header must be a byte, 0 to 255, got ${header}`);
-    if (this.#layers.has(header)) throw invalid(`header ${header} has a layer already`);
+    if (!isByte) throw invalidConfig(`header must be a byte, 0 to 255, got ${header}`);
+    if (this.#layers.has(header)) throw invalidConfig(`header ${header} has a layer already`);
     const headers = [header, ...this.#layers.keys()];
     const low = headers.find((other) => other !== null && other <= MAX_MESSAGE_TYPE);
     if (headers.includes(null) && low !== undefined) {
       const text = 'Raft messages without a header begin with 0 to 4';
-      throw invalid(`header must be above ${MAX_MESSAGE_TYPE}, got ${low}: ${text}`);
+      throw invalidConfig(`header must be above ${MAX_MESSAGE_TYPE}, got ${low}: ${text}`);
     }
   }
 
@@ -136,10 +136,6 @@ export class Mux {
     this.#silent.clear();
     await this.#port.close();
   }
-}
-
-function invalid(text: string): RaftError {
-  return new RaftError('ERR_INVALID_CONFIG', text);
 }
 
 /**

@@ -1,8 +1,7 @@
 import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
 import tls from 'node:tls';
-import { checkObject } from '../../internal/checks.ts';
+import { checkObject, invalidConfig } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import { asError } from '../../raft/errors.ts';
 import {
   type Authorities,
@@ -65,19 +64,18 @@ export interface TLSOptions extends TLSCredentials {
   readonly logger?: Logger;
 }
 
-function invalid(text: string, cause?: Error): RaftError {
-  return new RaftError('ERR_INVALID_CONFIG', text, cause === undefined ? {} : { cause });
-}
-
 /** Without `ca`, Node would trust the system's authorities, and so almost every certificate. */
 function checkAuthorities(name: string, ca: PEM | PEM[]): void {
   const authorities = Array.isArray(ca) ? ca : [ca];
-  if (authorities.length === 0) throw invalid(`${name} must name an authority, got an empty list`);
+  if (authorities.length === 0)
+    throw invalidConfig(`${name} must name an authority, got an empty list`);
   for (const authority of authorities) {
     try {
       new X509Certificate(authority);
     } catch (error) {
-      throw invalid(`${name} must be a certificate in PEM, got something else`, asError(error));
+      throw invalidConfig(`${name} must be a certificate in PEM, got something else`, {
+        cause: error,
+      });
     }
   }
 }
@@ -110,7 +108,9 @@ function contextOf(
     return { context: options, chain };
   } catch (error) {
     const cause = readableError(asError(error));
-    throw invalid(`cert and key must be PEM and belong together: ${cause.message}`, cause);
+    throw invalidConfig(`cert and key must be PEM and belong together: ${cause.message}`, {
+      cause,
+    });
   }
 }
 
@@ -120,7 +120,7 @@ function authoritiesOf({ ca, cert, readerCA }: TLSOptions): Authorities {
   const read = (pems: PEM | PEM[]) => [pems].flat().map(pemText).flatMap(readCertificates);
   const [members, readers] = [read(ca), read(readerCA ?? [])];
   if (isSignedBy(readers, members) || isSignedBy([...members, ...read(cert)], readers)) {
-    throw invalid('readerCA must be an authority of its own, got one that is related to ca');
+    throw invalidConfig('readerCA must be an authority of its own, got one that is related to ca');
   }
   return { members, readers };
 }
@@ -151,13 +151,15 @@ export function checked(options: TLSOptions): CheckedOptions {
   checkObject('options', 'TLSOptions', options);
   const { minVersion = 'TLSv1.3', handshakeTimeout = DEFAULT_HANDSHAKE_TIMEOUT_MS } = options;
   if (!(Number.isFinite(handshakeTimeout) && handshakeTimeout > 0)) {
-    throw invalid(`handshakeTimeout must be more than 0, got ${handshakeTimeout}`);
+    throw invalidConfig(`handshakeTimeout must be more than 0, got ${handshakeTimeout}`);
   }
   const { context, chain } = contextOf(options, minVersion);
   const { serverName, allowedNames: given, logger } = options;
   const allowedNames = Array.isArray(given) ? [...given] : given;
   if (Array.isArray(allowedNames) && allowedNames.length === 0) {
-    throw invalid('allowedNames must have a name, got an empty list: nobody could be a member');
+    throw invalidConfig(
+      'allowedNames must have a name, got an empty list: nobody could be a member',
+    );
   }
   const authorities = authoritiesOf(options);
   const readerCA =
@@ -179,10 +181,10 @@ export function renewed(old: CheckedOptions, options: TLSOptions): CheckedOption
   });
   const { chain } = next;
   const problem = validateChain(chain, Date.now());
-  if (problem !== null) throw invalid(problem);
+  if (problem !== null) throw invalidConfig(problem);
   if (serverName !== undefined && tls.checkServerIdentity(serverName, chain.own.toLegacyObject())) {
     const got = describeCertificate(chain.own);
-    throw invalid(`expected a certificate for ${serverName}, got that of ${got}`);
+    throw invalidConfig(`expected a certificate for ${serverName}, got that of ${got}`);
   }
   return { ...next, serverName, handshakeTimeout: old.handshakeTimeout, logger: old.logger };
 }

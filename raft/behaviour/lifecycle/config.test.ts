@@ -47,12 +47,12 @@ describe('reloading', () => {
     [
       'nothing for a value',
       { trailingLogs: undefined },
-      'trailingLogs must be a whole number from 0 on, got undefined',
+      'trailingLogs must be a whole number from 0, got undefined',
     ],
     [
       'a text',
       { snapshotThreshold: '7' },
-      'snapshotThreshold must be a whole number from 0 on, got "7"',
+      'snapshotThreshold must be a whole number from 0, got "7"',
     ],
   ])('with %s changes nothing (S8, test 14)', async (_what, changes, message) => {
     const { nodes, leader, raft } = await led(1);

@@ -93,7 +93,7 @@ describe.each<[string, () => Promise<RaftNode>]>([
 
 it('refuses an observer whose filter is misplaced or no function', () => {
   const make = (...values: unknown[]) => Reflect.apply(newObserver, undefined, values);
-  expect(() => make(null, () => true)).toThrow('blocking must be a boolean');
+  expect(() => make(null, () => true)).toThrow('blocking must be true or false');
   expect(() => make(null, false, 'LeaderObservation')).toThrow('filter must be a function');
 });
 

@@ -100,8 +100,8 @@ describe('wrong arguments', () => {
     ['stable must be an object with set(), got undefined', () => start({ stable: undefined })],
     ['snaps must be an object with create(), got undefined', () => start({ snaps: undefined })],
     ['trans must be an object with consumer(), got undefined', () => start({ trans: undefined })],
-    ['clock must have the methods', () => start({ config: { ...config, clock: {} } })],
-    ['random must have next()', () => start({ config: { ...config, random: 1 } })],
+    ['clock must be an object with setTimer()', () => start({ config: { ...config, clock: {} } })],
+    ['random must be an object with next()', () => start({ config: { ...config, random: 1 } })],
     ['configuration must be a Configuration', () => call(quorate.encodeConfiguration, {})],
     ['servers must be an array', () => call(() => Reflect.construct(quorate.Configuration, [1]))],
     ['machine must be an object with apply()', () => call(typedFSM, {})],
@@ -120,7 +120,7 @@ describe('wrong arguments', () => {
     ['channel must be an object with send()', () => call(newObserver, {})],
     ['history must be an array, got undefined', () => call(checkLinearizable)],
     ['model must be an object with step()', () => call(checkLinearizable, [])],
-    ['number of nodes must be an integer from 1 to 2^53-1, got -1', () => makeCluster(-1)],
+    ['number of nodes must be a whole number from 1, got -1', () => makeCluster(-1)],
   ])('are named: %s', async (message, wrong) => {
     expect(String(await failureOf(wrong))).toContain(message);
   });

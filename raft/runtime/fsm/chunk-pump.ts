@@ -1,7 +1,7 @@
-import { checkBytes } from '../../../internal/checks.ts';
 import type { HeldReader } from '../../../internal/held-reader.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { readBytes } from '../../../internal/readers.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import type { NewSnapshot } from '../../core/state-parts.ts';
@@ -54,7 +54,7 @@ export class ChunkPump {
   ): Promise<void> {
     let bytes = 0;
     await this.each(reader, async (chunk) => {
-      checkBytes('a chunk of the snapshot', chunk);
+      readBytes('a chunk of the snapshot', chunk);
       bytes += chunk.length;
       count(chunk.length);
       if (bytes > size) throw wrongSize(size, bytes);

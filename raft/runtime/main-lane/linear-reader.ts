@@ -1,5 +1,5 @@
 import { RaftError } from '../../../internal/raft-error.ts';
-import { checkIndex } from '../../arguments.ts';
+import { readIndex } from '../../../internal/readers.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import { type Future, SettableFuture } from '../../future.ts';
 import type { MaybePromise } from '../../ports/log.ts';
@@ -64,7 +64,7 @@ export class LinearReader {
 
   /** Waits until the FSM has applied an index that may not be in the log yet. */
   untilApplied(index: number, timeout: Timeout): Future<void> {
-    checkIndex('index', index);
+    readIndex('index', index);
     const future = new SettableFuture<void>();
     this.#limit(future, timeout, (limitMs) => {
       const upTo = this.#fsm.finishedIndex;

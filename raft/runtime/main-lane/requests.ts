@@ -1,8 +1,8 @@
-import { checkString } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { readString } from '../../../internal/readers.ts';
 import { sliceOf } from '../../../internal/slab.ts';
 import { isWithin } from '../../../internal/time/wait.ts';
-import { checkChange, checkName, isUnchecked } from '../../arguments.ts';
+import { checkChange, isUnchecked, readServerName } from '../../arguments.ts';
 import { type ReloadableConfig, reloadableOf, validateConfig } from '../../config.ts';
 import {
   type Configuration,
@@ -129,7 +129,7 @@ export class Requests {
 
   /** Requests a change in a cluster whose servers are identified by address. */
   changePeer(command: ConfigurationChangeCommand, address: ServerAddress): Future<void> {
-    checkName('peer', address);
+    readServerName('peer', address);
     const change = { command, serverID: address, serverAddress: address, prevIndex: 0 };
     if (this.#context.node.config.protocolVersion > 2)
       return rejectedFuture(ErrUnsupportedProtocol);
@@ -156,8 +156,8 @@ export class Requests {
   /** Requests a leadership transfer to `target`, or to a server that the core chooses. */
   transfer(target: PeerName | null): Future<void> {
     if (target !== null) {
-      checkString('id', target.id);
-      checkString('address', target.address);
+      readString('id', target.id);
+      readString('address', target.address);
     }
     const { node } = this.#context;
     if (node.config.protocolVersion < 3) return rejectedFuture(ErrUnsupportedProtocol);

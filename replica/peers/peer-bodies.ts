@@ -1,0 +1,112 @@
+import { throwInvalid } from '../../internal/checks.ts';
+import {
+  objectOf,
+  orNull,
+  type Reader,
+  readArray,
+  readFlag,
+  readIndex,
+  readNumber,
+  readString,
+  withCode,
+} from '../../internal/readers.ts';
+import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import { decodeVersions } from '../commands/version-list.ts';
+import type { Introduction } from '../membership/founding.ts';
+import type { Asker } from '../membership/joining.ts';
+import type { Applicant } from '../membership/leader-duties.ts';
+import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
+import { REPLICA_LIMITS } from '../replica-limits.ts';
+
+/**
+ * Bytes of the entries of one request, without the last. The leader decodes them all in one turn of
+ * the event loop. A replica adds no command once it has `inFlightBytes`; the rest is for headers.
+ */
+const MAX_BATCH_BYTES = REPLICA_LIMITS.inFlightBytes + 1024 * 1024;
+
+/** A member that is to be removed. */
+export interface Removal {
+  readonly clusterID: string;
+  readonly id: ServerID;
+  readonly address: ServerAddress;
+}
+
+/** Reads what another replica has sent; throws `ERR_MALFORMED_MESSAGE`. */
+function bodyOf<T>(name: string, read: Reader<T>): (body: unknown) => T {
+  const readBody = withCode('ERR_MALFORMED_MESSAGE', read);
+  return (body) => readBody(name, body);
+}
+
+export const addressOf = bodyOf('an address', readString);
+
+export const clusterIDOf = bodyOf('the ID of a cluster', readString);
+
+export const indexOf = bodyOf('an index', readIndex);
+
+export const askerOf = bodyOf('asker', objectOf<Asker>({ process: readString }));
+
+export const removalOf = bodyOf(
+  'member',
+  objectOf<Removal>({ clusterID: readString, id: readString, address: readString }),
+);
+
+export const toleranceOf = bodyOf(
+  'tolerance',
+  objectOf<Tolerance>({ term: readIndex, failures: readNumber, silent: readString }),
+);
+
+export const reportOf = bodyOf(
+  'report',
+  objectOf<VoterReport>({
+    id: readString,
+    process: readString,
+    isReady: readFlag,
+    founders: readNumber,
+    priority: readNumber,
+    lastIndex: readIndex,
+  }),
+);
+
+export const applicantOf = bodyOf(
+  'applicant',
+  objectOf<Applicant>({
+    id: readString,
+    address: readString,
+    isRunning: readFlag,
+    isVoter: readFlag,
+    process: readString,
+    code: (name, bytes) => decodeVersions(bytes) ?? throwInvalid(name, 'a list of versions', bytes),
+  }),
+);
+
+export const introductionOf = bodyOf(
+  'introduction',
+  objectOf<Introduction>({
+    id: readString,
+    process: readString,
+    cluster: readString,
+    peers: readString,
+    clusterID: readString,
+    leader: readString,
+    backupSource: readString,
+    hasData: readFlag,
+    isDamaged: readFlag,
+    knowsYou: readFlag,
+    voters: readIndex,
+  }),
+);
+
+export const refusalOf = bodyOf(
+  'refusal',
+  orNull(objectOf({ place: readIndex, message: readString })),
+);
+
+/** Not `listOf(readBytes)`, which would make a name for each forwarded command. */
+export const entriesOf = bodyOf('commands', (name, body): readonly Uint8Array[] => {
+  const values = readArray(name, body);
+  if (!values.every((value) => value instanceof Uint8Array))
+    return throwInvalid(name, 'bytes', body);
+  const sizeBytes = values.slice(0, -1).reduce((sum, { length }) => sum + length, 0);
+  if (sizeBytes <= MAX_BATCH_BYTES) return values;
+  return throwInvalid(name, `at most ${MAX_BATCH_BYTES} bytes before the last command`, sizeBytes);
+});
