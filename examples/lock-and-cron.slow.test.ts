@@ -3,7 +3,13 @@ import { readFile } from 'node:fs/promises';
 import net from 'node:net';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { example, HTTPService } from '../dev/processes/cluster/http-service.ts';
+import {
+  askHTTP,
+  example,
+  printedLines,
+  startService,
+  urlOf,
+} from '../dev/processes/cluster/http-service.ts';
 import { buildFirst } from '../dev/processes/cluster/program.ts';
 import { waitFor } from '../dev/processes/cluster/wait.ts';
 
@@ -11,18 +17,16 @@ beforeAll(buildFirst);
 
 describe('examples/cron', () => {
   it('runs each task on one of three servers, also when one is killed', async () => {
-    await using servers = await HTTPService.start(
-      example('examples/cron/server.js', '* * * * * *'),
-    );
-    const reports = () => servers.lines().map((line) => line.replace(/^report \d+, of /, ''));
+    await using servers = await startService(example('examples/cron/server.js', '* * * * * *'));
+    const reports = () => printedLines(servers).map((line) => line.replace(/^report \d+, of /, ''));
     await waitFor('reports', async () => reports().length >= 3);
-    await servers.end('a', 'SIGKILL');
+    await servers.stop('a');
     const before = reports().length;
     await waitFor('reports of the others', async () => reports().length >= before + 3);
-    servers.start('a');
+    await servers.start('a');
     await waitFor('more reports', async () => reports().length >= before + 6);
     expect(reports()).toHaveLength(new Set(reports()).size);
-    expect(await servers.end('b', 'SIGTERM')).toBe(0);
+    expect(await servers.stop('b', 'SIGTERM')).toBe(0);
   });
 });
 
@@ -30,12 +34,12 @@ describe('examples/lock', () => {
   const NAMES = ['a', 'b', 'c'];
 
   it('numbers invoices without gaps on three servers, also when one is killed', async () => {
-    await using servers = await HTTPService.start(example('examples/lock/server.js'));
+    await using servers = await startService(example('examples/lock/server.js'));
     /** Creates invoices on one server after the other until there are `count`. */
     const create = async (count: number): Promise<number[]> => {
       const numbers: number[] = [];
       for (let place = 0; numbers.length < count; place += 1) {
-        const url = `${servers.url(NAMES[place % 3] ?? '')}/invoices`;
+        const url = `${urlOf(servers, NAMES[place % 3] ?? '')}/invoices`;
         const response = await fetch(url, { method: 'POST' }).catch(() => null);
         if (response?.ok) numbers.push(JSON.parse(await response.text()).number);
       }
@@ -46,7 +50,7 @@ describe('examples/lock', () => {
       const text = await readFile(join(servers.directory, 'invoices.txt'), 'utf8');
       return text.split('\n').length > 10;
     });
-    await servers.end('b', 'SIGKILL');
+    await servers.stop('b');
     const answered = (await creating).flat();
     const lines = (await readFile(join(servers.directory, 'invoices.txt'), 'utf8')).split('\n');
     const invoices = lines.slice(0, -1).map((line) => line.split(' ').map(Number));
@@ -55,23 +59,23 @@ describe('examples/lock', () => {
     expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
     expect(new Set(answered).size).toBe(60);
     expect(Math.max(...answered)).toBeLessThanOrEqual(invoices.length);
-    expect(await servers.end('a', 'SIGTERM')).toBe(0);
+    expect(await servers.stop('a', 'SIGTERM')).toBe(0);
   });
 
   it('gives no numbers to clients that have left', async () => {
-    await using servers = await HTTPService.start(example('examples/lock/server.js'));
+    await using servers = await startService(example('examples/lock/server.js'));
     const create = async () =>
-      JSON.parse(await servers.ask('a', '/invoices', { method: 'POST' })).number;
+      JSON.parse(await askHTTP(servers, 'a', '/invoices', { method: 'POST' })).number;
     expect(await create()).toBe(1);
     // Without a majority nobody gets the lock, so all clients leave while they wait for it.
-    for (const name of ['b', 'c']) await servers.end(name, 'SIGKILL');
-    const { port } = new URL(servers.url('a'));
+    for (const name of ['b', 'c']) await servers.stop(name);
+    const { port } = new URL(urlOf(servers, 'a'));
     for (let i = 0; i < 100; i += 1) {
       const client = net.connect(Number(port), '127.0.0.1').on('error', () => {});
       client.write('POST /invoices HTTP/1.1\r\nHost: localhost\r\n\r\n', () => client.destroy());
       await once(client, 'close');
     }
-    servers.start('b');
+    await servers.start('b');
     let last = 0;
     for (let i = 0; i < 20; i += 1) last = await create();
     expect(last).toBeLessThan(40);

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import process from 'node:process';
-import { killChildren } from '../processes/cluster/child-process.ts';
+import { killChildren } from '../processes/cluster/program.ts';
 import { buildEtcd } from './measure/etcd.ts';
 import { lookAtMachine } from './measure/machine.ts';
 import type { Runner, Sample } from './measure/round.ts';

@@ -1,5 +1,11 @@
 import { beforeAll, describe, expect, it } from 'vitest';
-import { HTTPService, type ServerPlacement } from '../processes/cluster/http-service.ts';
+import {
+  askHTTP,
+  printedLines,
+  type ServerPlacement,
+  startService,
+} from '../processes/cluster/http-service.ts';
+import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { requestOf } from './curl.ts';
@@ -19,15 +25,18 @@ const adapt = (program: string, { port, directory }: ServerPlacement): string =>
     )
     .replace('`data/', `\`${directory}/data/`);
 
+const stopAll = (service: ProcessCluster) =>
+  Promise.all(NAMES.map((name) => service.stop(name, 'SIGTERM')));
+
 /** Types the `curl` lines of a console, and compares what the page shows below them. */
-async function typeAll(service: HTTPService, console: string): Promise<void> {
+async function typeAll(service: ProcessCluster, console: string): Promise<void> {
   const lines = [...console.matchAll(/^\$ (curl .*)\n(.*)$/gm)];
   expect(lines).not.toEqual([]);
   for (const [, line = '', shown] of lines) {
     const { method, url, body } = requestOf(line);
     const { port, pathname } = new URL(url);
     const name = NAMES[Number(port) - 8001] ?? '';
-    expect((await service.ask(name, pathname, { method, body })).trimEnd(), line).toBe(shown);
+    expect((await askHTTP(service, name, pathname, { method, body })).trimEnd(), line).toBe(shown);
   }
 }
 
@@ -35,11 +44,11 @@ describe('the program of the README', () => {
   const [program = ''] = blocksOf('README.md', 'js');
 
   it('is a service that survives each of its processes', async () => {
-    await using service = await HTTPService.start(ofPage(program, adapt));
+    await using service = await startService(ofPage(program, adapt));
     const [console = ''] = blocksOf('README.md', 'console');
     await typeAll(service, console);
     const write = (name: string, path: string, value: number) =>
-      service.ask(name, path, { method: 'PUT', body: String(value) });
+      askHTTP(service, name, path, { method: 'PUT', body: String(value) });
     for (let kill = 0; kill < KILLS; kill += 1) {
       const victim = NAMES[kill] ?? '';
       const others = NAMES.filter((name) => name !== victim);
@@ -47,14 +56,14 @@ describe('the program of the README', () => {
         for (let i = 1; i <= 10; i += 1)
           await write(others[writer % 2] ?? '', `/${kill}/${writer}`, i);
       });
-      await service.end(victim, 'SIGKILL');
+      await service.stop(victim);
       await Promise.all(writing);
-      service.start(victim);
+      await service.start(victim);
       for (let writer = 0; writer < WRITERS; writer += 1) {
-        expect(await service.ask(victim, `/${kill}/${writer}`)).toBe('10\n');
+        expect(await askHTTP(service, victim, `/${kill}/${writer}`)).toBe('10\n');
       }
     }
-    expect(await service.stop()).toEqual([0, 0, 0]);
+    expect(await stopAll(service)).toEqual([0, 0, 0]);
   });
 });
 
@@ -65,15 +74,15 @@ describe('docs/first-replica.md', () => {
     const atNight = (text: string) =>
       text.replace('new Date()', "new Date('2026-12-17T03:05:00Z')").replace('60_000)', '100)');
     expect(atNight(program)).toMatch(/T03:05:00Z[\s\S]*, 100\);/);
-    await using service = await HTTPService.start(ofPage(atNight(program), adapt));
+    await using service = await startService(ofPage(atNight(program), adapt));
     const [, before = '', after = ''] = blocksOf('docs/first-replica.md', 'console');
     await typeAll(service, before);
-    await waitFor('the report', async () => service.lines().length > 0);
-    await service.end('a', 'SIGKILL');
+    await waitFor('the report', async () => printedLines(service).length > 0);
+    await service.stop('a');
     await typeAll(service, after);
-    service.start('a');
-    expect(await service.ask('a', '/limit')).toBe('11\n');
-    expect(await service.stop()).toEqual([0, 0, 0]);
-    expect(service.lines()).toEqual([expect.stringMatching(/^\d settings$/)]);
+    await service.start('a');
+    expect(await askHTTP(service, 'a', '/limit')).toBe('11\n');
+    expect(await stopAll(service)).toEqual([0, 0, 0]);
+    expect(printedLines(service)).toEqual([expect.stringMatching(/^\d settings$/)]);
   });
 });

@@ -4,9 +4,8 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { killChildren } from '../processes/cluster/child-process.ts';
-import { example, HTTPService } from '../processes/cluster/http-service.ts';
-import { buildFirst } from '../processes/cluster/program.ts';
+import { askHTTP, example, startService, urlOf } from '../processes/cluster/http-service.ts';
+import { buildFirst, killChildren } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { blocksOf } from './page-service.ts';
 
@@ -35,13 +34,13 @@ const withoutNumbers = (text: string): string => text.replaceAll(/\d+/g, '0').tr
 it(`${PAGE} brings back a service that has lost two of three disks`, async () => {
   const command = blocksOf(PAGE, 'sh').find((text) => text.includes('quorate recover')) ?? '';
   const printed = blocksOf(PAGE, 'text').find((text) => text.includes('last entry')) ?? 'nothing';
-  await using service = await HTTPService.start(example('examples/kv/server.js'));
+  await using service = await startService(example('examples/kv/server.js'));
   const put = { method: 'PUT', body: 'kept' };
-  await service.ask('a', '/kv/one', put);
-  await Promise.all(service.names.map((name) => service.end(name, 'SIGKILL')));
+  await askHTTP(service, 'a', '/kv/one', put);
+  await Promise.all(service.running().map((name) => service.stop(name)));
   for (const name of ['b', 'c']) await rm(join(service.directory, name), { recursive: true });
-  service.start('b');
-  await waitFor('b to run', () => fetch(`${service.url('b')}/status`));
+  await service.start('b');
+  await waitFor('b to run', () => fetch(`${urlOf(service, 'b')}/status`));
   const here = command
     .trim()
     .replace('npx quorate', 'node dist/bundle/operator/command/main.js')
@@ -51,8 +50,9 @@ it(`${PAGE} brings back a service that has lost two of three disks`, async () =>
   for (const line of withoutNumbers(printed).split('\n')) {
     expect(shown).toContain(line.replace(/: c$/, ''));
   }
-  service.start('a');
-  await service.ask('a', '/kv/two', put);
-  service.start('c');
-  for (const name of service.names) expect(await service.ask(name, '/kv/one')).toContain('kept');
+  await service.start('a');
+  await askHTTP(service, 'a', '/kv/two', put);
+  await service.start('c');
+  for (const name of service.running())
+    expect(await askHTTP(service, name, '/kv/one')).toContain('kept');
 });

@@ -12,9 +12,8 @@ import { RequestKind } from '../../replica/peers/replica-protocol.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';
-import { killChildren } from '../processes/cluster/child-process.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
-import { buildFirst, startProgram } from '../processes/cluster/program.ts';
+import { buildFirst, killChildren, startProgram } from '../processes/cluster/program.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { blocksOf } from './page-service.ts';
@@ -109,7 +108,7 @@ it.each(Object.keys(SERVICES))('%s ends with code 1 when its replica has stopped
   await waitFor('the replica', () => ask(RequestKind.Hello, { process: '' }));
   // The replica stops as one that was removed, maybe before it has answered.
   await ask(RequestKind.Leave, { clusterID: '', id: 'a', address }).catch(() => {});
-  const { code, err } = await program.ended;
+  const [code, err] = [await program.ended, program.log];
   expect([code, err]).toEqual([1, expect.stringContaining('this replica stops')]);
   expect(err).not.toMatch(/^Node\.js v/m);
 });

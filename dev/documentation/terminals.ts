@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { type Line, PeerProcess } from '../processes/cluster/peer-process.ts';
+import { type Line, PeerProcess, peerCommand } from '../processes/cluster/peer-process.ts';
 import { freeAddress } from '../processes/cluster/ports.ts';
 import { STEADY } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
@@ -48,7 +48,7 @@ export class Terminals {
     if (found === null) throw new Error(`not a command of this page: ${command}`);
     const steady = ['--config', JSON.stringify(STEADY)];
     const kind = program.startsWith('node') ? 'ts' : 'go';
-    const peer = new PeerProcess(kind, [...steady, ...args.split(' ')]);
+    const peer = new PeerProcess([...peerCommand(kind), ...steady, ...args.split(' ')]);
     this.#peers.set(name, peer);
     await peer.ready();
   }

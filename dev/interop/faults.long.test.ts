@@ -1,6 +1,6 @@
 import { describe, it } from 'vitest';
 import { SEED } from '../fixtures/tier.ts';
-import { faults } from '../processes/faults/faults.ts';
+import { strike } from '../processes/faults/faults.ts';
 import { FREQUENT_SNAPSHOTS, underLoad } from '../processes/faults/under-load.ts';
 
 const ROUNDS = 5;
@@ -13,12 +13,10 @@ describe('a majority of Go servers', () => {
   });
 
   it.each(CHOSEN)(`loses nothing to ${ROUNDS} times %s, and all agree`, async (name) => {
-    const fault = faults[name];
-    if (fault === undefined) throw new Error(`torture has no fault ${name}`);
     await underLoad({ specs, seed: SEED }, async (context) => {
       for (let round = 1; round <= ROUNDS; round += 1) {
         await context.clients.progress(20);
-        await fault(context);
+        await strike(name, context);
       }
     });
   });

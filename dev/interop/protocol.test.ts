@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { isLong } from '../fixtures/tier.ts';
-import { type Kind, PeerProcess } from '../processes/cluster/peer-process.ts';
+import { type Kind, PeerProcess, peerCommand } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
@@ -160,7 +160,7 @@ describe.each(['go', 'ts'] as const)('the %s peer', (kind) => {
   });
 
   it('refuses options that nobody knows', async () => {
-    const peer = new PeerProcess(kind, ['--id', 'n1', '--dance']);
+    const peer = new PeerProcess([...peerCommand(kind), '--id', 'n1', '--dance']);
     expect(await peer.ended).not.toBe(0);
   });
 });

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { consoleLines, elsewhere, Terminals } from '../documentation/terminals.ts';
-import { killChildren } from '../processes/cluster/child-process.ts';
+import { killChildren } from '../processes/cluster/program.ts';
 
 afterEach(killChildren);
 

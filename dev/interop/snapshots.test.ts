@@ -209,7 +209,7 @@ it('a durable state machine gets a snapshot from Go, and sends one to Go', async
     await made.makeLead(from);
     await made.agreement();
     await made.stop(to);
-    if (made.peer(from).kind === 'ts') await sleep(STEADY.electionTimeout + 500);
+    if (made.node(from).spec.kind === 'ts') await sleep(STEADY.electionTimeout + 500);
     await fill(made, from, keys);
     await made.ask(from, 'apply', { cmd: { op: 'bulk', bytes: MIB + keys } });
     await made.ask(from, 'snapshot');

@@ -2,8 +2,12 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { killChildren } from '../../dev/processes/cluster/child-process.ts';
-import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
+import {
+  buildFirst,
+  killChildren,
+  runProgram,
+  startProgram,
+} from '../../dev/processes/cluster/program.ts';
 
 const DEMO = 'dist/examples/kv/demo.js';
 const temporary = mkdtempSync(join(tmpdir(), 'quorate-'));
@@ -17,7 +21,7 @@ afterAll(() => rmSync(temporary, { recursive: true }));
 it('the demo stays up until Ctrl-C, and another one runs beside it on other ports', async () => {
   const staying = startProgram(DEMO, ['--stay']);
   await staying.printed('Ctrl-C stops them');
-  const [, url = ''] = /curl (\S+\/status)/.exec(staying.output()) ?? [];
+  const [, url = ''] = /curl (\S+\/status)/.exec(staying.output) ?? [];
   const beside = await runProgram(DEMO);
   expect(beside.out).toMatch(/^Verdict: good\..*\n\n\$ npx quorate status .*\n.* Writes work/m);
   expect(beside.out).toMatch(/npm run demo -- --stay\n$/);
@@ -25,7 +29,7 @@ it('the demo stays up until Ctrl-C, and another one runs beside it on other port
   expect((await fetch(url)).status).toBe(200);
   expect(leftData()).toHaveLength(1);
   staying.signal('SIGINT');
-  expect((await staying.ended).code).toBe(0);
+  expect(await staying.ended).toBe(0);
   await expect(fetch(url)).rejects.toThrow();
   expect(leftData()).toEqual([]);
 });
@@ -34,8 +38,8 @@ it('the demo gives no verdict when it is interrupted, and leaves no data', async
   const demo = startProgram(DEMO, []);
   await demo.printed('Writing');
   demo.signal('SIGINT');
-  const { code, out } = await demo.ended;
-  expect(out).not.toContain('Verdict');
+  const code = await demo.ended;
+  expect(demo.output).not.toContain('Verdict');
   expect(code).toBe(130);
   expect(leftData()).toEqual([]);
 });

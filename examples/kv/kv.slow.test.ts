@@ -5,10 +5,14 @@ import { join } from 'node:path';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { requestOf } from '../../dev/documentation/curl.ts';
 import { blocksOf } from '../../dev/documentation/page-service.ts';
-import { killChildren } from '../../dev/processes/cluster/child-process.ts';
-import { example, HTTPService } from '../../dev/processes/cluster/http-service.ts';
+import { askHTTP, example, startService, urlOf } from '../../dev/processes/cluster/http-service.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { buildFirst, runProgram, startProgram } from '../../dev/processes/cluster/program.ts';
+import {
+  buildFirst,
+  killChildren,
+  runProgram,
+  startProgram,
+} from '../../dev/processes/cluster/program.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);
@@ -17,13 +21,13 @@ describe('examples/kv', () => {
   it('is used by hand as the README says', async () => {
     const lines = blocksOf('README.md', 'sh').flatMap((text) => text.trimEnd().split('\n'));
     for (const name of 'abc') expect(lines).toContain(`node dist/examples/kv/server.js ${name}`);
-    await using servers = await HTTPService.start(example('examples/kv/server.js'));
+    await using servers = await startService(example('examples/kv/server.js'));
     const answers: string[] = [];
     for (const line of lines.filter((text) => text.startsWith('curl '))) {
       const { method, url, body } = requestOf(line);
       const { port, pathname } = new URL(url);
       const name = 'abc'[Number(port) - 8001] ?? '';
-      answers.push(await servers.ask(name, pathname, { method, body }));
+      answers.push(await askHTTP(servers, name, pathname, { method, body }));
     }
     expect(answers.slice(0, 2)).toEqual(['hello', 'hello']);
     const data = join(servers.directory, 'a');
@@ -36,12 +40,12 @@ describe('examples/kv', () => {
   });
 
   it('takes reads and writes on every server, and refuses web pages of other sites', async () => {
-    await using servers = await HTTPService.start(example('examples/kv/server.js'));
+    await using servers = await startService(example('examples/kv/server.js'));
     const ask = async (name: string, path: string, init: RequestInit = {}) => {
-      const response = await fetch(servers.url(name) + path, init);
+      const response = await fetch(urlOf(servers, name) + path, init);
       return [response.status, await response.text()];
     };
-    for (const name of servers.names) await servers.ask(name, '/status');
+    for (const name of servers.running()) await askHTTP(servers, name, '/status');
     const json = { 'content-type': 'application/json' };
     const key = `/kv/${encodeURIComponent('ä/?#%')}`;
     expect(await ask('b', key, { method: 'PUT', body: 'x' })).toEqual([200, 'x']);
@@ -57,7 +61,7 @@ describe('examples/kv', () => {
     /** `fetch` does not send these headers. */
     const statusOf = (method: string, headers: Record<string, string>) =>
       new Promise((resolve, reject) => {
-        const asked = request(`${servers.url('a')}/kv/k`, { method, headers }, (response) => {
+        const asked = request(`${urlOf(servers, 'a')}/kv/k`, { method, headers }, (response) => {
           response.resume();
           resolve(response.statusCode);
         });
@@ -95,7 +99,7 @@ describe('examples/kv/main.js', () => {
       await a.program.ended;
       expect(await (await fetch(d.url)).text()).toBe('x');
       for (const { program } of [b, c, d]) program.signal('SIGTERM');
-      for (const { program } of [b, c, d]) expect((await program.ended).code).toBe(0);
+      for (const { program } of [b, c, d]) expect(await program.ended).toBe(0);
     } finally {
       await killChildren();
       await rm(directory, { recursive: true });

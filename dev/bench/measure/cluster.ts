@@ -1,4 +1,4 @@
-import type { Line } from '../../processes/cluster/peer-process.ts';
+import { numberIn } from '../../processes/cluster/peer-process.ts';
 import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import type { NodeContender } from '../plan/contenders.ts';
@@ -18,14 +18,7 @@ const NODE_NAMES = ['a', 'b', 'c'];
 /** Short, so that the log of a fast contender gets hardly longer than that of a slow one. */
 const FILL_LOAD = { mode: 'write', size: 256, concurrency: 1024, warmup: 0, seconds: 0.1 };
 const LOG_LINES = 8;
-const WAIT_MS = 240_000;
-
-/** A number that a peer must have told. @throws Error when it has not */
-export function numberIn(line: Line, field: string): number {
-  const value = line[field];
-  if (typeof value === 'number') return value;
-  throw new Error(`expected a number called ${field} in ${JSON.stringify(line)}`);
-}
+export const WAIT_MS = 240_000;
 
 /** Starts three nodes of one kind on empty disks; their logs stay whole unless `config` says. */
 export function startCluster(
@@ -60,11 +53,4 @@ export async function fill(cluster: ProcessCluster, entries: number): Promise<vo
   };
   // On a busy machine a leader may lose its leadership meanwhile: the next one goes on.
   await waitFor(`${entries} entries`, isFull, WAIT_MS);
-}
-
-/** Waits until a node has applied all that another one has. */
-export async function caughtUp(cluster: ProcessCluster, id: string, leader: string): Promise<void> {
-  const wanted = numberIn(await cluster.ask(leader, 'state'), 'appliedIndex');
-  const look = async () => numberIn(await cluster.ask(id, 'state'), 'appliedIndex') >= wanted;
-  await waitFor(`${id} to catch up`, look, WAIT_MS);
 }

@@ -1,12 +1,11 @@
 import { execFileSync } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import { Etcd3 } from 'etcd3';
-import { startChild } from '../../processes/cluster/child-process.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
+import { Program } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { measureLoad } from '../../processes/peer/bench.ts';
 import { ROOT } from '../../root.ts';
@@ -40,7 +39,8 @@ export function buildEtcd(): string {
 /** Starts a server with etcd's defaults. */
 function startServer(member: Member, all: readonly Member[], directory: string) {
   const { name, address, peerURL } = member;
-  const child = startChild(PROGRAM, [
+  const program = new Program([
+    PROGRAM,
     `--name=${name}`,
     `--data-dir=${join(directory, name)}`,
     `--listen-client-urls=http://${address}`,
@@ -49,11 +49,7 @@ function startServer(member: Member, all: readonly Member[], directory: string) 
     `--initial-advertise-peer-urls=${peerURL}`,
     `--initial-cluster=${all.map((each) => `${each.name}=${each.peerURL}`).join(',')}`,
   ]);
-  const server = { address, child, closed: once(child, 'close'), log: '' };
-  child.stderr.on('data', (text) => {
-    server.log = `${server.log}${text}`.slice(-LOG_CHARACTERS);
-  });
-  return server;
+  return { address, program };
 }
 
 type Server = ReturnType<typeof startServer>;
@@ -109,7 +105,7 @@ async function round(servers: readonly Server[], row: Clients, length: Length): 
   const look = () => findLeader(servers);
   const { leader, term } = await waitFor('a leader of etcd', look, MAX_ELECTION_MS);
   const leaderFirst = [leader, ...servers.filter((server) => server !== leader)];
-  const pids = [...leaderFirst.map(({ child }) => child.pid ?? Number.NaN), process.pid];
+  const pids = [...leaderFirst.map(({ program }) => program.pid), process.pid];
   const client = new Etcd3({ hosts: leader.address });
   const lock = new EtcdLock(leader.address, LOCK_NAME);
   try {
@@ -133,15 +129,15 @@ export async function etcdRunner(row: Clients, length: Length): Promise<Runner> 
     members.push({ name, address: await freeAddress(), peerURL: `http://${await freeAddress()}` });
   }
   const servers = members.map((member) => startServer(member, members, directory));
-  const logs = (): string => servers.map(({ log }) => log).join('\n');
+  const logs = (): string =>
+    servers.map(({ program }) => program.log.slice(-LOG_CHARACTERS)).join('\n');
   // The other contender must not be measured while these servers start. A round reports a failure.
   await waitFor('a leader of etcd', () => findLeader(servers), MAX_ELECTION_MS).catch(() => {});
   return {
     round: () => round(servers, row, length),
     logs,
     async close() {
-      for (const { child } of servers) child.kill('SIGKILL');
-      await Promise.all(servers.map(({ closed }) => closed));
+      await Promise.all(servers.map(({ program }) => program.kill()));
       await rm(directory, { recursive: true });
     },
   };

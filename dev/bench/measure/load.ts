@@ -1,6 +1,5 @@
-import type { Line } from '../../processes/cluster/peer-process.ts';
+import { type Line, numberIn } from '../../processes/cluster/peer-process.ts';
 import type { Length } from '../plan/estimate.ts';
-import { numberIn } from './cluster.ts';
 import { costOf } from './process-cost.ts';
 import type { Sample } from './round.ts';
 

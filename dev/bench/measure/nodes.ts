@@ -5,7 +5,7 @@ import { waitFor } from '../../processes/cluster/wait.ts';
 import type { NodeContender } from '../plan/contenders.ts';
 import type { Length } from '../plan/estimate.ts';
 import type { Clients, NodeTask } from '../plan/rows.ts';
-import { besideRounds, caughtUp, fill, startCluster } from './cluster.ts';
+import { besideRounds, fill, startCluster, WAIT_MS } from './cluster.ts';
 import { failoverRunner } from './failover.ts';
 import { sampleLoad } from './load.ts';
 import { costOf } from './process-cost.ts';
@@ -89,7 +89,7 @@ async function timeToRefill(cluster: ProcessCluster): Promise<number> {
   const follower = otherThan(cluster, leader);
   await loseDisk(cluster, follower);
   const startMs = performance.now();
-  await caughtUp(cluster, follower, leader);
+  await cluster.catchUp(follower, leader, WAIT_MS);
   return performance.now() - startMs;
 }
 

@@ -4,7 +4,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import process from 'node:process';
-import { startChild } from '../../processes/cluster/child-process.ts';
+import { Program } from '../../processes/cluster/program.ts';
 import type { Runner } from '../measure/round.ts';
 import { newRunner } from '../measure/runners.ts';
 import { planOf } from '../plan/plan.ts';
@@ -15,17 +15,25 @@ const MAX_REPORT_BYTES = 2 ** 28;
 /** Samples all processors during one round, and returns the report of `perf`. */
 async function profileRound(runner: Runner, file: string): Promise<string> {
   // perf records while `cat` runs: from its first echo to the end of its input.
-  const perf = startChild('perf', ['record', '-qaNB', '-F', '997', '-o', file, 'cat']);
+  const { child: perf, ended } = new Program([
+    'perf',
+    'record',
+    '-qaNB',
+    '-F',
+    '997',
+    '-o',
+    file,
+    'cat',
+  ]);
   perf.stderr.pipe(process.stderr);
-  const closed = once(perf, 'close');
   perf.stdin.write('\n');
-  await Promise.race([once(perf.stdout, 'data'), closed]);
+  await Promise.race([once(perf.stdout, 'data'), ended]);
   if (perf.exitCode !== null) throw new Error('perf cannot sample all processors: run as root');
   try {
     await runner.round();
   } finally {
     perf.stdin.end();
-    await closed;
+    await ended;
   }
   const report = ['report', '-q', '-i', file, '-F', 'sample,comm,dso,sym', '-t', '\t'];
   return execFileSync('perf', report, { encoding: 'utf8', maxBuffer: MAX_REPORT_BYTES });

@@ -1,10 +1,10 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { Program } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
 import type { Place } from './network.ts';
 
@@ -16,12 +16,10 @@ const PRE_STOP_MS = 200;
 export class Pod {
   readonly name: string;
   isReady = false;
-  /** What the service has logged. */
-  log = '';
+  /** The service, once it is started. */
+  program: Program | undefined;
   readonly #place: Place;
   readonly #directory: string;
-  #child: ChildProcess | undefined;
-  #closed: Promise<unknown> = Promise.resolve();
   #isEnding = false;
 
   constructor(name: string, place: Place, directory: string) {
@@ -36,22 +34,15 @@ export class Pod {
 
   /** Whether the service has ended though nobody has asked it to. */
   get hasCrashed(): boolean {
-    return !this.#isEnding && typeof this.#child?.exitCode === 'number';
+    return !this.#isEnding && this.program?.hasEnded === true;
   }
 
   start(env: Readonly<Record<string, string>>): void {
     const script = join(this.#directory, `${this.name}.mjs`);
     const program = readFileSync(join(ROOT, 'examples/kubernetes/server.mjs'), 'utf8');
     writeFileSync(script, this.#adapt(program));
-    const [command = '', ...args] = [...this.#place.enter, process.execPath, script];
-    this.#child = spawn(command, args, {
-      env: { PATH: process.env['PATH'], HOSTNAME: this.name, ...env },
-      stdio: ['ignore', 'ignore', 'pipe'],
-    });
-    this.#child.stderr?.on('data', (text) => {
-      this.log += text;
-    });
-    this.#closed = once(this.#child, 'close');
+    const command = [...this.#place.enter, process.execPath, script];
+    this.program = new Program(command, { PATH: process.env['PATH'], HOSTNAME: this.name, ...env });
     void this.#probe();
   }
 
@@ -75,12 +66,10 @@ export class Pod {
     this.#isEnding = true;
     this.isReady = false;
     if (signal === 'SIGTERM') await sleep(PRE_STOP_MS);
-    this.#child?.kill(signal);
-    await this.#closed;
+    const code = await this.program?.kill(signal);
     this.#place.remove();
-    const code = this.#child?.exitCode;
     if (signal === 'SIGTERM' && code)
-      throw new Error(`${this.name} ended with ${code}:\n${this.log}`);
+      throw new Error(`${this.name} ended with ${code}:\n${this.program?.log}`);
   }
 
   #adapt(text: string): string {

@@ -7,15 +7,17 @@ import { connect } from 'node:tls';
 import { type Server, ServerSuffrage } from '../../../raft/configuration.ts';
 import { TestAuthority } from '../../fixtures/certificates.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
+import { Writers } from '../../processes/cluster/writers.ts';
 import { ROOT } from '../../root.ts';
 import { codeBlocks } from '../code-blocks.ts';
-import { Clients } from './clients.ts';
 import { Kubectl } from './kubectl.ts';
 import type { Network } from './network.ts';
 import type { Pod } from './pod.ts';
 
 const PAGE = 'docs/deploy.md';
 const CHECK_LIMIT_MS = 60_000;
+/** After so long without an answer, a client tries the next pod. */
+const WRITE_LIMIT_MS = 3000;
 
 /** The scripts of docs/deploy.md that use `kubectl`, by the comment in their first line. */
 export function printedWalks(): Map<string, string> {
@@ -46,20 +48,29 @@ export const TOURS: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-const keysOf = async ({ ip }: Pod) =>
-  new Set<string>(await (await fetch(`http://${ip}:8000/`)).json());
+const keysOf = async ({ ip }: Pod): Promise<string[]> => (await fetch(`http://${ip}:8000/`)).json();
+
+async function write({ ip }: Pod, key: string, limitMs = WRITE_LIMIT_MS): Promise<true> {
+  const request = { method: 'PUT', body: '1', signal: AbortSignal.timeout(limitMs) };
+  const answer = await fetch(`http://${ip}:8000${key}`, request);
+  const text = await answer.text();
+  if (!answer.ok) throw new Error(`the write of ${key} has failed: ${text}`);
+  return true;
+}
 
 /** Takes walks under writes, and checks after each what the page promises. */
 class Tour {
   readonly kubectl: Kubectl;
-  readonly clients: Clients;
+  readonly clients: Writers<Pod>;
   readonly #directory: string;
   readonly #authority: TestAuthority;
   #inBackup = new Set<string>();
 
   constructor(network: Network, directory: string, authority: TestAuthority) {
     this.kubectl = new Kubectl(network, directory);
-    this.clients = new Clients(this.kubectl.set);
+    // As through a Service: only pods that are ready get requests.
+    const servers = () => [...this.kubectl.set.pods.values()].filter((pod) => pod.isReady);
+    this.clients = new Writers({ count: 2, pauseMs: 50, servers, write });
     this.#directory = directory;
     this.#authority = authority;
   }
@@ -70,7 +81,8 @@ class Tour {
     const check = await this.#prepare(name);
     const hasGossip = this.kubectl.set.env.some(({ name }) => name === 'GOSSIP_KEY');
     await this.kubectl.run(hasGossip ? script.replace(/^kubectl set env .*/m, '') : script);
-    await this.clients.goOn();
+    // The writes under way, and one more of each client.
+    await this.clients.progress(2);
     await check?.();
     await this.kubectl.set.ready();
     for (const pod of this.kubectl.set.pods.values()) await this.#checkPod(pod);
@@ -111,13 +123,12 @@ class Tour {
   /** A restore keeps the writes from before the backup, and those after the old pods have ended. */
   async #beforeRestore(): Promise<() => Promise<void>> {
     const { set } = this.kubectl;
-    const mistake = { method: 'PUT', body: '1' };
-    const { ok } = await fetch(`http://${set.pod('cfg-0').ip}:8000/mistake`, mistake);
-    if (!ok) throw new Error('the write after the backup has failed');
+    await write(set.pod('cfg-0'), '/mistake', CHECK_LIMIT_MS);
     const old = new Set(set.pods.values());
     return async () => {
       this.#forget((key, pod) => old.has(pod) && !this.#inBackup.has(key));
-      if ((await keysOf(set.pod('cfg-0'))).has('/mistake')) throw new Error('nothing was restored');
+      if ((await keysOf(set.pod('cfg-0'))).includes('/mistake'))
+        throw new Error('nothing was restored');
     };
   }
 
@@ -126,7 +137,7 @@ class Tour {
     const { set } = this.kubectl;
     await Promise.all(['cfg-1', 'cfg-2'].map((name) => set.end(name, 'SIGKILL')));
     for (const disk of ['data-cfg-1', 'data-cfg-2']) set.deleteDisk(disk);
-    const survived = await keysOf(set.pod('cfg-0'));
+    const survived = new Set(await keysOf(set.pod('cfg-0')));
     this.#forget((key) => !survived.has(key));
   }
 
@@ -137,14 +148,13 @@ class Tour {
 
   /** The pod has every acknowledged write, and the members are the pods, each with a vote. */
   async #checkPod(pod: Pod): Promise<void> {
+    // A pod answers from its own state, so it must get the time to apply these.
     const acknowledged = [...this.clients.acknowledged.keys()];
     const expected = [...this.kubectl.set.pods.keys()]
       .map((name) => `${name} ${ServerSuffrage.Voter}`)
       .sort();
     const isRight = async () => {
-      const keys = await keysOf(pod);
-      const lost = acknowledged.filter((key) => !keys.has(key));
-      if (lost.length > 0) throw new Error(`it lacks ${lost.length} writes, first ${lost[0]}`);
+      await this.clients.compare(pod.name, () => keysOf(pod), acknowledged);
       const status = JSON.parse(`${await pod.exec('curl -fsS 127.0.0.1:8001/status')}`);
       const members = status.members.map(({ id, suffrage }: Server) => `${id} ${suffrage}`);
       if (`${members.sort()}` !== `${expected}`) throw new Error(`its members are ${members}`);
@@ -174,7 +184,7 @@ export async function takeWalks(
       clients.longestWaitMs = 0;
       await tour.walk(name).catch((cause) => {
         const logs = [...kubectl.set.pods.values()].map(
-          (pod) => `${pod.name}:\n${pod.log.slice(-3000)}`,
+          (pod) => `${pod.name}:\n${pod.program?.log.slice(-3000)}`,
         );
         throw new Error(`${name}: ${cause}\n${logs.join('\n')}`);
       });

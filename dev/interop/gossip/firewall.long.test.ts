@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from 'vitest';
-import { killChildren } from '../../processes/cluster/child-process.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
+import { killChildren } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { startMember, waitForTags } from './members.ts';
 import { SerfAgent } from './serf-agent.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { isLong } from '../../fixtures/tier.ts';
-import { killChildren } from '../../processes/cluster/child-process.ts';
+import { killChildren } from '../../processes/cluster/program.ts';
 import { median } from './median.ts';
 import {
   type ClusterOptions,
@@ -16,16 +16,16 @@ afterEach(killChildren);
 const key = (byte: number, length: number) => Buffer.alloc(length, byte).toString('base64');
 
 function kindsOf(members: readonly GossipProcess[]): Record<string, string> {
-  return Object.fromEntries(members.map(({ name, peer }) => [name, peer.kind]));
+  return Object.fromEntries(members.map(({ name, kind }) => [name, kind]));
 }
 
 /** The event of a member that is gone. A memberlist program is not told why. */
 function goneEvent(
-  { peer }: GossipProcess,
+  { kind }: GossipProcess,
   name: string,
   reason: 'peer_left' | 'peer_failed',
 ): object {
-  return { event: peer.kind === 'go' ? 'gone' : reason, name };
+  return { event: kind === 'go' ? 'gone' : reason, name };
 }
 
 const clusters: Record<string, ClusterOptions> = {
@@ -99,7 +99,7 @@ describe('three members on hashicorp/memberlist and three of ours', () => {
           watchers.map(async (member) => {
             const event = { ...goneEvent(member, victim.name, 'peer_failed') };
             const ms = await waitForEvent(member, event);
-            times[member.peer.kind === 'go' ? 'go' : 'ts'].push(ms);
+            times[member.kind].push(ms);
           }),
         );
       }

@@ -27,6 +27,7 @@ export interface MemberOptions extends ClusterOptions {
 export interface GossipProcess {
   readonly name: string;
   readonly address: string;
+  readonly kind: 'go' | 'ts';
   readonly peer: PeerProcess;
 }
 
@@ -54,10 +55,9 @@ export async function startMember(
     const value = options[option];
     if (value !== undefined) args.push(`--${option}`, value);
   }
-  const [command, ...first] = PROGRAMS[kind];
-  const peer = new PeerProcess(kind, args, [command, ...first]);
+  const peer = new PeerProcess([...PROGRAMS[kind], ...args]);
   await peer.ready();
-  return { name, address: `${host}:${port}`, peer };
+  return { name, address: `${host}:${port}`, kind, peer };
 }
 
 /** Three members on hashicorp/memberlist and three of ours, joined to the first one. */

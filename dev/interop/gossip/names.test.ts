@@ -1,7 +1,7 @@
 import { networkInterfaces } from 'node:os';
 import { afterEach, describe, expect, it } from 'vitest';
 import { isLong } from '../../fixtures/tier.ts';
-import { killChildren } from '../../processes/cluster/child-process.ts';
+import { killChildren } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { type GossipProcess, LIMIT_MS, startMember, waitForEvent } from './members.ts';
 import { SerfAgent } from './serf-agent.ts';

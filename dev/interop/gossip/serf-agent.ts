@@ -1,8 +1,7 @@
 import { execFile } from 'node:child_process';
-import { once } from 'node:events';
 import { promisify } from 'node:util';
-import { startChild } from '../../processes/cluster/child-process.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
+import { Program } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { LIMIT_MS } from './members.ts';
 
@@ -26,23 +25,16 @@ export interface AgentOptions {
 }
 
 /** An agent of serf, driven as a person does: by its commands and its log. */
-export class SerfAgent {
+export class SerfAgent extends Program {
   readonly name: string;
   readonly address: string;
   readonly #rpcAddress: string;
-  readonly #child: ReturnType<typeof startChild>;
-  #log = '';
 
   private constructor(name: string, address: string, rpcAddress: string, args: readonly string[]) {
+    super([SERF, 'agent', ...args]);
     this.name = name;
     this.address = address;
     this.#rpcAddress = rpcAddress;
-    this.#child = startChild(SERF, ['agent', ...args]);
-    for (const stream of [this.#child.stdout, this.#child.stderr]) {
-      stream.setEncoding('utf8').on('data', (text: string) => {
-        this.#log += text;
-      });
-    }
   }
 
   /** Resolves when the agent answers commands. */
@@ -73,16 +65,15 @@ export class SerfAgent {
 
   /** Waits for a line in the log of the agent. */
   async waitForLine(pattern: RegExp, limitMs = LIMIT_MS): Promise<void> {
-    await waitFor(`${this.name} to log ${pattern}`, async () => pattern.test(this.#log), limitMs);
+    await waitFor(
+      `${this.name} to log ${pattern}`,
+      async () => pattern.test(this.output + this.log),
+      limitMs,
+    );
   }
 
   /** The lines of its log that match. */
   lines(pattern: RegExp): string[] {
-    return this.#log.split('\n').filter((line) => pattern.test(line));
-  }
-
-  async kill(): Promise<void> {
-    this.#child.kill('SIGKILL');
-    await once(this.#child, 'close');
+    return (this.output + this.log).split('\n').filter((line) => pattern.test(line));
   }
 }

@@ -1,7 +1,7 @@
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { createGossip } from '../../../gossip/index.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { killChildren } from '../../processes/cluster/child-process.ts';
+import { killChildren } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { SerfAgent } from './serf-agent.ts';
 

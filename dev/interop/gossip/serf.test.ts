@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { isLong } from '../../fixtures/tier.ts';
-import { killChildren } from '../../processes/cluster/child-process.ts';
+import { killChildren } from '../../processes/cluster/program.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
 import { median } from './median.ts';
 import { type GossipProcess, LIMIT_MS, startMember, waitForEvent, waitForTags } from './members.ts';

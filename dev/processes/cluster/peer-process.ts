@@ -1,17 +1,16 @@
-import type { ChildProcessWithoutNullStreams } from 'node:child_process';
-import { once } from 'node:events';
-import { createInterface } from 'node:readline';
 import { isNewGo } from '../../fixtures/tier.ts';
-import { startChild } from './child-process.ts';
+import { Program } from './program.ts';
 
 /** Which implementation a node runs; the last two are hashicorp/raft v1.6.1 and v1.8.0. */
 export type Kind = 'go' | 'ts' | 'old-go' | 'new-go';
 
 const GO_PEER = 'dev/interop/go/bin/peer';
 const REQUEST_LIMIT_MS = 120_000;
+/** The benchmark starts nodes on long logs. */
+const START_LIMIT_MS = 600_000;
 
-/** The command line of a peer. */
-function commandOf(kind: Kind): [string, ...string[]] {
+/** The command that starts the server program. */
+export function peerCommand(kind: Kind): string[] {
   if (kind === 'new-go' || (kind === 'go' && isNewGo)) return [`${GO_PEER}-v18`];
   if (kind === 'go') return [GO_PEER];
   if (kind === 'old-go') return [`${GO_PEER}-before17`];
@@ -30,133 +29,88 @@ export interface Line {
   readonly value?: unknown;
 }
 
-interface Waiting {
-  resolve(reply: Line): void;
-  reject(error: Error): void;
+/** A number that a peer must have told. @throws Error when it has not */
+export function numberIn(line: Line, field: string): number {
+  const value = line[field];
+  if (typeof value === 'number') return value;
+  throw new Error(`expected a number called ${field} in ${JSON.stringify(line)}`);
 }
 
-/** One peer that runs. */
-export class PeerProcess {
-  readonly kind: Kind;
+/** A program that takes requests as lines of JSON, and answers with such lines. */
+export class PeerProcess extends Program {
   /** Every event it has printed. */
   readonly events: Line[] = [];
-  /** Resolves with the exit code, `null` after a signal. */
-  readonly ended: Promise<number | null>;
-  readonly #child: ChildProcessWithoutNullStreams;
-  readonly #waiting = new Map<number, Waiting>();
-  /** Answers to lines that had no id. */
-  readonly #refused: Waiting[] = [];
-  #nextID = 1;
-  #hasEnded = false;
-  #stderr = '';
-  #isReady: (reply: Line) => void = () => {};
-  #failed: (error: Error) => void = () => {};
+  /** Those who wait for the reply with this id, or for the event with this name. */
+  readonly #waiting = new Map<unknown, (outcome: Line | Error) => void>();
+  #nextID = 0;
+  #partialLine = '';
 
-  /** @param program another one than the peer of Raft, with the same form of lines */
-  constructor(kind: Kind, args: readonly string[], program = commandOf(kind)) {
-    this.kind = kind;
-    const [command, ...first] = program;
-    const child = startChild(command, [...first, ...args]);
-    this.#child = child;
-    createInterface({ input: child.stdout }).on('line', (line) => this.#take(line));
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      this.#stderr = (this.#stderr + text).slice(-20_000);
-    });
-    this.ended = once(child, 'close').then(([code]: unknown[]) => {
-      this.#hasEnded = true;
-      this.#end();
-      return typeof code === 'number' ? code : null;
-    });
-  }
-
-  /** The end of what it wrote to standard error. */
-  get log(): string {
-    return this.#stderr;
-  }
-
-  get pid(): number {
-    return this.#child.pid ?? 0;
+  constructor(command: readonly string[]) {
+    super(command);
+    void this.ended.then(() => this.#rejectAll());
   }
 
   /** Resolves with the ready event; rejects with the log when it ends before. */
-  ready(): Promise<Line> {
-    return new Promise((resolve, reject) => {
-      const ready = this.events.find(({ event }) => event === 'ready');
-      if (ready !== undefined) resolve(ready);
-      this.#isReady = resolve;
-      this.#failed = reject;
-      void this.ended.then((code) => {
-        reject(new Error(`ended with ${code} before it was ready: ${this.log}`));
-      });
-    });
+  async ready(): Promise<Line> {
+    return (
+      this.events.find(({ event }) => event === 'ready') ??
+      this.#expect('ready', 'its start', START_LIMIT_MS)
+    );
   }
 
   /** Asks and resolves with the reply; rejects with the text of its error. */
-  ask(op: string, fields: object = {}, limitMs = REQUEST_LIMIT_MS): Promise<Line> {
-    const id = this.#nextID;
+  async ask(op: string, fields: object = {}, limitMs = REQUEST_LIMIT_MS): Promise<Line> {
     this.#nextID += 1;
-    const reply = new Promise<Line>((resolve, reject) => {
-      const timer = setTimeout(() => {
-        this.#waiting.delete(id);
-        reject(new Error(`${op} was not answered in ${limitMs} ms`));
-      }, limitMs);
-      this.#waiting.set(id, {
-        resolve: (line) => {
-          clearTimeout(timer);
-          resolve(line);
-        },
-        reject: (error) => {
-          clearTimeout(timer);
-          reject(error);
-        },
-      });
-    });
-    this.#child.stdin.write(`${JSON.stringify({ id, op, ...fields })}\n`);
-    if (this.#hasEnded) this.#end();
+    this.child.stdin.write(`${JSON.stringify({ id: this.#nextID, op, ...fields })}\n`);
+    const reply = await this.#expect(this.#nextID, op, limitMs);
+    if (reply.ok !== true) throw new Error(String(reply.error));
     return reply;
   }
 
   /** Sends a line that cannot be answered under an id; resolves with what it gets. */
   send(line: string): Promise<Line> {
-    const reply = new Promise<Line>((resolve, reject) => this.#refused.push({ resolve, reject }));
-    this.#child.stdin.write(`${line}\n`);
-    return reply;
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    this.#child.kill(signal);
-  }
-
-  /** Kills it and waits for its end. */
-  async kill(): Promise<void> {
-    this.#child.kill('SIGKILL');
-    await this.ended;
+    this.child.stdin.write(`${line}\n`);
+    return this.#expect(null, line);
   }
 
   /** Ends its input, after which it shuts down. */
   closeInput(): void {
-    this.#child.stdin.end();
+    this.child.stdin.end();
   }
 
-  #take(text: string): void {
-    const line: Line = JSON.parse(text);
-    if (typeof line.event === 'string') {
-      this.events.push(line);
-      if (line.event === 'ready') this.#isReady(line);
-      return;
+  /** Lines that are no JSON objects stay in `output`: the examples print such lines. */
+  protected override takeOutput(text: string): void {
+    const [first = '', ...more] = text.split('\n');
+    const lines = [this.#partialLine + first, ...more];
+    this.#partialLine = lines.pop() ?? '';
+    for (const line of lines) {
+      if (line.startsWith('{')) this.#take(JSON.parse(line));
+      else super.takeOutput(`${line}\n`);
     }
-    const { id } = line;
-    const waiting = typeof id === 'number' ? this.#waiting.get(id) : this.#refused.shift();
-    if (typeof id === 'number') this.#waiting.delete(id);
-    if (line.ok === true || id === null) waiting?.resolve(line);
-    else waiting?.reject(new Error(String(line.error)));
   }
 
-  #end(): void {
+  #take(line: Line): void {
+    if (line.event !== undefined) this.events.push(line);
+    this.#waiting.get(line.event ?? line.id)?.(line);
+  }
+
+  #expect(key: unknown, what: string, limitMs = REQUEST_LIMIT_MS): Promise<Line> {
+    return new Promise((resolve, reject) => {
+      const settle = (outcome: Line | Error): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(key);
+        if (outcome instanceof Error) reject(outcome);
+        else resolve(outcome);
+      };
+      const expire = () => settle(new Error(`${what} was not answered in ${limitMs} ms`));
+      const timer = setTimeout(expire, limitMs);
+      this.#waiting.set(key, settle);
+      if (this.hasEnded) this.#rejectAll();
+    });
+  }
+
+  #rejectAll(): void {
     const error = new Error(`the peer has ended: ${this.log}`);
-    for (const { reject } of [...this.#waiting.values(), ...this.#refused]) reject(error);
-    this.#waiting.clear();
-    this.#refused.length = 0;
-    this.#failed(error);
+    for (const settle of this.#waiting.values()) settle(error);
   }
 }

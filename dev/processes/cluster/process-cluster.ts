@@ -1,10 +1,11 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ReplicaSettings } from '../peer/replica.ts';
 import { LinkProxy } from './link-proxy.ts';
-import { type Kind, type Line, PeerProcess } from './peer-process.ts';
+import { type Kind, type Line, numberIn, PeerProcess, peerCommand } from './peer-process.ts';
 import { freeAddress } from './ports.ts';
+import { userDirectory } from './user-directory.ts';
 import { waitFor } from './wait.ts';
 
 const ASK_LIMIT_MS = 5000;
@@ -25,6 +26,10 @@ export interface NodeSpec {
   readonly config?: object;
   readonly transport?: object;
   readonly args?: readonly string[];
+  /** Makes the server a replica, with the defaults of replicas. */
+  readonly replica?: ReplicaSettings;
+  /** A script with its arguments that runs in place of the server program. */
+  readonly script?: readonly string[];
   /** Not started with the others, and no member at first. */
   readonly isSpare?: boolean;
 }
@@ -37,12 +42,6 @@ export interface ClusterNode {
   process: PeerProcess | null;
 }
 
-function numberOf(line: Line, name: string): number {
-  const value = line[name];
-  if (typeof value === 'number') return value;
-  throw new Error(`expected a number called ${name} in ${JSON.stringify(line)}`);
-}
-
 /** Says which terms had more than one leader: there must be none. */
 export function termsOfTwoLeaders(leaders: ReadonlyMap<number, ReadonlySet<string>>): string[] {
   return [...leaders]
@@ -51,11 +50,14 @@ export function termsOfTwoLeaders(leaders: ReadonlyMap<number, ReadonlySet<strin
 }
 
 /** Real processes on loopback, in a directory of their own. */
-export class ProcessCluster {
+export class ProcessCluster implements AsyncDisposable {
   readonly nodes = new Map<string, ClusterNode>();
   /** Who led in which term, as far as anybody has seen. */
   readonly leaders = new Map<number, Set<string>>();
-  readonly directory: string;
+  /** All that were started, in order. */
+  readonly processes: PeerProcess[] = [];
+  /** The package can be imported there. */
+  readonly directory = userDirectory();
   /** The config of nodes that start from now on, unless their spec says otherwise. */
   config: object = FAST;
   readonly #links = new Map<string, LinkProxy>();
@@ -64,27 +66,23 @@ export class ProcessCluster {
   #isClosed = false;
   #generation = 0;
 
-  private constructor(directory: string, withLinks: boolean) {
-    this.directory = directory;
+  private constructor(withLinks: boolean) {
     this.#withLinks = withLinks;
   }
 
   /** Makes the nodes known, and starts none. `withLinks` puts a proxy into every link. */
   static async make(specs: readonly NodeSpec[], withLinks = false): Promise<ProcessCluster> {
-    const directory = await mkdtemp(path.join(tmpdir(), 'quorate-cluster-'));
-    const cluster = new ProcessCluster(directory, withLinks);
+    const cluster = new ProcessCluster(withLinks);
     for (const spec of specs) await cluster.add(spec);
     if (withLinks) await cluster.#link();
     return cluster;
   }
 
-  /** {@link ProcessCluster.make}, then starts the nodes and bootstraps one of them with all. */
+  /** {@link ProcessCluster.make}, then {@link ProcessCluster.startAll}. */
   static async started(specs: readonly NodeSpec[], withLinks = false): Promise<ProcessCluster> {
     const cluster = await ProcessCluster.make(specs, withLinks);
     try {
-      const members = specs.filter(({ isSpare }) => isSpare !== true);
-      await Promise.all(members.map(({ id }) => cluster.start(id)));
-      await cluster.bootstrap();
+      await cluster.startAll();
     } catch (error) {
       await cluster.close();
       throw error;
@@ -92,9 +90,9 @@ export class ProcessCluster {
     return cluster;
   }
 
-  async add(spec: NodeSpec): Promise<ClusterNode> {
-    const address = await freeAddress();
-    const node = { spec, address, directory: this.#newDirectory(spec.id), process: null };
+  async add(spec: NodeSpec, address?: string): Promise<ClusterNode> {
+    const directory = path.join(this.directory, spec.id);
+    const node = { spec, address: address ?? (await freeAddress()), directory, process: null };
     this.nodes.set(spec.id, node);
     return node;
   }
@@ -103,7 +101,14 @@ export class ProcessCluster {
   replace(id: string, kind: Kind): void {
     const node = this.node(id);
     node.spec = { ...node.spec, kind };
-    node.directory = this.#newDirectory(id);
+    this.#generation += 1;
+    node.directory = path.join(this.directory, `${id}-${this.#generation}`);
+  }
+
+  /** From its next start on, a server is a replica with these settings. */
+  configure(id: string, replica: ReplicaSettings): void {
+    const node = this.node(id);
+    node.spec = { ...node.spec, replica };
   }
 
   node(id: string): ClusterNode {
@@ -125,38 +130,38 @@ export class ProcessCluster {
       .map(({ spec }) => spec.id);
   }
 
+  /** Starts a node on the data that it has. Waits until it answers, unless it is a script. */
   async start(id: string, extra: readonly string[] = []): Promise<PeerProcess> {
     const node = this.node(id);
-    const { spec, address, directory } = node;
-    const addresses = this.#withLinks ? { addresses: this.#addressesFor(id) } : {};
-    const process = new PeerProcess(spec.kind, [
-      ...['--id', id, '--bind', address, '--data', directory],
-      ...['--config', JSON.stringify({ ...this.config, ...spec.config })],
-      ...['--transport', JSON.stringify({ ...addresses, ...spec.transport })],
-      ...(spec.args ?? []),
-      ...extra,
-    ]);
-    node.process = process;
-    await process.ready();
-    return process;
+    const peer = new PeerProcess([...this.#commandOf(node), ...extra]);
+    node.process = peer;
+    this.processes.push(peer);
+    if (node.spec.script === undefined) await peer.ready();
+    return peer;
   }
 
-  /** Ends a node, by `kill -9` or in good order. */
-  async stop(id: string, how: 'kill' | 'shutdown' | 'SIGTERM' = 'kill'): Promise<void> {
-    const process = this.peer(id);
-    if (how === 'kill') await process.kill();
-    else if (how === 'SIGTERM') process.signal(how);
-    else await process.ask('shutdown');
-    await process.ended;
-    this.node(id).process = null;
+  /** Starts all but the spares, and bootstraps them unless they are replicas. */
+  async startAll(): Promise<void> {
+    const members = [...this.nodes.values()].filter(({ spec }) => spec.isSpare !== true);
+    await Promise.all(members.map(({ spec }) => this.start(spec.id)));
+    if (members.every(({ spec }) => spec.replica === undefined)) await this.bootstrap();
   }
 
   /** Gives the first configuration to one node. */
   async bootstrap(ids: readonly string[] = this.running()): Promise<void> {
-    const [first] = ids;
-    if (first === undefined) throw new Error('there is no node to bootstrap');
     const servers = ids.map((id) => ({ id, address: this.node(id).address }));
-    await this.peer(first).ask('bootstrap', { servers });
+    await this.ask(ids[0] ?? '', 'bootstrap', { servers });
+  }
+
+  /** Ends a node if it runs, by `kill -9` or in good order. Gives its exit code. */
+  async stop(id: string, how: 'kill' | 'shutdown' | 'SIGTERM' = 'kill'): Promise<number | null> {
+    const node = this.node(id);
+    if (node.process === null) return null;
+    if (how === 'shutdown') await node.process.ask(how);
+    else node.process.signal(how === 'kill' ? 'SIGKILL' : how);
+    const code = await node.process.ended;
+    node.process = null;
+    return code;
   }
 
   ask(id: string, op: string, fields: object = {}): Promise<Line> {
@@ -167,7 +172,7 @@ export class ProcessCluster {
   async leaderNow(): Promise<string | undefined> {
     const states = await this.states();
     const leading = states.filter(([, line]) => line.state === 'Leader');
-    leading.sort(([, a], [, b]) => numberOf(b, 'term') - numberOf(a, 'term'));
+    leading.sort(([, a], [, b]) => numberIn(b, 'term') - numberIn(a, 'term'));
     return leading[0]?.[0];
   }
 
@@ -194,20 +199,21 @@ export class ProcessCluster {
     await waitFor(`${id} to lead`, look);
   }
 
+  /** The replies of the nodes that answer in time. */
+  async askAll(op: string): Promise<[id: string, reply: Line][]> {
+    const ask = async (id: string): Promise<[string, Line]> => [
+      id,
+      await this.peer(id).ask(op, {}, ASK_LIMIT_MS),
+    ];
+    const outcomes = await Promise.allSettled(this.running().map(ask));
+    return outcomes.filter((outcome) => outcome.status === 'fulfilled').map(({ value }) => value);
+  }
+
   /** What each node that answers says of itself; every leader that is seen is remembered. */
   async states(): Promise<[string, Line][]> {
-    const found = await Promise.all(
-      this.running().map(async (id): Promise<[string, Line] | null> => {
-        try {
-          return [id, await this.peer(id).ask('state', {}, ASK_LIMIT_MS)];
-        } catch {
-          return null;
-        }
-      }),
-    );
-    const states = found.filter((entry) => entry !== null);
+    const states = await this.askAll('state');
     for (const [id, line] of states) {
-      if (line.state === 'Leader') this.#remember(numberOf(line, 'term'), id);
+      if (line.state === 'Leader') this.#remember(numberIn(line, 'term'), id);
     }
     return states;
   }
@@ -245,14 +251,21 @@ export class ProcessCluster {
 
   /** Waits, while somebody writes, until all nodes have applied more than any log holds now. */
   async progress(limitMs = 60_000): Promise<void> {
-    const ends = (await this.states()).map(([, line]) => numberOf(line, 'lastIndex'));
+    const ends = (await this.states()).map(([, line]) => numberIn(line, 'lastIndex'));
     const look = async () => {
       const states = await this.states();
       const isPast = ([, line]: [string, Line]) =>
-        numberOf(line, 'appliedIndex') > Math.max(...ends);
+        numberIn(line, 'appliedIndex') > Math.max(...ends);
       return (states.length === this.running().length && states.every(isPast)) || undefined;
     };
     await waitFor('every node to apply new entries', look, limitMs);
+  }
+
+  /** Waits until a node has applied what `leader` has now. */
+  async catchUp(id: string, leader: string, limitMs?: number): Promise<void> {
+    const applied = async (of: string) => numberIn(await this.ask(of, 'state'), 'appliedIndex');
+    const wanted = await applied(leader);
+    await waitFor(`${id} to catch up`, async () => (await applied(id)) >= wanted, limitMs);
   }
 
   /** The proxy that stands between two nodes. */
@@ -277,22 +290,33 @@ export class ProcessCluster {
   async close(keep = false): Promise<void> {
     this.#isClosed = true;
     await this.#watching;
-    const running = [...this.nodes.values()].flatMap(({ process }) => process ?? []);
-    await Promise.all(running.map((process) => process.kill()));
-    await Promise.all([...this.#links.values()].map((link) => link.close()));
-    if (!keep) {
-      await rm(this.directory, { recursive: true, force: true });
-      return;
-    }
-    for (const { spec, process } of this.nodes.values()) {
-      if (process !== null)
-        await writeFile(path.join(this.directory, `${spec.id}.log`), process.log);
+    await Promise.all(this.processes.map((peer) => peer.kill()));
+    await Promise.all(this.links().map((link) => link.close()));
+    if (!keep) return rm(this.directory, { recursive: true, force: true });
+    for (const [id, { process }] of this.nodes) {
+      await writeFile(path.join(this.directory, `${id}.log`), process?.log ?? '');
     }
   }
 
-  #newDirectory(id: string): string {
-    this.#generation += 1;
-    return path.join(this.directory, `${id}-${this.#generation}`);
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #commandOf({ spec, address, directory }: ClusterNode): string[] {
+    const { id, kind, config, transport, args = [], replica, script } = spec;
+    if (script !== undefined) return [process.execPath, ...script];
+    const command = [...peerCommand(kind), '--id', id, '--bind', address, '--data', directory];
+    const option = (name: string, value: object) => command.push(name, JSON.stringify(value));
+    if (replica === undefined) {
+      const addresses = this.#withLinks ? this.#addressesFor(id) : undefined;
+      option('--config', { ...this.config, ...config });
+      option('--transport', { addresses, ...transport });
+    } else {
+      const peers = replica.discover === undefined ? this.#addressesFor(id) : undefined;
+      option('--config', { ...config });
+      option('--replica', { peers, ...replica });
+    }
+    return [...command, ...args];
   }
 
   #remember(term: number, id: string): void {
@@ -308,9 +332,11 @@ export class ProcessCluster {
     }
   }
 
-  #addressesFor(id: string): object {
-    const others = [...this.nodes.keys()].filter((other) => other !== id);
-    const links = others.map((other) => [other, this.link(id, other).address]);
-    return Object.fromEntries([[id, this.node(id).address], ...links]);
+  /** Where a node reaches each node: at a proxy, if there is one. */
+  #addressesFor(from: string): object {
+    const entries = [...this.nodes].map(([to, node]) => {
+      return [to, (this.#links.get(`${from}>${to}`) ?? node).address];
+    });
+    return Object.fromEntries(entries);
   }
 }

@@ -1,5 +1,5 @@
-import { killChildren } from './child-process.ts';
 import { FAST, type NodeSpec, ProcessCluster, termsOfTwoLeaders } from './process-cluster.ts';
+import { killChildren } from './program.ts';
 
 const TIMEOUT_MS = 3000;
 
@@ -28,11 +28,9 @@ export async function makeCluster(
 
 /** Starts and bootstraps all nodes, and spares the test the wait for the first election. */
 export async function startNodes(cluster: ProcessCluster): Promise<void> {
-  const ids = [...cluster.nodes.keys()];
-  await Promise.all(ids.map((id) => cluster.start(id)));
-  await cluster.bootstrap();
+  await cluster.startAll();
   // A follower without a leader campaigns at once when its heartbeat timeout is lowered.
-  const [first = ''] = ids;
+  const [first = ''] = cluster.running();
   const own = { ...cluster.config, ...cluster.node(first).spec.config };
   for (const config of [{ heartbeatTimeout: 60_000, electionTimeout: 60_000 }, own]) {
     await cluster.ask(first, 'reload', { config });

@@ -1,88 +1,108 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { check } from '../command-line.ts';
-import type { HTTPService } from './http-service.ts';
+import type { ProcessCluster } from './process-cluster.ts';
+import { waitFor } from './wait.ts';
 
-/** A writer that got no answer asks another replica after this time, in milliseconds. */
 const RETRY_MS = 20;
 
-/** Clients that write to replicas over HTTP, each one command after the other. */
-export class HTTPWriters {
-  readonly #service: HTTPService;
-  readonly #count: number;
-  readonly #pauseMs: number;
-  /** Commands that were applied, as their clients were told. */
-  readonly applied: string[] = [];
-  /** Commands that were not. */
-  readonly notApplied: string[] = [];
-  #hasEnded = false;
+/** How {@link Writers} write. */
+export interface WriterOptions<Server> {
+  readonly count: number;
+  /** How long each waits between two writes. */
+  readonly pauseMs: number;
+  /** The servers that take writes now. They are asked in turn. */
+  servers(): readonly Server[];
+  /** True if the write was applied, false if it certainly was not. Rejects if that is unknown. */
+  write(server: Server, key: string): Promise<boolean>;
+}
 
-  /** @param pauseMs how long each waits between two commands, in milliseconds */
-  constructor(service: HTTPService, count: number, pauseMs = 0) {
-    this.#service = service;
-    this.#count = count;
-    this.#pauseMs = pauseMs;
+/** Clients of replicas. Each writes one new key after the other, until they are stopped. */
+export class Writers<Server> implements AsyncDisposable {
+  /** The keys, each with the server that has acknowledged it. */
+  readonly acknowledged = new Map<string, Server>();
+  /** The longest time from the first try of a writer to its next acknowledgement. */
+  longestWaitMs = 0;
+  readonly #options: WriterOptions<Server>;
+  readonly #notApplied: string[] = [];
+  readonly #writers: { writes: number }[];
+  readonly #running: Promise<unknown>;
+  #tries = 0;
+  #isStopped = false;
+
+  constructor(options: WriterOptions<Server>) {
+    this.#options = options;
+    this.#writers = Array.from({ length: options.count }, () => ({ writes: 0 }));
+    this.#running = Promise.all(this.#writers.map((writer) => this.#run(writer)));
   }
 
-  /** Writes until {@link HTTPWriters.end} is called. */
-  async run(): Promise<void> {
-    const writers = Array.from({ length: this.#count }, (_, writer) => this.#write(writer));
-    await Promise.all(writers);
-  }
-
-  /** Resolves when so many more commands were applied. */
+  /** Waits until each writer has so many more writes acknowledged. */
   async progress(count: number): Promise<void> {
-    const enough = this.applied.length + count;
-    while (this.applied.length < enough) await sleep(RETRY_MS);
+    const goals = this.#writers.map((writer) => ({ writer, goal: writer.writes + count }));
+    const isReached = async () => goals.every(({ writer, goal }) => writer.writes >= goal);
+    await waitFor('writes to go on', isReached);
   }
 
-  end(): void {
-    this.#hasEnded = true;
+  /**
+   * Throws unless a server has applied what the writers were told, each write once.
+   *
+   * @param acknowledged taken before the keys are read, because the writers go on meanwhile
+   */
+  async compare(
+    name: string,
+    readKeys: () => Promise<readonly string[]>,
+    acknowledged = [...this.acknowledged.keys()],
+  ): Promise<void> {
+    const keys = await readKeys();
+    const found = new Set(keys);
+    const lost = acknowledged.filter((key) => !found.has(key));
+    check(lost.length === 0, `${name} has lost ${lost.length} writes, first ${lost[0]}`);
+    check(keys.length === found.size, `${name} has ${keys.length - found.size} writes twice`);
+    const wrong = this.#notApplied.find((key) => found.has(key));
+    check(wrong === undefined, `${name} has applied ${wrong}, but its writer was told it had not`);
   }
 
-  async #write(writer: number): Promise<void> {
-    const { names } = this.#service;
-    let server = writer;
-    for (let number = 1; !this.#hasEnded; number += 1) {
-      const name = names[server % names.length] ?? '';
-      const isAnswered = await this.#send(name, `${writer}/${number}`);
-      if (this.#pauseMs > 0) await sleep(this.#pauseMs);
-      if (isAnswered) continue;
-      server += 1;
-      await sleep(RETRY_MS);
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  async #run(writer: { writes: number }): Promise<void> {
+    while (!this.#isStopped) {
+      const startMs = performance.now();
+      while (!this.#isStopped && !(await this.#try())) await sleep(RETRY_MS);
+      this.longestWaitMs = Math.max(this.longestWaitMs, performance.now() - startMs);
+      writer.writes += 1;
+      await sleep(this.#options.pauseMs);
     }
   }
 
-  /** False when the replica gave no answer. */
-  async #send(name: string, command: string): Promise<boolean> {
-    try {
-      const response = await fetch(this.#service.url(name), { method: 'POST', body: command });
-      const answer = await response.text();
-      if (response.ok) this.applied.push(command);
-      else if (answer === 'ERR_NOT_APPLIED') this.notApplied.push(command);
-      return true;
-    } catch {
-      return false;
-    }
+  async #try(): Promise<boolean> {
+    this.#tries += 1;
+    const [key, servers] = [`/${this.#tries}`, this.#options.servers()];
+    const server = servers[this.#tries % servers.length];
+    if (server === undefined) return false;
+    const isApplied = await this.#options.write(server, key).catch(() => null);
+    if (isApplied === true) this.acknowledged.set(key, server);
+    if (isApplied === false) this.#notApplied.push(key);
+    return isApplied === true;
   }
 }
 
-/** Throws unless a replica has applied what clients were told, each command once. */
-export async function compare(
-  service: HTTPService,
-  name: string,
-  { applied, notApplied }: HTTPWriters,
-): Promise<void> {
-  // Clients write on while the replica answers.
-  const [before, after] = [applied.length, notApplied.length];
-  const commands = (await service.ask(name, '/')).split('\n');
-  const found = new Set(commands);
-  const lost = applied.slice(0, before).filter((command) => !found.has(command));
-  check(lost.length === 0, `${name} has lost ${lost.length} commands, such as ${lost[0]}`);
-  const twice = commands.length - found.size;
-  check(twice === 0, `${name} has applied ${twice} commands twice`);
-  const wrong = notApplied.slice(0, after).filter((command) => found.has(command));
-  check(
-    wrong.length === 0,
-    `${name} has applied ${wrong[0]}, which its client was told it had not`,
-  );
+/** Starts writers on the replicas of a cluster. */
+export function writeTo(cluster: ProcessCluster, count: number, pauseMs = 0): Writers<string> {
+  const write = async (id: string, key: string) =>
+    (await cluster.ask(id, 'write', { key }))['isApplied'] === true;
+  return new Writers({ count, pauseMs, servers: () => cluster.running(), write });
+}
+
+/** The keys of a replica, once it has all that was acknowledged before. */
+export function keysOf(cluster: ProcessCluster, id: string): Promise<string[]> {
+  return waitFor(`the keys of ${id}`, async () => {
+    const { keys } = await cluster.ask(id, 'keys');
+    return Array.isArray(keys) && keys.map(String);
+  });
 }

@@ -86,13 +86,8 @@ export class PeerClients {
 
   /** Waits until so many more operations were answered. @throws Error when nothing moves */
   async progress(count: number, limitMs = 120_000): Promise<void> {
-    const [goal, endMs] = [this.answered + count, performance.now() + limitMs];
-    while (this.answered < goal) {
-      if (performance.now() > endMs) {
-        throw new Error(`fewer than ${count} operations were answered in ${limitMs} ms`);
-      }
-      await sleep(20);
-    }
+    const goal = this.answered + count;
+    await waitFor(`${count} operations to be answered`, async () => this.answered >= goal, limitMs);
   }
 
   async stop(): Promise<void> {
@@ -187,7 +182,7 @@ export class PeerClients {
       return peer.ask('apply', { cmd, timeout: 1000 }, limitMs);
     }
     // Go has one way to read what is certain, we have two.
-    const isIndexed = peer.kind === 'ts' && this.#random.next() < 0.5;
+    const isIndexed = this.#cluster.node(id).spec.kind === 'ts' && this.#random.next() < 0.5;
     return peer.ask('get', { key, mode: isIndexed ? 'index' : 'linear' }, limitMs);
   }
 }

@@ -9,7 +9,6 @@ import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
 import { type DamageTarget, flipBit, recordsOf, runVerify, snapshotsOf } from './damage.ts';
 import {
-  catchUp,
   type FaultContext,
   OUTAGE_MS,
   ofOurs,
@@ -17,7 +16,6 @@ import {
   replaceMember,
   restart,
   shuffled,
-  startError,
 } from './fault-context.ts';
 import { checkDamage } from './rules.ts';
 import { bytesBelow, SmallDisk } from './small-disk.ts';
@@ -39,7 +37,7 @@ async function limitFiles({ cluster }: FaultContext, id: string): Promise<void> 
 /** Stops a node, and starts it again on its data at another place. */
 async function move(cluster: ProcessCluster, id: string, to: string): Promise<void> {
   const node = cluster.node(id);
-  if (cluster.running().includes(id)) await cluster.stop(id);
+  await cluster.stop(id);
   await cp(node.directory, to, { recursive: true });
   node.directory = to;
   await cluster.start(id);
@@ -101,7 +99,7 @@ async function fullDisk(context: FaultContext): Promise<void> {
     await move(cluster, id, disk.path);
     await clients.progress(20);
     // One that is behind needs a snapshot; that it has no room for one does not stop it.
-    await catchUp(cluster, id);
+    await cluster.catchUp(id, await cluster.leader());
     const bytes = await disk.fill();
     await growUntilStopped(context, id);
     await cluster.stop(id);
@@ -142,8 +140,10 @@ async function damage(context: FaultContext, id: string, target: DamageTarget): 
   await flipBit(target, random);
   const verify = await runVerify(cluster.node(id).directory);
   // An entry may be read only when it is applied.
-  const refusal =
-    (await startError(context, id)) ?? (target.isNeeded ? await stopReason(context, id) : null);
+  const refusal = await cluster.start(id).then(
+    () => (target.isNeeded ? stopReason(context, id) : null),
+    (error) => cluster.stop(id).then(() => asError(error).message),
+  );
   const start = refusal === null ? 'goes on without it' : 'stops';
   note(`${target.name} of ${id}: verify ends with ${verify.code}, the node ${start}`);
   checkDamage({ ...target, verify, refusal });
@@ -185,7 +185,7 @@ async function damagedSnapshot(context: FaultContext): Promise<void> {
     await replaceMember(context, id);
     return;
   }
-  if (cluster.running().includes(id)) await cluster.stop(id);
+  await cluster.stop(id);
   const moved = path.join(
     cluster.directory,
     `${id}-${target.name}-${randomInteger(random, 1, 1e9)}`,

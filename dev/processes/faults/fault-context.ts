@@ -1,6 +1,7 @@
 import type { Random } from '../../../internal/random.ts';
 import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
+import { check } from '../command-line.ts';
 import type { PeerClients } from './clients.ts';
 
 /** Where faults happen. */
@@ -12,8 +13,11 @@ export interface FaultContext {
   note(text: string): void;
 }
 
-/** Something that goes wrong and is mended again before it returns. */
-export type ProcessFault = (context: FaultContext) => Promise<void>;
+/** The part of it that replicas have as well. */
+export type ProcessContext = Pick<FaultContext, 'cluster' | 'random'>;
+
+/** Something that goes wrong and is mended again before it returns. Some choose other victims. */
+export type ProcessFault = (context: FaultContext, victim: string) => Promise<void>;
 
 /** How long a fault lasts: longer than an election takes. */
 export const OUTAGE_MS = 2500;
@@ -61,35 +65,25 @@ export async function addMember(cluster: ProcessCluster, id: string): Promise<vo
 
 /** Replaces a member: removes the server, and adds it again with an empty disk. */
 export async function replaceMember({ cluster }: FaultContext, id: string): Promise<void> {
-  if (cluster.running().includes(id)) await cluster.stop(id);
+  await cluster.stop(id);
   await removeMember(cluster, id);
   cluster.replace(id, cluster.node(id).spec.kind);
   await cluster.start(id);
   await addMember(cluster, id);
 }
 
-/** Waits until a node has applied what its leader has now. */
-export async function catchUp(cluster: ProcessCluster, id: string): Promise<void> {
-  const { appliedIndex: wanted } = await cluster.ask(await cluster.leader(), 'state');
-  await waitFor(`${id} to catch up`, async () => {
-    const { appliedIndex } = await cluster.ask(id, 'state');
-    return Number(appliedIndex) >= Number(wanted);
-  });
-}
-
-/** Starts a node again, whether its process is still there or not. */
-export async function restart({ cluster }: FaultContext, id: string): Promise<void> {
-  if (cluster.running().includes(id)) await cluster.stop(id);
+/** Kills a node if it runs, and starts it again. */
+export async function restart(
+  { cluster }: Pick<FaultContext, 'cluster'>,
+  id: string,
+): Promise<void> {
+  await cluster.stop(id);
   await cluster.start(id);
 }
 
-/** Tries to start a node; gives what it said when it did not start. */
-export async function startError({ cluster }: FaultContext, id: string): Promise<string | null> {
-  try {
-    await cluster.start(id);
-    return null;
-  } catch (error) {
-    cluster.node(id).process = null;
-    return error instanceof Error ? error.message : String(error);
-  }
+/** Sends SIGTERM. @throws Error unless the node ends with code 0 */
+export async function terminate(cluster: ProcessCluster, id: string): Promise<void> {
+  const peer = cluster.peer(id);
+  const code = await cluster.stop(id, 'SIGTERM');
+  check(code === 0, `expected ${id} to end with code 0, got ${code}: ${peer.log}`);
 }

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { randomInteger } from '../../../internal/random.ts';
 import { asError } from '../../../raft/errors.ts';
 import { DATA_FILE } from '../../../store/data-files.ts';
-import { PeerProcess } from '../cluster/peer-process.ts';
+import { PeerProcess, peerCommand } from '../cluster/peer-process.ts';
 import { freeAddress } from '../cluster/ports.ts';
 import { type FaultContext, ofOurs, type ProcessFault } from './fault-context.ts';
 import { BrokenRule } from './rules.ts';
@@ -14,7 +14,8 @@ const PAGE_BYTES = 4096;
 async function refusalOn({ cluster }: FaultContext, id: string, directory: string) {
   const nowhere = await freeAddress();
   const addresses = Object.fromEntries([...cluster.nodes.keys()].map((other) => [other, nowhere]));
-  const second = new PeerProcess('ts', [
+  const second = new PeerProcess([
+    ...peerCommand('ts'),
     ...['--id', id, '--bind', await freeAddress(), '--data', directory],
     ...['--transport', JSON.stringify({ addresses })],
     ...(cluster.node(id).spec.args ?? []),

@@ -1,11 +1,11 @@
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdir, open, readdir, rm, rmdir, stat } from 'node:fs/promises';
+import { appendFile, mkdir, readdir, rm, rmdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 const BALLAST = 'ballast';
-const CHUNK_BYTES = 64 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 
 /** Bytes of all files below a directory; some may go meanwhile. */
 export async function bytesBelow(directory: string): Promise<number> {
@@ -23,10 +23,6 @@ const mounted = new Set<string>();
 process.on('exit', () => {
   for (const path of mounted) spawnSync('umount', ['--lazy', path]);
 });
-
-function isFull(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'ENOSPC';
-}
 
 /** A disk of a few megabytes, in memory, that can really be full. */
 export class SmallDisk {
@@ -51,22 +47,14 @@ export class SmallDisk {
 
   /** Takes all the room that is left; gives the bytes that it took. */
   async fill(): Promise<number> {
-    const file = await open(join(this.path, BALLAST), 'w');
-    let taken = 0;
+    const path = join(this.path, BALLAST);
     try {
-      // Down to single bytes: a page more must not fit.
-      for (let size = CHUNK_BYTES; size >= 1; ) {
-        try {
-          taken += (await file.write(new Uint8Array(size), 0, size)).bytesWritten;
-        } catch (error) {
-          if (!isFull(error)) throw error;
-          size = Math.floor(size / 2);
-        }
-      }
-    } finally {
-      await file.close();
+      // The last write takes as much as fits, and fails then.
+      for (;;) await appendFile(path, new Uint8Array(CHUNK_BYTES));
+    } catch (error) {
+      if (Object(error).code !== 'ENOSPC') throw error;
     }
-    return taken;
+    return (await stat(path)).size;
   }
 
   /** Gives that room back. */

@@ -3,7 +3,7 @@ import { randomInteger, seededRandom } from '../../../internal/random.ts';
 import type { NodeSpec } from '../cluster/process-cluster.ts';
 import type { StoreName } from '../peer/stores.ts';
 import type { FaultContext } from './fault-context.ts';
-import { faults } from './faults.ts';
+import { strike } from './faults.ts';
 import { checkRules, FREQUENT_SNAPSHOTS, underLoad } from './under-load.ts';
 
 const MINUTE_MS = 60_000;
@@ -52,7 +52,7 @@ async function play(context: FaultContext, options: TortureOptions): Promise<Tor
     console.log(`${new Date().toISOString().slice(11, 19)} ${name}`);
     kinds.add(name);
     count += 1;
-    await faults[name]?.({ ...context, random: seededRandom(seed + count * 1000) });
+    await strike(name, { ...context, random: seededRandom(seed + count * 1000) });
     await clients.progress(20);
     await checkRules(cluster, clients);
   }

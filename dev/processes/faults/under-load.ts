@@ -1,7 +1,7 @@
 import { seededRandom } from '../../../internal/random.ts';
 import { isLong } from '../../fixtures/tier.ts';
-import { killChildren } from '../cluster/child-process.ts';
 import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
+import { killChildren } from '../cluster/program.ts';
 import { PeerClients } from './clients.ts';
 import type { FaultContext } from './fault-context.ts';
 import { checkWithPorcupine } from './porcupine.ts';
@@ -14,7 +14,6 @@ export const FREQUENT_SNAPSHOTS = {
   trailingLogs: 50,
 };
 
-const ASK_LIMIT_MS = 3000;
 /**
  * For Go servers: a leader that sends several requests at once can stop for ever to send to a
  * follower that fails meanwhile (hashicorp/raft#611).
@@ -22,18 +21,9 @@ const ASK_LIMIT_MS = 3000;
 const ONE_AT_A_TIME = { maxRPCsInFlight: 1 };
 
 async function viewsOf(cluster: ProcessCluster): Promise<StateView[]> {
-  const views = await Promise.all(
-    cluster.running().map(async (id): Promise<StateView | null> => {
-      try {
-        const peer = cluster.peer(id);
-        const { index, count, hash, fold, size } = await peer.ask('fsm', {}, ASK_LIMIT_MS);
-        return { id, index: Number(index), rest: JSON.stringify({ count, hash, fold, size }) };
-      } catch {
-        return null;
-      }
-    }),
-  );
-  return views.filter((view) => view !== null);
+  return (await cluster.askAll('fsm')).map(([id, { index, count, hash, fold, size }]) => {
+    return { id, index: Number(index), rest: JSON.stringify({ count, hash, fold, size }) };
+  });
 }
 
 /** Compares what clients and nodes have seen so far. @throws BrokenRule */

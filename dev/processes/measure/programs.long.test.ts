@@ -1,6 +1,5 @@
 import { afterEach, beforeAll, expect, it } from 'vitest';
-import { killChildren } from '../cluster/child-process.ts';
-import { buildFirst, runProgram } from '../cluster/program.ts';
+import { buildFirst, killChildren, runProgram } from '../cluster/program.ts';
 
 beforeAll(buildFirst);
 afterEach(killChildren);

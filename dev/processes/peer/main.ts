@@ -1,14 +1,15 @@
 /**
  * Runs one node with a key-value state machine, driven line by line over standard input and output:
  * the counterpart of `dev/interop/go/peer`, which does the same with hashicorp/raft.
+ * With `--replica` it runs a replica instead. It is the only server program of the harness.
  */
 import process from 'node:process';
 import { asError } from '../../../raft/errors.ts';
-import { type PeerNode, startNode } from './node.ts';
+import { startNode } from './node.ts';
 import { observe, watchLeadership } from './observe.ts';
 import { ops, outcomeOf } from './ops.ts';
-import { objectOf, parseOptions } from './options.ts';
-import { Request } from './request.ts';
+import { objectOf, type PeerOptions, parseOptions } from './options.ts';
+import { Request, type Service } from './request.ts';
 
 function print(line: object): void {
   // Escaped as Go does: the `readline` of Node 24 ends a line at these two characters.
@@ -29,10 +30,10 @@ async function* linesOfInput(): AsyncGenerator<string, void> {
 }
 
 /** The request of a line; a line that is none is answered here. */
-function requestOf(line: string): Request | null {
+function requestOf(line: string, node: Service): Request | null {
   try {
     const request = new Request(objectOf('not a request', line));
-    if (request.op === 'shutdown' || ops.has(request.op)) return request;
+    if (request.op === 'shutdown' || node.ops.has(request.op)) return request;
     throw new Error(`unknown op "${request.op}"`);
   } catch (error) {
     print({ id: null, ok: false, error: asError(error).message });
@@ -45,11 +46,11 @@ async function answer(id: unknown, act: () => PromiseLike<object> | object): Pro
 }
 
 /** Answers requests until one of them, or the end of the input, ends the node. */
-async function serve(node: PeerNode): Promise<void> {
+async function serve(node: Service): Promise<void> {
   for await (const line of linesOfInput()) {
-    const request = line.trim() === '' ? null : requestOf(line);
+    const request = line.trim() === '' ? null : requestOf(line, node);
     if (request === null) continue;
-    const op = ops.get(request.op);
+    const op = node.ops.get(request.op);
     if (op === undefined) {
       await answer(request.id, async () => {
         await node.close();
@@ -57,19 +58,29 @@ async function serve(node: PeerNode): Promise<void> {
       });
       return;
     }
-    void answer(request.id, () => op(node, request));
+    void answer(request.id, () => op(request));
   }
   await node.close();
 }
 
+async function start(options: PeerOptions): Promise<Service> {
+  if (options.replica !== null) {
+    // A plain node does not load replicas: the benchmark measures its memory and its start.
+    const { serveReplica } = await import('./replica.ts');
+    return serveReplica(options, options.replica);
+  }
+  const node = await startNode(options);
+  void watchLeadership(node.raft, print);
+  if (options.observe) void observe(node.raft, print);
+  return { ...node, ops: new Map([...ops].map(([name, op]) => [name, op.bind(null, node)])) };
+}
+
 try {
   const options = parseOptions(process.argv.slice(2));
-  const node = await startNode(options);
+  const node = await start(options);
   process.once('SIGTERM', () => {
     void node.close().finally(() => process.exit(0));
   });
-  void watchLeadership(node.raft, print);
-  if (options.observe) void observe(node.raft, print);
   print({ event: 'ready', id: options.id, address: node.address });
   await serve(node);
   process.exit(0);

@@ -19,6 +19,8 @@ export interface PeerOptions {
   /** The request `disk` may make the disk fail. */
   readonly faultyDisk: boolean;
   readonly logLevel: string;
+  /** The settings of a replica as JSON; `null` for a plain node. */
+  readonly replica: string | null;
 }
 
 /** The object of `--transport`. */
@@ -121,6 +123,7 @@ export function parseOptions(args: string[]): PeerOptions {
       config: text,
       transport: text,
       fsm: text,
+      replica: text,
       observe: { type: 'boolean' },
       'faulty-disk': { type: 'boolean' },
       'log-level': text,
@@ -139,6 +142,7 @@ export function parseOptions(args: string[]): PeerOptions {
     fsm: values.fsm ?? 'plain',
     config: objectOf('--config', values.config ?? '{}'),
     transport: transportOf(values.transport ?? '{}'),
+    replica: values.replica ?? null,
     observe: values.observe ?? false,
     faultyDisk: values['faulty-disk'] ?? false,
     logLevel: values['log-level'] ?? 'WARN',

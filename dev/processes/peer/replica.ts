@@ -1,59 +1,77 @@
-/**
- * A replica that can be broken, started with its name, the first port and a directory. It reads its
- * {@link Settings} from NAME.json there. POST adds the first line of the body as a key, and GET
- * gives all keys, one in each line.
- */
-import { readFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import { join } from 'node:path';
+/** The server as a replica: `--replica SETTINGS`. Its state is the list of the keys written. */
 import process from 'node:process';
-import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { startReplica } from '../../../replica/index.ts';
-import type { Settings } from './replica-settings.ts';
+import { ServerSuffrage } from '../../../raft/configuration.ts';
+import { hasCode } from '../../../raft/errors.ts';
+import { type ReplicaOptions, startReplica } from '../../../replica/index.ts';
+import { type JobSettings, Jobs } from './jobs.ts';
+import type { PeerOptions } from './options.ts';
+import type { Request, Service } from './request.ts';
 
 const SLOW_APPLY_MS = 300;
 
-const [id = '', firstPort = '', directory = ''] = process.argv.slice(2);
-const port = Number(firstPort);
-const file = await readFile(join(directory, `${id}.json`), 'utf8').catch(() => '{}');
-const { bug, tls }: Settings = JSON.parse(file);
+/** The object of `--replica`. */
+export interface ReplicaSettings
+  extends Pick<ReplicaOptions<never>, 'peers' | 'cluster' | 'discover' | 'priority' | 'tls'> {
+  /** What is wrong with its `apply`: it is slow, reads the clock, or throws for "poison". */
+  readonly bug?: 'slow' | 'clock' | 'throws';
+  /** Makes it run jobs under locks. */
+  readonly jobs?: JobSettings;
+}
 
-const values = new Map<string, number>();
-const machine = {
-  async apply(command: string): Promise<void> {
-    const [key = ''] = command.split('\n', 1);
-    if (bug === 'slow') await sleep(SLOW_APPLY_MS);
-    if (bug === 'throws' && key === 'poison') throw new TypeError('the order has no customer');
-    values.set(key, bug === 'clock' && key === 'stamp' ? Date.now() : key.length);
-  },
-  snapshot: () => [...values],
-  async restore(items: AsyncIterable<[string, number]>): Promise<void> {
-    values.clear();
-    for await (const [key, value] of items) values.set(key, value);
-  },
-};
+function newMachine(bug: ReplicaSettings['bug']) {
+  let items: [key: string, value: number][] = [];
+  return {
+    /** Adds the first line of a command, and answers with the number of keys. */
+    apply(command: string): number | Promise<number> {
+      const [key = ''] = command.split('\n', 1);
+      if (bug === 'throws' && key === 'poison') throw new TypeError('the order has no customer');
+      const count = items.push([key, bug === 'clock' && key === 'stamp' ? Date.now() : 0]);
+      return bug === 'slow' ? sleep(SLOW_APPLY_MS, count) : count;
+    },
+    snapshot: () => [...items],
+    async restore(restored: AsyncIterable<[string, number]>): Promise<void> {
+      items = [];
+      for await (const item of restored) items.push(item);
+    },
+  };
+}
 
-const peers = { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}`, c: `127.0.0.1:${port + 2}` };
-const replica = await startReplica({
-  id,
-  peers,
-  data: join(directory, id),
-  machine,
-  // The drills break a follower, so they must know who leads.
-  priority: id === 'a' ? 1 : 0,
-  ...(tls && { tls }),
-});
-
-const server = createServer(async (request, response) => {
-  try {
-    if (request.method === 'POST') await replica.apply(await text(request));
-    else await replica.sync();
-    response.end(request.method === 'POST' ? 'ok' : [...values.keys()].join('\n'));
-  } catch (error) {
-    response.writeHead(503).end(String(error));
-  }
-});
-server.listen(port + 1000 + Object.keys(peers).indexOf(id), '127.0.0.1');
-process.once('SIGTERM', () => replica.close());
-process.exit((await replica.stopped) === null ? 0 : 1);
+/** Starts the replica. The process ends when it stops: with code 1 after a failure. */
+export async function serveReplica(options: PeerOptions, settings: string): Promise<Service> {
+  const { id, bind: address, data, config, store } = options;
+  if (store !== 'wal') throw new Error(`--replica: expected --store wal, got "${store}"`);
+  const { bug, jobs, ...given }: ReplicaSettings = JSON.parse(settings);
+  const machine = newMachine(bug);
+  const place = given.peers === undefined ? { address } : {};
+  const replica = await startReplica({ id, data, config, machine, ...place, ...given });
+  const work = jobs && new Jobs(replica, `${id}-${process.pid}`, jobs);
+  const ended = replica.stopped.then((failure) => {
+    work?.noteStopped();
+    process.exit(failure === null ? 0 : 1);
+  });
+  const ops = {
+    async write(request: Request) {
+      try {
+        await replica.apply(`${request.text('key')}\n${'x'.repeat(request.number('padding'))}`);
+        return { isApplied: true };
+      } catch (error) {
+        if (hasCode(error, 'ERR_NOT_APPLIED')) return { isApplied: false };
+        throw error;
+      }
+    },
+    async keys() {
+      await replica.sync();
+      return { keys: machine.snapshot().map(([key]) => key) };
+    },
+    voters() {
+      const voters = replica.status().members.filter((m) => m.suffrage === ServerSuffrage.Voter);
+      return { voters: voters.map((voter) => voter.id) };
+    },
+  };
+  const close = (): Promise<void> => {
+    work?.noteClosing();
+    return replica.close().then(() => ended);
+  };
+  return { address, ops: new Map(Object.entries(ops)), close };
+}

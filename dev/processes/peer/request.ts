@@ -1,5 +1,13 @@
 import { type Server, ServerSuffrage } from '../../../raft/configuration.ts';
 
+/** What the program runs: a plain node or a replica. */
+export interface Service {
+  readonly address: string;
+  /** What it can be asked, but for `shutdown`. */
+  readonly ops: ReadonlyMap<string, (request: Request) => Promise<object> | object>;
+  close(): Promise<void>;
+}
+
 /** One line of the input, whose fields are checked as they are asked for. */
 export class Request {
   readonly #fields: Readonly<Record<string, unknown>>;

@@ -2,8 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { killChildren } from '../cluster/child-process.ts';
-import { buildFirst, runProgram } from '../cluster/program.ts';
+import { buildFirst, killChildren, runProgram } from '../cluster/program.ts';
 
 /** What `pm2 -i 3` makes of a service: three workers that listen on the same address. */
 const service = `

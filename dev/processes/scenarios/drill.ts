@@ -1,64 +1,59 @@
-import { rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { run } from '../../../operator/command/run.ts';
-import type { Terminal } from '../../../operator/command/terminal/terminal.ts';
-import { example, HTTPService } from '../cluster/http-service.ts';
+import { rm } from 'node:fs/promises';
+import { onTestFinished } from 'vitest';
+import { quorate } from '../cluster/admin-cluster.ts';
+import { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
-import type { Settings } from '../peer/replica-settings.ts';
+import { keysOf } from '../cluster/writers.ts';
+import type { ReplicaSettings } from '../peer/replica.ts';
 
 export const NAMES = ['a', 'b', 'c'];
-const SERVER = example('dev/processes/peer/replica.js');
 
-/** Three replicas in processes of their own, a client, and an operator with the command. */
-export class Drill implements AsyncDisposable {
-  readonly service: HTTPService;
-  /** Added to each command that connects. */
-  flags: readonly string[] = [];
+/** A client and an operator with the command, beside three replicas in processes of their own. */
+export class Drill {
+  readonly cluster: ProcessCluster;
+  /** Added to each command. */
+  readonly flags: string[] = [];
   readonly #acknowledged: string[] = [];
 
-  private constructor(service: HTTPService) {
-    this.service = service;
+  private constructor(cluster: ProcessCluster) {
+    this.cluster = cluster;
   }
 
-  /** Starts the servers after `prepare`, and writes a few keys. */
-  static async start(prepare: (drill: Drill) => Promise<unknown> = async () => {}): Promise<Drill> {
-    const drill = new Drill(await HTTPService.start(SERVER, []));
-    await prepare(drill);
-    for (const name of NAMES) await drill.service.add(name, SERVER);
+  /** Starts the replicas, and writes a few keys. They end with the test. */
+  static async start(settings: Readonly<Record<string, ReplicaSettings>> = {}): Promise<Drill> {
+    const drill = new Drill(await ProcessCluster.make(NAMES.map((id) => ({ id, kind: 'ts' }))));
+    onTestFinished(() => drill.cluster.close());
+    await Promise.all(NAMES.map((name) => drill.restart(name, settings[name])));
     await drill.write(3);
     return drill;
   }
 
   address(name: string): string {
-    return `127.0.0.1:${this.service.port + NAMES.indexOf(name)}`;
+    return this.cluster.node(name).address;
   }
 
   data(name: string): string {
-    return join(this.service.directory, name);
+    return this.cluster.node(name).directory;
   }
 
-  /** Takes effect at the next start of the server. */
-  configure(name: string, settings: Settings): Promise<void> {
-    return writeFile(`${this.data(name)}.json`, JSON.stringify(settings));
-  }
-
-  /** Stops a server in order, and starts it with other settings. */
-  async restart(name: string, settings: Settings): Promise<void> {
-    await this.service.end(name, 'SIGTERM');
-    await this.configure(name, settings);
-    this.service.start(name);
+  /** Stops a server in order if it runs, and starts it with these settings. */
+  async restart(name: string, settings: ReplicaSettings = {}): Promise<void> {
+    await this.cluster.stop(name, 'SIGTERM');
+    // The drills break a follower, so they must know who leads.
+    this.cluster.configure(name, { priority: name === 'a' ? 1 : 0, ...settings });
+    await this.cluster.start(name);
   }
 
   /** Kills a server, and deletes its data. */
   async loseDisk(name: string): Promise<void> {
-    await this.service.end(name, 'SIGKILL');
+    await this.cluster.stop(name);
     await rm(this.data(name), { recursive: true });
   }
 
   /** Writes one key through server a, until that is acknowledged. */
-  async put(key: string, paddingBytes = 0): Promise<void> {
-    const body = `${key}\n${'x'.repeat(paddingBytes)}`;
-    await this.service.ask('a', '/', { method: 'POST', body });
+  async put(key: string, padding = 0): Promise<void> {
+    const write = () => this.cluster.ask('a', 'write', { key, padding });
+    await waitFor(`a to write ${key}`, async () => (await write())['isApplied'] === true);
     this.#acknowledged.push(key);
   }
 
@@ -71,12 +66,8 @@ export class Drill implements AsyncDisposable {
 
   /** Runs the command; returns its exit code and all that it has printed. */
   async quorate(...args: readonly string[]): Promise<{ code: number; text: string }> {
-    const lines: string[] = [];
-    const print = (line: string): void => void lines.push(line);
-    const [confirm, ask] = [async () => null, async () => null];
-    const terminal: Terminal = { print, note: print, style: (_, text) => text, confirm, ask };
-    const code = await run([...args, ...this.flags], terminal);
-    return { code, text: lines.join('\n') };
+    const { code, out, err } = await quorate(...args, ...this.flags);
+    return { code, text: `${out}\n${err}` };
   }
 
   /** Waits until `status` says this. Returns all that it says then, without line breaks. */
@@ -93,15 +84,7 @@ export class Drill implements AsyncDisposable {
   async lostKeys(): Promise<string[]> {
     await this.write(1);
     await this.untilStatus(/^HEALTHY (?!.*do:)/);
-    const lost: string[] = [];
-    for (const name of NAMES) {
-      const keys = new Set((await this.service.ask(name, '/')).split('\n'));
-      lost.push(...this.#acknowledged.filter((key) => !keys.has(key)));
-    }
-    return lost;
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.service[Symbol.asyncDispose]();
+    const all = await Promise.all(NAMES.map((name) => keysOf(this.cluster, name)));
+    return this.#acknowledged.filter((key) => all.some((keys) => !keys.includes(key)));
   }
 }

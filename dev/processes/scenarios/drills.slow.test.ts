@@ -1,8 +1,10 @@
 import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import { TestAuthority } from '../../fixtures/certificates.ts';
 import { buildFirst } from '../cluster/program.ts';
 import { waitFor } from '../cluster/wait.ts';
+import { keysOf } from '../cluster/writers.ts';
 import { SmallDisk } from '../faults/small-disk.ts';
 import { Drill, NAMES } from './drill.ts';
 
@@ -13,47 +15,47 @@ const MIB = 1024 * 1024;
 beforeAll(buildFirst);
 
 it('a dead follower', async () => {
-  await using drill = await Drill.start();
+  const drill = await Drill.start();
   await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
-  await drill.service.end('c', 'SIGKILL');
+  await drill.cluster.stop('c');
   await drill.write(5);
   const said = await drill.untilStatus(/^AT RISK .* c is down: /);
   expect(said).toContain('start c again');
-  drill.service.start('c');
+  await drill.cluster.start('c');
   expect(await drill.lostKeys()).toEqual([]);
 });
 
 it('a slow apply', async () => {
-  await using drill = await Drill.start((early) => early.configure('c', { bug: 'slow' }));
+  const drill = await Drill.start({ c: { bug: 'slow' } });
   await drill.untilStatus(/ a \S+ leader/);
   await drill.write(400);
   const said = await drill.untilStatus(/c applies slowly \(.* a write\), and is .* behind/);
   expect(said).toContain('make apply() and its listeners faster on c');
-  await drill.restart('c', {});
+  await drill.restart('c');
   expect(await drill.lostKeys()).toEqual([]);
 });
 
 it('two of three disks lost', async () => {
-  await using drill = await Drill.start();
+  const drill = await Drill.start();
   await drill.untilStatus(/^HEALTHY/);
   // The survivor has all that was acknowledged.
-  await drill.service.ask('a', '/');
+  await keysOf(drill.cluster, 'a');
   await Promise.all([drill.loseDisk('b'), drill.loseDisk('c')]);
-  drill.service.start('b');
+  await drill.cluster.start('b');
   const said = await drill.untilStatus(/^DOWN .*b runs, but its data directory is empty/);
   expect((await drill.quorate('status', drill.address('a'))).code).toBe(3);
   expect(said).toContain('stop a, run `npx quorate recover DIR` there');
-  await drill.service.end('a', 'SIGTERM');
+  await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
-  drill.service.start('a');
+  await drill.cluster.start('a');
   expect(said).toContain('stop b, c, move any old data away, and start with empty directories');
   await drill.loseDisk('b');
-  for (const name of ['b', 'c']) drill.service.start(name);
+  for (const name of ['b', 'c']) await drill.cluster.start(name);
   expect(await drill.lostKeys()).toEqual([]);
 });
 
 it('a machine that is not deterministic', async () => {
-  await using drill = await Drill.start((early) => early.configure('c', { bug: 'clock' }));
+  const drill = await Drill.start({ c: { bug: 'clock' } });
   await drill.put('stamp');
   await drill.untilStatus(/^HEALTHY/);
   const { code, text } = await drill.quorate('compare', drill.address('a'));
@@ -62,35 +64,33 @@ it('a machine that is not deterministic', async () => {
   expect(code).toBe(1);
   const backup = await drill.quorate('backup', drill.address('a'), `${drill.data('a')}.snap`);
   expect(backup).toMatchObject({ code: 0 });
-  await drill.service.end('c', 'SIGTERM');
-  await rename(drill.data('c'), drill.data('old c'));
-  await drill.configure('c', {});
-  drill.service.start('c');
+  await drill.cluster.stop('c', 'SIGTERM');
+  await rename(drill.data('c'), `${drill.data('c')}.old`);
+  await drill.restart('c');
   expect(await drill.lostKeys()).toEqual([]);
   expect(await drill.quorate('compare', drill.address('a'))).toMatchObject({ code: 0 });
 });
 
 it('a command that makes apply throw', async () => {
-  await using drill = await Drill.start(async (early) => {
-    for (const name of NAMES) await early.configure(name, { bug: 'throws' });
-  });
+  const throws = { bug: 'throws' } as const;
+  const drill = await Drill.start({ a: throws, b: throws, c: throws });
   await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
-  await fetch(drill.service.url('a'), { method: 'POST', body: 'poison' }).catch(() => {});
+  await drill.cluster.ask('a', 'write', { key: 'poison' }).catch(() => {});
   await drill.untilStatus(/run `npx quorate status DIR` on its machine/);
   const said = await drill.untilStatus(/the order has no customer/, drill.data('a'));
   expect(said).toContain('mend apply(): it must return an error for this command, not throw');
-  await Promise.all(NAMES.map((name) => drill.restart(name, {})));
+  await Promise.all(NAMES.map((name) => drill.restart(name)));
   expect(await drill.lostKeys()).toEqual([]);
 });
 
 it('a full disk', async ({ skip }) => {
-  await using drill = await Drill.start();
+  const drill = await Drill.start();
   await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
   await drill.loseDisk('c');
   const disk = await SmallDisk.mount(drill.data('c'), 512 * MIB);
   if (disk === null) return skip('this process may not mount a disk');
   try {
-    drill.service.start('c');
+    await drill.cluster.start('c');
     await drill.untilStatus(/^HEALTHY/);
     await disk.fill();
     await waitFor('c to stop', async () => {
@@ -101,28 +101,26 @@ it('a full disk', async ({ skip }) => {
     await drill.untilStatus(/its disk is full|run `npx quorate status DIR` on its machine/);
     const said = await drill.untilStatus(/its disk is full/, drill.data('c'));
     expect(said).toMatch(/free space on .*; start it/);
-    await drill.service.end('c', 'SIGTERM');
+    await drill.cluster.stop('c', 'SIGTERM');
     await disk.drain();
-    drill.service.start('c');
+    await drill.cluster.start('c');
     expect(await drill.lostKeys()).toEqual([]);
   } finally {
-    await drill.service.end('c', 'SIGKILL');
+    await drill.cluster.stop('c');
     await disk.unmount();
   }
 });
 
 it('a certificate about to end', async () => {
   const authority = await TestAuthority.create('drill');
-  await using drill = await Drill.start(async (early) => {
-    for (const name of NAMES) {
-      const tls = await authority.member({ validDays: name === 'b' ? 6 : 90 });
-      await early.configure(name, { tls });
-    }
-    for (const [part, pem] of Object.entries(await authority.member())) {
-      await writeFile(early.data(part), String(pem));
-      early.flags = [...early.flags, `--tls-${part}`, early.data(part)];
-    }
-  });
+  const validFor = async (validDays: number) => ({ tls: await authority.member({ validDays }) });
+  const [a, b, c] = [await validFor(90), await validFor(6), await validFor(90)];
+  const drill = await Drill.start({ a, b, c });
+  for (const [part, pem] of Object.entries(await authority.member())) {
+    const file = join(drill.cluster.directory, part);
+    await writeFile(file, String(pem));
+    drill.flags.push(`--tls-${part}`, file);
+  }
   const said = await drill.untilStatus(/b's certificate ends on \d{4}-\d\d-\d\d/);
   expect(said).toContain('renew it; then call replica.setTLS(), or restart b');
   await drill.restart('b', { tls: await authority.member() });

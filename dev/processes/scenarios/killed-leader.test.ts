@@ -1,7 +1,6 @@
 import { beforeAll, expect, it } from 'vitest';
 import { SEED } from '../../fixtures/tier.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { catchUp } from '../faults/fault-context.ts';
 import { FREQUENT_SNAPSHOTS, underLoad } from '../faults/under-load.ts';
 
 const IDS = ['n1', 'n2', 'n3'];
@@ -17,7 +16,7 @@ it('three processes keep all acknowledged writes when the leader is killed, then
     await cluster.stop(killed);
     await clients.progress(200);
     await cluster.start(killed);
-    await catchUp(cluster, killed);
+    await cluster.catchUp(killed, await cluster.leader());
 
     await Promise.all(IDS.map((id) => cluster.stop(id)));
     await Promise.all(IDS.map((id) => cluster.start(id)));

@@ -1,34 +1,31 @@
 import { beforeAll, it } from 'vitest';
 import { randomInteger, seededRandom } from '../../../internal/random.ts';
+import { oneOf } from '../../../testing/sim/world/one-of.ts';
 import { SEED } from '../../fixtures/tier.ts';
-import { example, HTTPService } from '../cluster/http-service.ts';
+import { ProcessCluster } from '../cluster/process-cluster.ts';
 import { buildFirst } from '../cluster/program.ts';
-import { compare, HTTPWriters } from '../cluster/writers.ts';
+import { keysOf, writeTo } from '../cluster/writers.ts';
+import { faults } from '../faults/faults.ts';
 
+const IDS = ['a', 'b', 'c'] as const;
 const KILLS = 10;
 const WRITERS = 64;
-const MAX_WRITES_BETWEEN_KILLS = 2000;
+/** Of each writer. */
+const MAX_WRITES_BETWEEN_KILLS = 30;
 
 beforeAll(buildFirst);
 
 it('replicas that are killed under writes lose no command, and apply none twice', async () => {
   const random = seededRandom(SEED);
-  await using service = await HTTPService.start(example('dev/processes/peer/replica-server.js'));
-  const { names } = service;
-  const writers = new HTTPWriters(service, WRITERS);
-  const writing = writers.run();
-  try {
-    for (let kill = 0; kill < KILLS; kill += 1) {
-      await writers.progress(randomInteger(random, 1, MAX_WRITES_BETWEEN_KILLS));
-      const victim = names[randomInteger(random, 0, names.length - 1)] ?? '';
-      await service.end(victim, 'SIGKILL');
-      service.start(victim);
-      // It has all that was written before when it answers.
-      await compare(service, victim, writers);
-    }
-  } finally {
-    writers.end();
+  const specs = IDS.map((id) => ({ id, kind: 'ts', replica: {} }) as const);
+  await using cluster = await ProcessCluster.started(specs);
+  await using writers = writeTo(cluster, WRITERS);
+  for (let kill = 0; kill < KILLS; kill += 1) {
+    await writers.progress(randomInteger(random, 1, MAX_WRITES_BETWEEN_KILLS));
+    const victim = oneOf(random, IDS);
+    await faults.SIGKILL({ cluster }, victim);
+    await writers.compare(victim, () => keysOf(cluster, victim));
   }
-  await writing;
-  for (const name of names) await compare(service, name, writers);
+  await writers.stop();
+  for (const id of IDS) await writers.compare(id, () => keysOf(cluster, id));
 });

@@ -1,37 +1,36 @@
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
-import { beforeAll, expect, it } from 'vitest';
-import { example, HTTPService } from '../cluster/http-service.ts';
+import { beforeAll, it } from 'vitest';
+import { freeAddress } from '../cluster/ports.ts';
+import { type NodeSpec, ProcessCluster } from '../cluster/process-cluster.ts';
 import { buildFirst } from '../cluster/program.ts';
 import { waitFor } from '../cluster/wait.ts';
-import { compare, HTTPWriters } from '../cluster/writers.ts';
+import { keysOf, writeTo } from '../cluster/writers.ts';
 
-const PROGRAM = 'dev/processes/peer/replica-server.js';
 const WRITERS = 8;
 const PAUSE_MS = 50;
-/** Commands that are applied before the machine is lost, and after another one has its place. */
-const SOME = 200;
+/** Commands of each writer before the machine is lost, and after another one has its place. */
+const SOME = 25;
 /** Gossip and the leader must be without contact to a replica for a minute before it is removed. */
 const REPLACED_MS = 150_000;
 
 beforeAll(buildFirst);
 
 it('a fresh machine takes the place of a lost one, under writes', async () => {
-  await using replicas = await HTTPService.start(example(PROGRAM, 'found'));
-  const writers = new HTTPWriters(replicas, WRITERS, PAUSE_MS);
-  const writing = writers.run();
-  try {
-    await writers.progress(SOME);
-    await replicas.end('c', 'SIGKILL');
-    await rm(join(replicas.directory, 'c'), { recursive: true });
-    await replicas.add('d', example(PROGRAM, 'join'));
-    const isReplaced = async () => (await replicas.ask('d', '/voters')) === 'a b d';
-    await waitFor('d to vote in place of c', isReplaced, REPLACED_MS);
-    await writers.progress(SOME);
-  } finally {
-    writers.end();
+  const seed = await freeAddress();
+  const specs: NodeSpec[] = [];
+  for (const id of ['a', 'b', 'c', 'd']) {
+    const [isSpare, bind] = [id === 'd', id === 'a' ? seed : await freeAddress()];
+    const seeds = [seed.replace('127.0.0.1', 'localhost')];
+    const discover = { bind, seeds, ...(!isSpare && { expect: 3 }) };
+    specs.push({ id, kind: 'ts', isSpare, replica: { cluster: 'keys', discover } });
   }
-  await writing;
-  for (const name of ['a', 'b', 'd']) await compare(replicas, name, writers);
-  expect(writers.applied.length).toBeGreaterThan(2 * SOME);
+  await using cluster = await ProcessCluster.started(specs);
+  await using writers = writeTo(cluster, WRITERS, PAUSE_MS);
+  await writers.progress(SOME);
+  await cluster.stop('c');
+  await cluster.start('d');
+  const isReplaced = async () => `${(await cluster.ask('d', 'voters'))['voters']}` === 'a,b,d';
+  await waitFor('d to vote in place of c', isReplaced, REPLACED_MS);
+  await writers.progress(SOME);
+  await writers.stop();
+  for (const id of cluster.running()) await writers.compare(id, () => keysOf(cluster, id));
 });
