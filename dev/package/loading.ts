@@ -11,6 +11,7 @@ const ON_DEMAND: Readonly<Record<string, string>> = {
   'node_modules/pino/': 'quorate/observer',
   'node_modules/piscina/': 'quorate/snapshot/worker',
   'dist/gossip/gossip.js': 'quorate/gossip',
+  'dist/operator/requests/admin-server.js': 'quorate/operator',
   'dist/testing/sim/checker/': 'quorate/testing/sim',
 };
 
