@@ -27,7 +27,8 @@ export class SharedPort {
   readonly #mux: Mux | null;
   readonly #servers: Server[] = [];
 
-  constructor({ stream, header, exclusive = false }: NetworkTransportConfig) {
+  constructor(config: NetworkTransportConfig) {
+    const { stream, header, exclusive = false } = config;
     const port = header === undefined ? stream : new Mux(stream).layer(header);
     this.#mux = exclusive ? null : new Mux(port);
     this.raft = this.#mux?.layer() ?? port;
