@@ -5,7 +5,7 @@ import { readBytes } from '../../internal/readers.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
-import { AppendEntriesRequest, emptyHeader } from '../../raft/ports/messages.ts';
+import { probeRequest } from '../../raft/ports/messages.ts';
 import { ClientConnection } from '../../transport/network/client-connection.ts';
 import { encodeParts, readAppendEntriesResponse } from '../../transport/network/wire.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
@@ -152,9 +152,8 @@ export class AdminClient {
 }
 
 function askTermZero(connection: ClientConnection, timeoutMs: number): Promise<RaftFacts> {
-  const request = new AppendEntriesRequest({ rpcHeader: { ...emptyHeader, protocolVersion: 3 } });
   return new Promise((resolve, reject) => {
-    const parts = encodeParts(request, 'binary');
+    const parts = encodeParts(probeRequest(), 'binary');
     connection.send(parts, timeoutMs, readAppendEntriesResponse, (answer) => {
       if (answer.error !== null) return reject(answer.error);
       const { term, lastLog: last } = answer.response;

@@ -277,3 +277,15 @@ export function isHeartbeat(request: RPCRequest): request is AppendEntriesReques
     request.leaderCommitIndex === 0
   );
 }
+
+/**
+ * A request to learn which server is at an address, and what its log holds. Every version of Raft
+ * rejects term 0 as outdated, changes nothing, and replies with its id, term and last index.
+ *
+ * @param rpcHeader by default it names no sender
+ */
+export function probeRequest(
+  rpcHeader: RPCHeader = { ...emptyHeader, protocolVersion: ProtocolVersionMax },
+): AppendEntriesRequest {
+  return new AppendEntriesRequest({ rpcHeader });
+}

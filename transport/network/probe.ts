@@ -1,15 +1,10 @@
 import type { Clock } from '../../internal/time/clock.ts';
-import { AppendEntriesRequest } from '../../raft/ports/messages.ts';
+import { probeRequest } from '../../raft/ports/messages.ts';
 import { isRefusal, type StreamConnection } from '../stream/stream-layer.ts';
 import { encodeRequest } from './wire.ts';
 
 /** A connection that stays open for so long has reached a server, which is busy. */
 export const PROBE_MS = 1000;
-
-/** A request of term 0: every version of Raft answers it, and changes nothing. */
-export function probeRequest(): AppendEntriesRequest {
-  return new AppendEntriesRequest({ rpcHeader: { protocolVersion: 3, id: null, addr: null } });
-}
 
 /**
  * True if a new connection ends before the first byte of an answer, as it does at a proxy whose

@@ -1,10 +1,9 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { utf8 } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { AppendEntriesResponse } from '../../raft/ports/messages.ts';
+import { AppendEntriesResponse, probeRequest } from '../../raft/ports/messages.ts';
 import { newTCPStreamLayer } from '../stream/tcp-stream-layer.ts';
 import { NetworkTransport } from './network-transport.ts';
-import { probeRequest } from './probe.ts';
 
 async function newTransport(): Promise<NetworkTransport> {
   const stream = await newTCPStreamLayer('127.0.0.1:0', null);

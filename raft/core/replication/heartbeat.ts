@@ -1,4 +1,4 @@
-import { AppendEntriesRequest } from '../../ports/messages.ts';
+import { AppendEntriesRequest, probeRequest } from '../../ports/messages.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import type { Leadership, Progress } from '../state-parts.ts';
@@ -27,13 +27,7 @@ function heartbeat({ self }: NodeState, { term }: Leadership): AppendEntriesRequ
   return new AppendEntriesRequest({ rpcHeader: self.header, term, leader });
 }
 
-/**
- * A request to learn which server is at an address, and what its log holds. Every server rejects
- * term 0 as outdated, changes nothing, and replies with its id, term and last index. A leader that
- * probes its own address leaves out its id: it would reject its own message.
- */
+/** A leader that probes its own address leaves out its id: it would reject its own message. */
 function identityRequest({ self }: NodeState, { server }: Progress): AppendEntriesRequest {
-  const { protocolVersion } = self.header;
-  const unnamed = { protocolVersion, id: null, addr: null };
-  return new AppendEntriesRequest({ rpcHeader: server.id === self.id ? unnamed : self.header });
+  return server.id === self.id ? probeRequest() : probeRequest(self.header);
 }

@@ -10,6 +10,7 @@ import {
   InstallSnapshotRequest,
   type InstallSnapshotResponse,
   isHeartbeat,
+  probeRequest,
   RequestPreVoteRequest,
   type RequestPreVoteResponse,
   RequestVoteRequest,
@@ -22,7 +23,6 @@ import {
 import { type AppendPipeline, RPC } from '../../../raft/ports/transport.ts';
 import { NetworkTransport } from '../../../transport/network/network-transport.ts';
 import type { NetworkTransportConfig } from '../../../transport/network/network-transport-config.ts';
-import { probeRequest } from '../../../transport/network/probe.ts';
 import type { StreamConnection } from '../../../transport/stream/stream-layer.ts';
 import type { SimProcess } from '../world/scheduler.ts';
 import { drawTransportLimits } from '../world/small-limits.ts';
