@@ -4,7 +4,7 @@ import { silentLogger } from '../internal/log/logger.ts';
 import type { RaftErrorCode } from '../internal/raft-error.ts';
 import type { Config } from './config.ts';
 import type { Configuration } from './configuration.ts';
-import { asError, codeOf, hasCode, wrapError } from './errors.ts';
+import { asError, hasCause, hasCode, wrapError } from './errors.ts';
 import type { FSM } from './ports/fsm.ts';
 import { isRangeReading, type LogStore } from './ports/log.ts';
 import { newestSnapshot, type SnapshotMeta, type SnapshotStore } from './ports/snapshot.ts';
@@ -89,10 +89,6 @@ async function hasUnreadable(
   } catch (error) {
     return !saysDamaged(error) && !hasCause(error, ['ERR_MALFORMED_SNAPSHOT_META', 'ENOENT']);
   }
-}
-
-function hasCause(error: unknown, codes: readonly string[]): boolean {
-  return error instanceof Error && (codes.includes(codeOf(error)) || hasCause(error.cause, codes));
 }
 
 function withoutWrites(config: Config, store: LogStore & StableStore): Omit<Sources, 'snaps'> {

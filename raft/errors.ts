@@ -151,6 +151,11 @@ export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): 
   return codeOf(error) === code;
 }
 
+/** True if an error, or one of its causes, has one of these codes. */
+export function hasCause(error: unknown, codes: readonly string[]): boolean {
+  return error instanceof Error && (codes.includes(codeOf(error)) || hasCause(error.cause, codes));
+}
+
 /** An error with a code, whose text is that of `thrown` after what failed. */
 export function wrapError(code: RaftErrorCode, failure: string, thrown: unknown): RaftError {
   const cause = asError(thrown);

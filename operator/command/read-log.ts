@@ -129,23 +129,33 @@ export interface EntryOnDisk {
   readonly seed: number;
 }
 
-/** Reads the entries of a store, in LMDB or in separate files. */
+/**
+ * Reads the entries of a store, in LMDB or in separate files.
+ *
+ * @param reportSegment is told of the damage in those files
+ */
 export async function* entriesOnDisk(
   file: PageReader,
   report: Report,
   acknowledged: SegmentEnd = { segment: '', last: 0 },
+  reportSegment = report,
 ): AsyncGenerator<EntryOnDisk, void> {
   for await (const { key, record } of file.database('logs', (error) => report('', error))) {
     yield { file: file.path, key, record, seed: 0 };
   }
   for await (const { key, record } of file.database('stable', () => {})) {
     if (!bytesEqual(key, KEY_SEGMENTS)) continue;
+    let list: readonly ListedSegment[] = [];
     try {
-      const list = decodeSegmentList(decodeValue(key, record, 'the list of segments'));
-      for (const segment of list)
-        yield* entriesOf(join(dirname(file.path), LOG_DIRECTORY), segment, acknowledged, report);
+      list = decodeSegmentList(decodeValue(key, record, 'the list of segments'));
     } catch (error) {
       report('', error);
+    }
+    const directory = join(dirname(file.path), LOG_DIRECTORY);
+    try {
+      for (const segment of list) yield* entriesOf(directory, segment, acknowledged, reportSegment);
+    } catch (error) {
+      reportSegment('', error);
     }
   }
 }
@@ -239,15 +249,21 @@ export async function readLog(
   found: (finding: Finding) => void,
 ): Promise<StoredLog | null> {
   let isWhole = true;
-  const report: Report = (where, thrown, index) => {
-    throwUnlessDamage(thrown);
-    isWhole = false;
-    const error = asError(thrown);
-    const remedy = remedyFor(error);
-    const segments = join(dirname(path), LOG_DIRECTORY);
-    const file = error.message.includes(segments) ? segments : path;
-    found({ where: where === '' ? file : `${file}, ${where}`, what: error.message, remedy, index });
-  };
+  const reportIn =
+    (file: string): Report =>
+    (where, thrown, index) => {
+      throwUnlessDamage(thrown);
+      isWhole = false;
+      const error = asError(thrown);
+      const remedy = remedyFor(error);
+      found({
+        where: where === '' ? file : `${file}, ${where}`,
+        what: error.message,
+        remedy,
+        index,
+      });
+    };
+  const [report, reportSegment] = [reportIn(path), reportIn(join(dirname(path), LOG_DIRECTORY))];
   const watermark = await readWatermark(dirname(path));
   let file: PageReader;
   try {
@@ -267,7 +283,9 @@ export async function readLog(
     );
     await checkRoot(file, damage === null, report);
     const found = new EntriesRead(report);
-    for await (const entry of entriesOnDisk(file, report, watermark)) found.add(entry);
+    for await (const entry of entriesOnDisk(file, report, watermark, reportSegment)) {
+      found.add(entry);
+    }
     const { entries, runs, unreadable } = found;
     const { segments, ...terms } = await readNumbers(file, report);
     await checkIsNewest(file, watermark, segments).catch((error) => report('', error));

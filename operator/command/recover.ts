@@ -9,7 +9,6 @@ import {
   writeRecord,
 } from '../../raft/ports/stable.ts';
 import type { ConnectionFlags } from './connection.ts';
-import { REMEDIES } from './findings.ts';
 import { findPlaces, type Places } from './places.ts';
 import { type Answer, validateRecovery } from './recovery-checks.ts';
 import { askFormerMembers } from './survey/former-members.ts';
@@ -97,9 +96,8 @@ export async function recover(
   given: Terminal,
 ): Promise<void> {
   const terminal = { ...given, print: (line: string) => given.print(printable(line)) };
-  const { lines } = await verify(directory);
-  // A server starts in spite of damaged entries that a snapshot covers.
-  if (lines.some((line) => line.startsWith('do: ') && !line.endsWith(REMEDIES.none))) {
+  const { mayStart, lines } = await verify(directory);
+  if (!mayStart) {
     for (const line of lines) terminal.print(line);
     throw refusal('the data are damaged');
   }

@@ -16,6 +16,8 @@ const IN_A_DATABASE =
 /** The result for a data directory. */
 export interface Verdict {
   readonly isGood: boolean;
+  /** A server starts in spite of damaged entries that a snapshot covers. */
+  readonly mayStart: boolean;
   readonly lines: readonly string[];
 }
 
@@ -209,5 +211,6 @@ export async function verify(directory: string): Promise<Verdict> {
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
   const lines = [...facts, ...linesOf(judged), ...(isGood ? ['ok'] : [])];
-  return { isGood, lines: store === null ? [NO_STORE, ...lines] : lines };
+  const mayStart = judged.every(({ remedy }) => remedy === 'none');
+  return { isGood, mayStart, lines: store === null ? [NO_STORE, ...lines] : lines };
 }

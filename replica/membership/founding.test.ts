@@ -41,7 +41,8 @@ describe('a replica without data', () => {
     const founding = new Founding(replica('a'), peers);
     const reasonOf = (answers: Map<string, IdentityAnswer>) => founding.step(answers);
     const silent = answersOf(replica('b')).set('c', new Error('connection refused'));
-    const hidden = answersOf(replica('b')).set('c', new Error('getaddrinfo ENOTFOUND c.cfg'));
+    const cause = Object.assign(new Error('no such name'), { code: 'ENOTFOUND' });
+    const hidden = answersOf(replica('b')).set('c', new Error('dial tcp c.cfg', { cause }));
     expect(reasonOf(hidden)).toMatchObject({ reason: expect.stringMatching(/publishNotReady/) });
     const reason = 'c does not answer: connection refused';
     expect([reasonOf(silent), reasonOf(silent)]).toEqual([

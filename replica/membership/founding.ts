@@ -1,4 +1,5 @@
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import { hasCause } from '../../raft/errors.ts';
 
 /** What a replica says of itself. */
 export interface Introduction {
@@ -152,7 +153,7 @@ function hasDataOfCluster({ hasData, knowsYou, voters, clusterID }: Introduction
  * Advice for a name that does not resolve. By default Kubernetes publishes the name of a pod when
  * it is ready, but a replica is ready only after it has reached the others by their names.
  */
-function hint({ message }: Error): string {
-  if (!/ENOTFOUND|EAI_AGAIN/.test(message)) return '';
+function hint(error: Error): string {
+  if (!hasCause(error, ['ENOTFOUND', 'EAI_AGAIN'])) return '';
   return ' (in Kubernetes, the service needs publishNotReadyAddresses: true)';
 }

@@ -8,6 +8,10 @@ import type { SimProcess } from '../world/scheduler.ts';
 import { OPEN } from './message-gate.ts';
 import type { SimNetwork } from './network.ts';
 
+/** Why a connection breaks: the code of the system, and its text. */
+const BREAKS = { ECONNRESET: 'connection reset by peer', ETIMEDOUT: 'connection timed out' };
+type Break = keyof typeof BREAKS;
+
 /** What is lost is sent again after this time, in milliseconds, then after twice as long. */
 export const FIRST_RETRY_MS = 20;
 /** A sender that would have to wait longer gives the connection up. */
@@ -51,7 +55,7 @@ export interface ConnectionRoute {
 class Wire {
   readonly #route: ConnectionRoute;
   readonly #arrived: (segment: Segment) => void;
-  readonly #givenUp: (reason: string) => void;
+  readonly #givenUp: (code: Break) => void;
   readonly #sent: SentSegment[] = [];
   /** What keeps the bytes. */
   #gate = OPEN;
@@ -61,7 +65,7 @@ class Wire {
   constructor(
     route: ConnectionRoute,
     arrived: (segment: Segment) => void,
-    givenUp: (reason: string) => void,
+    givenUp: (code: Break) => void,
   ) {
     this.#route = route;
     this.#arrived = arrived;
@@ -103,14 +107,14 @@ class Wire {
     if (this.#sent.length === 0) return;
     if (!network.reaches(from, to)) {
       this.#retryMs *= 2;
-      if (this.#retryMs > MAX_RETRY_MS) this.#giveUp('connection timed out');
+      if (this.#retryMs > MAX_RETRY_MS) this.#giveUp('ETIMEDOUT');
       else this.#wait(this.#retryMs);
       return;
     }
     const wasCut = this.#retryMs > FIRST_RETRY_MS;
     this.#retryMs = FIRST_RETRY_MS;
     if (wasCut && random.next() < BREAKS_AFTER_CUT) {
-      this.#giveUp('connection reset by peer');
+      this.#giveUp('ECONNRESET');
       return;
     }
     const { nowMs } = network.scheduler;
@@ -135,9 +139,9 @@ class Wire {
     if (next !== undefined) this.#wait(Math.max(next.atMs - nowMs, 0));
   }
 
-  #giveUp(reason: string): void {
+  #giveUp(code: Break): void {
     this.dropLast(Number.POSITIVE_INFINITY);
-    this.#givenUp(reason);
+    this.#givenUp(code);
   }
 
   /** How many of so many bytes arrive together: mostly all. */
@@ -195,12 +199,12 @@ export class SimConnection implements StreamConnection {
     this.#wire = new Wire(
       route,
       (segment) => this.#peer?.arrive(segment),
-      (reason) => this.break(reason),
+      (code) => this.break(code),
     );
     this.#forget = network.connect({
       from,
       to,
-      reset: () => this.break('connection reset by peer'),
+      reset: () => this.break('ECONNRESET'),
       close: () => this.#cutOff(),
       crashed: (hasPower) => (hasPower ? this.#hangUp() : this.#vanish()),
     });
@@ -222,7 +226,7 @@ export class SimConnection implements StreamConnection {
   }
 
   write(chunk: Uint8Array): boolean {
-    if (this.#isCutOff) this.break('connection reset by peer');
+    if (this.#isCutOff) this.break('ECONNRESET');
     if (this.#isClosed || this.#error !== null) return false;
     this.#leavingBytes += chunk.length;
     if (chunk.length > 0) this.#wire.send(chunk);
@@ -283,9 +287,9 @@ export class SimConnection implements StreamConnection {
   }
 
   /** The connection is of no use any more; only this end learns of it. */
-  break(reason: string): void {
+  break(code: Break): void {
     if (this.#isClosed || this.#error !== null) return;
-    const code = reason === 'connection reset by peer' ? 'ECONNRESET' : 'ETIMEDOUT';
+    const reason = BREAKS[code];
     this.#error = Object.assign(new Error(`read tcp ${this.remoteAddress}: ${reason}`), { code });
     this.#wire.dropLast(Number.POSITIVE_INFINITY);
     this.#unread = [];
@@ -295,7 +299,7 @@ export class SimConnection implements StreamConnection {
   /** Something came from the other end. */
   arrive(segment: Segment): void {
     if (segment === 'reset') {
-      this.break('connection reset by peer');
+      this.break('ECONNRESET');
     } else if (this.#isClosed || this.#error !== null || !this.#process.isAlive) {
       if (segment !== 'end') this.#wire.send('reset');
     } else {
