@@ -111,8 +111,16 @@ const queryStruct = new Struct<QueryOnWire>([
 /** Reads a query. Throws `ERR_MSGPACK` for garbage. */
 export function readQuery(from: Decoder): Query {
   const { addr, port, payload, ...more } = queryStruct.read(from, {
-    ...{ time: 0, id: 0, addr: null, port: 0, source: '', filters: [] },
-    ...{ flags: 0, relayFactor: 0, name: '', payload: null },
+    time: 0,
+    id: 0,
+    addr: null,
+    port: 0,
+    source: '',
+    filters: [],
+    flags: 0,
+    relayFactor: 0,
+    name: '',
+    payload: null,
   });
   const replyTo = { addr: addr ?? NOTHING, port };
   return { kind: 'query', ...more, replyTo, payload: payload ?? NOTHING };

@@ -100,7 +100,11 @@ function withoutWrites(config: Config, store: LogStore & StableStore): Omit<Sour
     ...(isRangeReading(store) && { getLogRange: store.getLogRange.bind(store) }),
     get: (key) => store.get(key),
     getUint64: (key) => store.getUint64(key),
-    ...{ storeLog: ignore, storeLogs: ignore, deleteRange: ignore, set: ignore, setUint64: ignore },
+    storeLog: ignore,
+    storeLogs: ignore,
+    deleteRange: ignore,
+    set: ignore,
+    setUint64: ignore,
   };
   const fsm: FSM = {
     apply: ignore,

@@ -11,7 +11,7 @@ import { RECOVERY, readRecord, type StableStore } from '../raft/ports/stable.ts'
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
-import { newMux } from '../transport/stream/mux.ts';
+import { type Mux, newMux } from '../transport/stream/mux.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import {
   Claim,
@@ -209,10 +209,8 @@ function openDataOf(options: AnyOptions, platform: Platform, config: Config, log
   });
 }
 
-/** The options that the runner takes as they are. */
-function withDefaults(
-  options: AnyOptions,
-): Pick<RunnerParts, 'cluster' | 'join' | 'priority' | 'removal' | 'listeners' | 'operator'> {
+/** What the runner gets from options and platform, without anything to open. */
+function givenParts(options: AnyOptions, { writeArchive }: Platform) {
   const { cluster = '', join = null, priority = 0, removal, on: listeners = {} } = options;
   const { operator = true } = options;
   return {
@@ -222,7 +220,28 @@ function withDefaults(
     removal: { ...DEFAULT_REMOVAL, ...removal },
     listeners,
     operator,
-  };
+    limits: REPLICA_LIMITS,
+    newRaft,
+    writeArchive,
+  } satisfies Partial<RunnerParts>;
+}
+
+/** Opens Raft's transport on its layer of the port. */
+function transportOn(
+  mux: Mux,
+  greetings: Greetings,
+  hasDiscovery: boolean,
+  { newTransport = newNetworkTransportWithConfig }: Platform,
+): RunnerParts['openTransport'] {
+  return (provider, snapshotHandler) =>
+    newTransport({
+      stream: greetedLayer(mux.layer(RAFT_HEADER), greetings),
+      exclusive: true,
+      maxPool: MAX_POOL,
+      timeout: TRANSPORT_TIMEOUT_MS,
+      snapshotHandler,
+      ...(hasDiscovery && { serverAddressProvider: provider }),
+    });
 }
 
 /** The operator's server is loaded by the first replica that starts. */
@@ -239,10 +258,11 @@ export async function assembleReplica<
   Others extends Record<string, Machine> = Record<never, Machine>,
 >(given: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
   checkObject('options', 'ReplicaOptions', given);
-  const [claim, maps] = [new Claim(), new OpenMaps()];
+  const claim = new Claim();
+  const maps = new OpenMaps();
   claimParts(claim, given);
   let { store, stream } = given;
-  const { newTransport = newNetworkTransportWithConfig, openRunner = openWithOperator } = platform;
+  const { openRunner = openWithOperator } = platform;
   let layer: StreamLayer | null = null;
   let discovery: Awaited<ReturnType<Platform['openDiscovery']>> | null = null;
   const closeStores = async (): Promise<void> => {
@@ -267,7 +287,6 @@ export async function assembleReplica<
     await maps.open(Object.values(machines));
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
-    const hasDiscovery = discovery !== null;
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
     const config = { ...platform.config(store), ...settings };
@@ -276,25 +295,23 @@ export async function assembleReplica<
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
     Object.values(machines).forEach(markUsed);
     const node = await openRunner({
-      ...{ id, isVoter: votes, peers, discovery, newRaft, config, snapshots: store.snapshots },
-      ...{ logs: store, stable: store, closeStores, ...maps.includeIn(opened.repair) },
-      ...withDefaults(options),
-      limits: REPLICA_LIMITS,
+      id,
+      isVoter: votes,
+      peers,
+      discovery,
+      config,
+      snapshots: store.snapshots,
+      logs: store,
+      stable: store,
+      closeStores,
+      ...maps.includeIn(opened.repair),
+      ...givenParts(options, platform),
       backup: await platform.findBackup(options),
-      writeArchive: platform.writeArchive,
       layer,
       greetings,
       machines,
       logger: log,
-      openTransport: (provider, snapshotHandler) =>
-        newTransport({
-          stream: greetedLayer(mux.layer(RAFT_HEADER), greetings),
-          exclusive: true,
-          maxPool: MAX_POOL,
-          timeout: TRANSPORT_TIMEOUT_MS,
-          snapshotHandler,
-          ...(hasDiscovery && { serverAddressProvider: provider }),
-        }),
+      openTransport: transportOn(mux, greetings, discovery !== null, platform),
     });
     return new Replica<M, Others>(node, new Secrets(stream, discovery));
   } catch (error) {

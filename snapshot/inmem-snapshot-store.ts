@@ -9,8 +9,9 @@ import type {
   SnapshotStore,
   SnapshotVersion,
 } from '../raft/ports/snapshot.ts';
+import { snapshotName } from '../raft/ports/snapshot.ts';
 import type { Transport } from '../raft/ports/transport.ts';
-import { newestFirst, newSnapshotMeta, snapshotName } from './snapshot-name.ts';
+import { newestFirst, newSnapshotMeta } from './snapshot-name.ts';
 
 interface HeldSnapshot {
   readonly meta: SnapshotMeta;

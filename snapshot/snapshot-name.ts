@@ -26,11 +26,6 @@ export function newSnapshotMeta(
   };
 }
 
-/** Go's name of a snapshot; unique as long as no two of the same entry start in one millisecond. */
-export function snapshotName(term: number, index: number, wallMs: number): string {
-  return `${term}-${index}-${wallMs}`;
-}
-
 /** The sort key of a snapshot; its name contains all fields. */
 type SnapshotSortKey = Pick<SnapshotMeta, 'term' | 'index' | 'id'>;
 

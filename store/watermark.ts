@@ -16,8 +16,9 @@ const TEXT_BYTES = 120;
 const PAUSE_MS = 100;
 
 /**
- * How far a store has acknowledged writes, at least. It is written after those writes are durable,
- * so no crash leaves a file behind it: such a file was cut, or replaced by an older copy.
+ * How far a store has acknowledged writes, at least. The store first syncs a write, and then raises
+ * the watermark. So after a crash the watermark may be older than the data, but never newer. If it
+ * is newer, data was lost, and the store refuses to open.
  */
 export interface Watermark extends SegmentEnd {
   /** The number of a transaction of LMDB. */

@@ -34,6 +34,11 @@ describe('every file', () => {
     expect(judge(style.longFunctions)).toEqual([]);
   });
 
+  it('of the product and the examples packs no lines to pass a limit', () => {
+    const product = sources.filter(({ path }) => !isTest(path) && !path.startsWith('dev/'));
+    expect(judge(style.packedLines, product)).toEqual([]);
+  });
+
   it('is used: an entry point, a program or a test leads to it', () => {
     const commands = Object.values(manifest.bin).map((path) => `node ${path}`);
     const scripts = [...Object.values(manifest.scripts), ...commands];

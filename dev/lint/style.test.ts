@@ -38,6 +38,17 @@ describe('longFunctions', () => {
   });
 });
 
+describe('packedLines', () => {
+  it.each([
+    ['x = { ...{ a, b }, c };', 1],
+    ['x = [...[a, b], c];', 1],
+    ['x = { ...a, ...(b && { c }) };', 0],
+    ['x = [...[...a].sort(), ...(b ? [c] : [])];', 0],
+  ])('in %s: %i', (text, count) => {
+    expect(judge(style.packedLines, text)).toHaveLength(count);
+  });
+});
+
 describe('impurities', () => {
   it.each([
     ['async function f() {}', ['async']],

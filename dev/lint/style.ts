@@ -25,6 +25,17 @@ export function longFunctions(source: Source): string[] {
   });
 }
 
+/** `{ ...{ a, b }, c }` and `[...[a, b], c]` only keep the formatter from counting the lines. */
+export function packedLines(source: Source): string[] {
+  return findNodes(source, (node) => {
+    if (!ts.isSpreadAssignment(node) && !ts.isSpreadElement(node)) return undefined;
+    const { expression } = node;
+    const isLiteral =
+      ts.isObjectLiteralExpression(expression) || ts.isArrayLiteralExpression(expression);
+    return isLiteral ? 'a literal is spread: write its parts in its place' : undefined;
+  });
+}
+
 const FORBIDDEN_IN_CORE = new Set([
   'Promise',
   'PromiseLike',

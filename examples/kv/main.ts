@@ -15,7 +15,11 @@ import { storeApp } from './app.ts';
 const text = { type: 'string', default: '' } as const;
 const { values } = parseArgs({
   options: {
-    ...{ id: text, raft: text, http: text, data: text, gossip: text },
+    id: text,
+    raft: text,
+    http: text,
+    data: text,
+    gossip: text,
     bootstrap: { type: 'boolean', default: false },
     join: { type: 'string', multiple: true, default: [] },
     expect: { type: 'string', default: '0' },

@@ -71,28 +71,27 @@ const advance = (count: number): number[] => [...get(at), ...i32(count), addI32,
 const bytesLeft = [...get(end), ...get(at), subtractI32, ...i32(LAST_DISTANCE + STEP)];
 
 /** Adds 16 bytes in a variable to those at an offset. */
-const add = (part: number, offset: number): number[] => [
-  ...[...get(at), ...get(at), ...loadSixteen(offset), ...get(part), ...xorSixteen],
-  ...storeSixteen(offset),
-];
+const add = (part: number, offset: number): number[] =>
+  [get(at), get(at), loadSixteen(offset), get(part), xorSixteen, storeSixteen(offset)].flat();
 
 const clearAllButTheLast = [
-  ...[...block, ...bytesLeft, isBelow, ...leaveIf(0)],
+  [block, bytesLeft, isBelow, leaveIf(0)],
   // The remainder so far is added to the next eight bytes.
-  ...[...get(at), ...get(at), ...loadI64, ...get(crc), xor, ...storeI64, ...i64(0), ...set(crc)],
-  ...[...loop, ...cleared.flatMap((part, i) => [...get(at), ...loadSixteen(16 * i), ...set(part)])],
-  ...DISTANCES.flatMap((distance) => cleared.flatMap((part, i) => add(part, distance + 16 * i))),
-  ...[...advance(STEP), ...bytesLeft, isNotBelow, ...againIf, close, close],
-];
+  [get(at), get(at), loadI64, get(crc), xor, storeI64, i64(0), set(crc)],
+  loop,
+  cleared.flatMap((part, i) => [get(at), loadSixteen(16 * i), set(part)]),
+  DISTANCES.flatMap((distance) => cleared.map((part, i) => add(part, distance + 16 * i))),
+  [advance(STEP), bytesLeft, isNotBelow, againIf, close, close],
+].flat(2);
 
 const divideByteByByte = [
-  ...[...block, ...loop, ...get(at), ...get(end), isNotBelow, ...leaveIf(1)],
+  [block, loop, get(at), get(end), isNotBelow, leaveIf(1)],
   // The remainder of its lowest byte, of eight bytes, from the table.
-  ...[...get(crc), ...get(at), ...loadByte, xor, ...i64(3), shiftLeft],
-  ...[toI32, ...i32(255 << 3), andI32, ...loadI64],
-  ...[...get(crc), ...i64(8), shiftRight, xor, ...set(crc)],
-  ...[...advance(1), ...again, close, close],
-];
+  [get(crc), get(at), loadByte, xor, i64(3), shiftLeft],
+  [toI32, i32(255 << 3), andI32, loadI64],
+  [get(crc), i64(8), shiftRight, xor, set(crc)],
+  [advance(1), again, close, close],
+].flat(2);
 
 /** A number in as few bytes as it takes, seven bits each, the lowest first. */
 function leb128(value: number): number[] {

@@ -27,16 +27,14 @@ export function newLineLogger(
       lines.write(formatHclogLine({ time: new Date(), level, name, message, fields }));
     };
   };
-  return {
-    ...{ [writesAsHclog]: true, child: renamed },
+  const logger = {
+    [writesAsHclog]: true,
+    child: (bindings: { readonly name: string }) => newLineLogger(bindings.name, output, lowest),
     trace: at('TRACE'),
     debug: at('DEBUG'),
     info: at('INFO'),
     warn: at('WARN'),
     error: at('ERROR'),
   };
-
-  function renamed(bindings: { readonly name: string }): Logger {
-    return newLineLogger(bindings.name, output, lowest);
-  }
+  return logger;
 }

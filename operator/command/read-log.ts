@@ -263,7 +263,8 @@ export async function readLog(
         index,
       });
     };
-  const [report, reportSegment] = [reportIn(path), reportIn(join(dirname(path), LOG_DIRECTORY))];
+  const report = reportIn(path);
+  const reportSegment = reportIn(join(dirname(path), LOG_DIRECTORY));
   const watermark = await readWatermark(dirname(path));
   let file: PageReader;
   try {

@@ -87,6 +87,7 @@ describe('verify', () => {
     const before = await hash();
     expect(await verify(directory)).toEqual({
       isGood: true,
+      mayStart: true,
       lines: [
         'log: 3100 entries, 1 to 3100; current term 2',
         'snapshots: 1 whole, 0 damaged, 0 unfinished',
@@ -357,6 +358,7 @@ describe('verify', () => {
     await mkdir(join(directory, 'snapshots', '1-2-3.tmp'), { recursive: true });
     expect(await verify(directory)).toEqual({
       isGood: true,
+      mayStart: true,
       lines: [
         expect.stringMatching(/^log: none;/),
         'snapshots: 0 whole, 0 damaged, 1 unfinished',

@@ -21,8 +21,13 @@ const MAX_PROOFS = 3;
 
 /** The system's codes for an address at which nothing runs. */
 const NOBODY_THERE = new Set<unknown>([
-  ...['ECONNREFUSED', 'EHOSTUNREACH', 'EHOSTDOWN', 'ENETUNREACH', 'ETIMEDOUT'],
-  ...['ENOTFOUND', 'EAI_AGAIN'],
+  'ECONNREFUSED',
+  'EHOSTUNREACH',
+  'EHOSTDOWN',
+  'ENETUNREACH',
+  'ETIMEDOUT',
+  'ENOTFOUND',
+  'EAI_AGAIN',
 ]);
 
 function isNobodyThere(error: unknown): boolean {

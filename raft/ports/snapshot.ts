@@ -175,3 +175,8 @@ export async function newestSnapshot(
   if (knowsNames(snaps)) return snaps.newestByName();
   return (await snaps.list())[0] ?? null;
 }
+
+/** Go's name of a snapshot; unique as long as no two of the same entry start in one millisecond. */
+export function snapshotName(term: number, index: number, wallMs: number): string {
+  return `${term}-${index}-${wallMs}`;
+}

@@ -80,7 +80,10 @@ export class SnapshotRequests {
     const { index, term, configurationIndex, size } = meta;
     const request = new InstallSnapshotRequest({
       ...command,
-      ...{ lastLogIndex: index, lastLogTerm: term, configurationIndex, size },
+      lastLogIndex: index,
+      lastLogTerm: term,
+      configurationIndex,
+      size,
       configuration: encodeConfiguration(meta.configuration),
     });
     return new RPC(request, reader, ({ response, error }) => {

@@ -107,7 +107,11 @@ export class Phases {
     const isDamaged = this.#phase === 'damaged';
     const listed = [...peers].sort(([a], [b]) => (a < b ? -1 : 1)).map((peer) => peer.join('='));
     return {
-      ...{ id, process, cluster, backupSource, isDamaged },
+      id,
+      process,
+      cluster,
+      backupSource,
+      isDamaged,
       peers: rumours ? foundersText(id, rumours.founders) : listed.join(' '),
       // A term alone is no data: a server of another cluster may have sent it to an empty node.
       hasData: node?.hasLog ?? (isDamaged || this.#startsWithData),

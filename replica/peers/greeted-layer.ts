@@ -38,7 +38,9 @@ function greetedConnection(stream: StreamConnection, greetings: Greetings): Stre
     return other !== null && greetings.validateName(other, remoteAddress) === null;
   };
   return {
-    ...{ localAddress, remoteAddress, closed },
+    localAddress,
+    remoteAddress,
+    closed,
     start: (handler) => stream.start(new GreetingReader(stream, handler, accepts)),
     write: (chunk) => stream.write(chunk),
     writeMany: (chunks) => writeAll(stream, chunks),

@@ -14,9 +14,10 @@ import {
   type SnapshotVersion,
   SnapshotVersionMax,
   SnapshotVersionMin,
+  snapshotName,
 } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
-import { ageOf, newestFirst, newSnapshotMeta, snapshotName } from '../snapshot-name.ts';
+import { ageOf, newestFirst, newSnapshotMeta } from '../snapshot-name.ts';
 import {
   CHUNK_BYTES,
   checksumOf,

@@ -3,7 +3,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import { encodePeers } from '../../configuration-codec.ts';
 import type { FullSnapshotOptions } from '../../durable/open-state.ts';
 import { asError } from '../../errors.ts';
-import { type OpenSnapshot, SnapshotVersionMax } from '../../ports/snapshot.ts';
+import { type OpenSnapshot, SnapshotVersionMax, snapshotName } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import { configurationAt } from '../fsm/snapshot-configuration.ts';
@@ -70,8 +70,12 @@ export class FullSnapshots {
       }
       await release(snapshot.counted, this.#context);
       const meta = {
-        ...{ version: SnapshotVersionMax, id: `${term}-${index}-${clock.wallTime().getTime()}` },
-        ...{ index, term, size: tally.size, ...(clusterID !== '' && { clusterID }) },
+        version: SnapshotVersionMax,
+        id: snapshotName(term, index, clock.wallTime().getTime()),
+        index,
+        term,
+        size: tally.size,
+        ...(clusterID !== '' && { clusterID }),
         configuration: members.configuration.clone(),
         configurationIndex: members.configurationIndex,
         peers: encodePeers(members.configuration, node.self),
