@@ -7,7 +7,6 @@ import { KEY_CURRENT_TERM } from '../raft/ports/stable.ts';
 import { newLMDBStore } from './lmdb/index.ts';
 import { newWALStore, type WALStore } from './wal/index.ts';
 import { SECTOR_BYTES } from './wal/segment-frame.ts';
-import { KEY_SEGMENT_COUNT } from './wal/segment-list.ts';
 import { readWatermark, WATERMARK_FILE } from './watermark.ts';
 
 let base = '';
@@ -74,14 +73,4 @@ it('leaves one page for a start that writes one entry', async () => {
   await store.close();
   const [name = ''] = await readdir(join(path, 'log'));
   expect((await stat(join(path, 'log', name))).size).toBe(4096);
-});
-
-it('opens the store of a release that did not count its segments', async () => {
-  const store = await newWALStore({ path });
-  await append(store, 3);
-  await store.deleteRange(1, 3);
-  await store.setUint64(KEY_SEGMENT_COUNT, 0);
-  await store.close();
-  expect(await readdir(join(path, 'log'))).toHaveLength(1);
-  await (await newWALStore({ path })).close();
 });

@@ -27,7 +27,6 @@ import {
   KEY_SEGMENTS,
   type ListedSegment,
   LOG_DIRECTORY,
-  type SegmentCount,
 } from '../../store/wal/segment-list.ts';
 import { checkTransaction, readWatermark, type Watermark } from '../../store/watermark.ts';
 import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
@@ -204,38 +203,40 @@ async function* entriesOf(
 }
 
 async function readNumbers(file: PageReader, report: Report) {
-  const numbers: { CurrentTerm: number | null; LastVoteTerm: number; LogSegmentCount: number } = {
+  const numbers: {
+    CurrentTerm: number | null;
+    LastVoteTerm: number;
+    LogSegmentCount: number | null;
+  } = {
     CurrentTerm: 0,
     LastVoteTerm: 0,
     LogSegmentCount: 0,
   };
   let neededSnapshot = NEEDED_SNAPSHOT.initial;
-  let hasList = false;
   for await (const { key, record } of file.database('stable', (error) => report('', error))) {
     const name = utf8ToString(key);
     const what = `stable key ${JSON.stringify(name)}`;
     try {
       const bytes = decodeValue(key, record, what);
       if (name === NEEDED_SNAPSHOT.name) neededSnapshot = parseRecord(NEEDED_SNAPSHOT, bytes);
-      hasList ||= bytesEqual(key, KEY_SEGMENTS);
       if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
         numbers[name] = decodeUint64(bytes, what);
       }
     } catch (error) {
       report('', error);
-      if (name === 'CurrentTerm') numbers.CurrentTerm = null;
+      if (name === 'CurrentTerm' || name === 'LogSegmentCount') numbers[name] = null;
     }
   }
   const { CurrentTerm: currentTerm, LastVoteTerm: voteTerm, LogSegmentCount: count } = numbers;
-  return { currentTerm, voteTerm, neededSnapshot, segments: { hasList, count } };
+  return { currentTerm, voteTerm, neededSnapshot, segments: count };
 }
 
 /** Throws if the watermark or the files of the log are newer than the data file. */
-async function checkIsNewest(file: PageReader, mark: Watermark, segments: SegmentCount) {
+async function checkIsNewest(file: PageReader, mark: Watermark, segments: number | null) {
   checkTransaction(file.path, file.meta.transaction, mark.transaction);
   const directory = join(dirname(file.path), LOG_DIRECTORY);
   const names = await readdir(directory).catch(() => []);
-  await checkListIsNewest(nodeFileSystem, directory, names, segments);
+  if (segments !== null) await checkListIsNewest(nodeFileSystem, directory, names, segments);
 }
 
 /**

@@ -22,13 +22,6 @@ export interface SegmentList {
   write(list: Uint8Array, count: number): Promise<void>;
 }
 
-/** What a stable store says of the segments that it has listed. */
-export interface SegmentCount {
-  readonly hasList: boolean;
-  /** See {@link KEY_SEGMENT_COUNT}; 0 if there is none. */
-  readonly count: number;
-}
-
 /** The number in the name of a file; 0 if it is not a segment. */
 export function numberOf(name: string): number {
   return Number(/^segment-(\d{1,15})-\w+$/.exec(name)?.[1] ?? 0);
@@ -97,9 +90,8 @@ export async function checkListIsNewest(
   files: FileSystem,
   directory: string,
   names: Iterable<string>,
-  { hasList, count }: SegmentCount,
+  count: number,
 ): Promise<void> {
-  if (hasList && count === 0) return; // An earlier release wrote its lists without a count.
   for (const name of names) {
     if (numberOf(name) <= count) continue;
     const path = files.join(directory, name);

@@ -179,7 +179,7 @@ export class SegmentLog {
       ranges.push({ segment, first, ...found });
     }
     const count = this.#options.list.readCount();
-    await checkListIsNewest(files, directory, present, { hasList: stored !== null, count });
+    await checkListIsNewest(files, directory, present, count);
     this.#count = Math.max(count, ...list.map(([name]) => numberOf(name)));
     // Another process may still write to the last file; those entries must not count: see
     // DirectoryLock. And a killed process may have left a list without its sync (rule 5): the files
