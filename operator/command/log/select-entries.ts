@@ -39,7 +39,8 @@ export async function selectFromServer(
 }
 
 async function* entriesOfStore(path: string, damaged: Damaged): AsyncGenerator<Log, void> {
-  const report = (_: string, error: unknown): void => damaged(asError(error).message);
+  const errors: string[] = [];
+  const report = (_: string, error: unknown): void => void errors.push(asError(error).message);
   const file = await PageReader.open(path);
   try {
     for await (const { key, record, seed } of entriesOnDisk(file, report)) {
@@ -49,6 +50,11 @@ async function* entriesOfStore(path: string, damaged: Damaged): AsyncGenerator<L
         report(path, error);
       }
     }
+    // After a few writes, LMDB uses the pages again that the reader is about to visit.
+    if (errors.length > 0 && (await file.hasChanged())) {
+      throw new NotADataDirectory(`a node writes to ${path}: give its address, or stop it first`);
+    }
+    for (const text of errors) damaged(text);
   } finally {
     await file.close();
   }

@@ -1,0 +1,20 @@
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
+import { logOf } from '../../../dev/fixtures/runtime.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
+import { PageReader } from '../../../store/lmdb/page-reader.ts';
+import { selectFromDirectory } from './select-entries.ts';
+
+it('does not take pages that a running server has used again for damage', async () => {
+  const path = await temporaryDirectory(onTestFinished);
+  const store = await newLMDBStore({ path });
+  onTestFinished(() => store.close());
+  await store.storeLog(logOf(1, 1));
+  const openedEarlier = await PageReader.open(`${path}/data.mdb`);
+  for (let index = 2; index <= 20; index += 1) await store.storeLog(logOf(index, 1));
+  vi.spyOn(PageReader, 'open').mockResolvedValueOnce(openedEarlier);
+  const damaged = vi.fn();
+  const selected = selectFromDirectory(path, { from: null, count: 5 }, damaged);
+  await expect(selected).rejects.toThrow(/^a node writes to .*: give its address/);
+  expect(damaged).not.toHaveBeenCalled();
+});
