@@ -13,6 +13,7 @@ import { newFileSnapshotStore } from '../../snapshot/index.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newMux, newTCPStreamLayer, newTCPTransport } from '../../transport/index.ts';
 import type { TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
+import { serveOperator } from '../index.ts';
 import { PROTOCOL_HEADER } from '../protocol/frames.ts';
 import { RequestClient } from '../protocol/request-client.ts';
 import { decodeBody, encodeBody } from '../requests/bodies.ts';
@@ -37,13 +38,14 @@ async function run(id: Name, flags: string[] = [], typed: string | null = null) 
   return `${code}: ${[out, err].join('\n').trim()}`;
 }
 
-async function startNode(id: Name, admin = true) {
+async function startNode(id: Name, hasOperator = true) {
   const store = await newLMDBStore({ path: join(directory, id, 'raft') });
   const snaps = await newFileSnapshotStore(join(directory, id), 2);
   const transport = await newTCPTransport(peers[id], null, 3, GENEROUS_MS);
-  const config = { ...defaultConfig(), ...FAST, localID: id, logger: silentLogger, admin };
+  const config = { ...defaultConfig(), ...FAST, localID: id, logger: silentLogger };
   const fsm = new ListFSM();
   const raft = await newRaft(config, fsm, store, store, snaps, transport);
+  if (hasOperator) serveOperator(raft);
   const stop = () => raft.shutdown({ transferLeadership: false }).then(() => store.close());
   onTestFinished(stop);
   return { raft, fsm, stop };
@@ -133,7 +135,7 @@ describe('quorate recover', () => {
   });
 });
 
-it('a plain node tells its status and nothing else, unless admin is false', async () => {
+it('a plain node tells its status only with the operator, and answers no replica', async () => {
   await Promise.all([startNode('a'), startNode('b', false)]);
   const layer = newMux(await newTCPStreamLayer('127.0.0.1:0', null)).layer(PROTOCOL_HEADER);
   const client = new RequestClient({ layer, clock: systemClock });

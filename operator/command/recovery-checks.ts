@@ -49,7 +49,8 @@ export function validateRecovery(survivor: Survivor, answers: readonly Answer[])
   const unclear = answers.find(({ status }) => status instanceof NotUnderstood);
   if (unclear !== undefined) {
     const { id, address } = unclear.member;
-    return `${id} may still run, as ${address} takes connections: check the --tls flags, or stop it`;
+    const advice = 'check the --tls flags and that it calls serveOperator(), or stop it';
+    return `${id} may still run, as ${address} takes connections: ${advice}`;
   }
   const voters = survivor.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
   const hasData = ({ id }: Server): boolean =>
