@@ -37,12 +37,8 @@ export interface ApplicationIntegration {
  */
 export function serverStats(raft: RaftNode, clock: Clock = systemClock): ServerStats {
   checkParts({ raft });
-  const { last_log_term: lastTerm } = raft.stats();
+  const { lastTerm, lastIndex } = raft.status();
   const heard = raft.lastContact();
   const agoMs = heard === null ? -1 : clock.wallTime().getTime() - heard.getTime();
-  return {
-    lastContact: raft.state() === RaftState.Leader ? 0 : agoMs,
-    lastTerm: Number(lastTerm),
-    lastIndex: raft.lastIndex(),
-  };
+  return { lastContact: raft.state() === RaftState.Leader ? 0 : agoMs, lastTerm, lastIndex };
 }

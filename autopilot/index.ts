@@ -32,9 +32,9 @@ export { Autopilot, type AutopilotOptions, newAutopilot } from './autopilot.ts';
 export type { AutopilotConfig } from './config.ts';
 export { type Promoter, type RaftChanges, StablePromoter } from './promoter.ts';
 export type {
+  AutopilotNodeStatus,
   AutopilotServer,
   AutopilotState,
-  NodeStatus,
   ServerHealth,
   ServerState,
   ServerStats,

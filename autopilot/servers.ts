@@ -1,10 +1,11 @@
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
+import type { NodeStatus } from '../raft/node-status.ts';
 
 /**
  * What the application knows of a server, for example from gossip. `unknown`: nothing; autopilot
  * says so of members that are missing in `knownServers()`. Go: `NodeStatus`.
  */
-export type NodeStatus = 'alive' | 'failed' | 'left' | 'unknown';
+export type AutopilotNodeStatus = 'alive' | 'failed' | 'left' | 'unknown';
 
 /** A server, as the application sees it. Go: `Server`. */
 export interface AutopilotServer {
@@ -13,7 +14,7 @@ export interface AutopilotServer {
   /** Its address in Raft. */
   readonly address: ServerAddress;
   /** Whether the application can reach it. */
-  readonly nodeStatus: NodeStatus;
+  readonly nodeStatus: AutopilotNodeStatus;
   /** Its name, for people. Default: none. */
   readonly name?: string;
   /** Anything that a {@link Promoter} of your own wants to know, such as a zone. Default: none. */
@@ -21,13 +22,9 @@ export interface AutopilotServer {
 }
 
 /** How far the log of a server is. Go: `ServerStats`. */
-export interface ServerStats {
+export interface ServerStats extends Pick<NodeStatus, 'lastTerm' | 'lastIndex'> {
   /** Milliseconds since it heard the leader; below 0 if it never did. */
   readonly lastContact: number;
-  /** The term of its last entry. */
-  readonly lastTerm: number;
-  /** The index of its last entry. */
-  readonly lastIndex: number;
 }
 
 /** Whether a server is healthy, and since when. Go: `ServerHealth`. */

@@ -76,7 +76,10 @@ export interface NodeStatus {
   readonly eventLoopDelayMs: number;
   /** Free bytes on the disk of its log; `null` if its store does not say. */
   readonly diskFreeBytes: number | null;
-  /** When its certificate ends, in milliseconds since 1970; `null` without TLS. */
+  /**
+   * When its certificate ends, or its authority if that is earlier, in milliseconds since 1970;
+   * `null` without TLS.
+   */
   readonly certificateEndMs: number | null;
   /** Why it has stopped, or why its last run stopped; `null` if not by a failure. */
   readonly failure: NodeFailure | null;

@@ -5,8 +5,8 @@ import {
   type ServerAddress,
   type ServerID,
 } from '../raft/configuration.ts';
+import { EMPTY_STATUS } from '../raft/node-status.ts';
 import type { Raft } from '../raft/raft.ts';
-import { raftStateToString } from '../raft/state.ts';
 import type { Timeout, TimeoutOptions } from '../raft/timeout.ts';
 import type { DurableMachine } from '../raft/typed/durable-machine.ts';
 import type { TLSOptions } from '../transport/stream/tls-stream-layer.ts';
@@ -336,22 +336,23 @@ export class Replica<
 
   /** The replica as it is now, for people. */
   status(): ReplicaStatus {
-    const { raft, waitsFor } = this.#runner;
-    const configuration = raft?.getConfiguration().configuration() ?? new Configuration();
+    const { raft, waitsFor, failureTolerance } = this.#runner;
+    const { role, leader, term, commitIndex, finishedIndex, members } =
+      raft?.status() ?? EMPTY_STATUS;
     return {
       id: this.id,
       ready: this.ready,
       live: this.live,
-      role: raft === null ? 'Starting' : raftStateToString(raft.state()),
-      voter: hasVote(configuration, this.id),
+      role,
+      voter: hasVote(new Configuration(members), this.id),
       waitsFor,
-      leader: raft?.leaderWithID().id ?? '',
-      term: raft?.currentTerm() ?? 0,
-      committed: raft?.commitIndex() ?? 0,
-      applied: raft?.status().finishedIndex ?? 0,
-      members: configuration.servers,
-      failureTolerance: this.#runner.failureTolerance,
-      certificateEnd: this.#secrets.certificateEnd,
+      leader,
+      term,
+      commitIndex,
+      finishedIndex,
+      members: [...members],
+      failureTolerance,
+      certificateEndMs: this.#secrets.certificateEnd?.getTime() ?? null,
     };
   }
 

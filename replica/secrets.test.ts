@@ -23,7 +23,7 @@ it('a replica warns of the end of its certificate, and takes one of a new author
   const logger = { ...silentLogger, warn, child: () => logger };
   const [address, tls] = [await freeAddress(), await old.member({ validDays: 3 })];
   await using replica = await start(address, { join: [], tls, logger });
-  const daysLeft = () => (Number(replica.status().certificateEnd) - Date.now()) / 86_400_000;
+  const daysLeft = () => (Number(replica.status().certificateEndMs) - Date.now()) / 86_400_000;
   expect(warnings).toContain('certificate expires soon');
   const renewal = await next.member();
   const caller = await newTLSStreamLayer('127.0.0.1:0', null, renewal);
@@ -49,6 +49,6 @@ it('a replica takes new gossip keys, all or none', async () => {
   await expect(other.join([bind])).rejects.toThrow('no member could be joined');
   replica.setSecretKeys([newKey]);
   expect(await other.join([bind])).toBe(1);
-  expect(replica.status().certificateEnd).toBeNull();
+  expect(replica.status().certificateEndMs).toBeNull();
   await replica.close();
 });

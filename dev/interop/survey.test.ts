@@ -16,14 +16,14 @@ it('a survey shows a Go server that is empty, follows or leads', async () => {
   await Connection.use({}, async (connection) => {
     const ask = async (first: string) =>
       (await survey(connection, first)).servers.find(({ id }) => id === 'go')?.answer;
-    expect(await ask(address)).toEqual({ kind: 'raft', id: 'go', term: 0, last: 0 });
+    expect(await ask(address)).toEqual({ kind: 'raft', id: 'go', term: 0, lastIndex: 0 });
 
     const { raft } = ours.server(await ours.leader());
     await raft.addVoter('go', address, 0, 0);
-    const { term, lastIndex: last } = raft.status();
+    const { term, lastIndex } = raft.status();
     await expect
       .poll(() => ask(ours.addresses.a), SOON)
-      .toEqual({ kind: 'raft', id: 'go', term, last });
+      .toEqual({ kind: 'raft', id: 'go', term, lastIndex });
 
     await raft.leadershipTransferToServer('go', address);
     await expect.poll(() => ours.server('a').raft.status().leader, SOON).toBe('go');

@@ -91,7 +91,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       Answer keyValueModel KeyValue*`,
   },
   'quorate/testing/sim': {
-    Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation CommandOf',
+    Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation FSMCommand',
   },
 };
 

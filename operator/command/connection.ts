@@ -14,12 +14,12 @@ import {
   diallerOver,
   type EncodedRequest,
   NotDialled,
-  type RaftFacts,
 } from '../requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../requests/bodies.ts';
 import { PROBE_KIND, RELAY_KIND, type RelayQuestion, readRaftFacts } from '../requests/relay.ts';
 import type { AdminRequest, Right } from '../requests/request.ts';
 import { tokenOfProcess } from '../requests/token.ts';
+import type { RaftFacts } from '../verdict/survey.ts';
 import type { Command } from './libraries.ts';
 import { Routes } from './survey/routes.ts';
 

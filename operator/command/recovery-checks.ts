@@ -1,16 +1,8 @@
-import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
+import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
 
-/** What the directory of a stopped server has. */
-export interface Survivor {
-  /** Empty if the directory does not say. */
-  readonly id: ServerID;
-  readonly clusterID: string;
-  readonly lastIndex: number;
-  readonly lastTerm: number;
-  /** The servers of its last configuration. */
-  readonly members: readonly Server[];
-}
+/** What the directory of a stopped server has. Its `id` is empty if it does not say. */
+export type Survivor = Pick<NodeStatus, 'id' | 'clusterID' | 'lastIndex' | 'lastTerm' | 'members'>;
 
 /** Something has taken the connection, but has given no status. */
 export class NotUnderstood extends Error {}

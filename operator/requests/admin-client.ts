@@ -3,7 +3,7 @@ import { printable } from '../../internal/log/printable.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { readBytes } from '../../internal/readers.ts';
 import type { Clock } from '../../internal/time/clock.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
 import { probeRequest } from '../../raft/ports/messages.ts';
 import { ClientConnection } from '../../transport/network/client-connection.ts';
@@ -11,6 +11,7 @@ import { encodeParts, readAppendEntriesResponse } from '../../transport/network/
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
 import { PROTOCOL_HEADER } from '../protocol/frames.ts';
 import { RequestClient } from '../protocol/request-client.ts';
+import type { RaftFacts } from '../verdict/survey.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 import { CHALLENGE_KIND, PROOF_KIND, proofOf } from './token.ts';
 
@@ -72,13 +73,6 @@ export interface EncodedRequest {
   readonly kind: number;
   readonly body: Uint8Array;
   readonly timeoutMs: number;
-}
-
-/** What every Raft server says in a reply. */
-export interface RaftFacts {
-  readonly id: ServerID;
-  readonly term: number;
-  readonly last: number;
 }
 
 function markingFailures(dial: Dial): Dial {
@@ -161,8 +155,8 @@ function askTermZero(connection: ClientConnection, timeoutMs: number): Promise<R
     const parts = encodeParts(probeRequest(), 'binary');
     connection.send(parts, timeoutMs, readAppendEntriesResponse, (answer) => {
       if (answer.error !== null) return reject(answer.error);
-      const { term, lastLog: last } = answer.response;
-      resolve({ id: printable(utf8ToString(answer.response.getRPCHeader().id)), term, last });
+      const { term, lastLog: lastIndex } = answer.response;
+      resolve({ id: printable(utf8ToString(answer.response.getRPCHeader().id)), term, lastIndex });
     });
   });
 }

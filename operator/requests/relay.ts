@@ -9,7 +9,8 @@ import {
   readText,
 } from '../../internal/readers.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { AdminClient, type EncodedRequest, NotDialled, type RaftFacts } from './admin-client.ts';
+import type { RaftFacts } from '../verdict/survey.ts';
+import { AdminClient, type EncodedRequest, NotDialled } from './admin-client.ts';
 import { encodeBody, readShown } from './bodies.ts';
 import type { AdminTarget, Right } from './request.ts';
 import type { KnownCaller } from './rights.ts';
@@ -55,7 +56,7 @@ export const readRelayed = objectOf<RelayedQuestion>({
 export const readRaftFacts: Reader<RaftFacts> = objectOf<RaftFacts>({
   id: readShown,
   term: readNumber,
-  last: readNumber,
+  lastIndex: readNumber,
 });
 
 /** Passes requests on to members that the caller cannot reach. */

@@ -91,7 +91,7 @@ function conditionOf(id: ServerID, answer: Answer, clusterID: string, isLost: bo
   if (answer.kind === 'refused') return 'refused';
   if (![id, ''].includes(idIn(answer))) return 'other-server';
   if (answer.kind === 'raft') {
-    if (answer.last === 0) return 'empty';
+    if (answer.lastIndex === 0) return 'empty';
     return isLost ? 'cut-off' : 'raft-only';
   }
   const { status } = answer;

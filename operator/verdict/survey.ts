@@ -1,11 +1,14 @@
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 
+/** What every Raft server says in a reply. */
+export type RaftFacts = Pick<NodeStatus, 'id' | 'term' | 'lastIndex'>;
+
 /** What came back when a server was asked for its status. */
 export type Answer =
   | { readonly kind: 'status'; readonly status: NodeStatus }
   /** It speaks only Raft: a Go server, or a node without `serveOperator`. */
-  | { readonly kind: 'raft'; readonly id: ServerID; readonly term: number; readonly last: number }
+  | ({ readonly kind: 'raft' } & RaftFacts)
   /** Nothing runs there, or it did not answer in time. */
   | { readonly kind: 'silent'; readonly error: string }
   /** Something runs there, but refuses the connection or its certificate is refused. */

@@ -14,7 +14,7 @@ import {
 import { summaryOf } from './summary.ts';
 import { verdictOf } from './verdict.ts';
 
-const GO = { kind: 'raft', id: '', term: 4, last: LAST } as const;
+const GO = { kind: 'raft', id: '', term: 4, lastIndex: LAST } as const;
 const REFUSED = { kind: 'refused', error: 'tls: certificate has expired' } as const;
 const PLAIN = { isReplica: false };
 const PLAIN_EMPTY = { ...NO_DATA, ...PLAIN, role: 'Follower' };

@@ -30,7 +30,7 @@ function rowOf(cluster: ClusterView, server: ServerView): ServerRow {
   const { id, address, isVoter, isWorking, answer, follower, condition } = server;
   // The entries of another cluster cannot be compared with ours.
   const status = condition === 'other-cluster' ? null : server.status;
-  const probed = answer.kind === 'raft' && condition !== 'other-server' ? answer.last : null;
+  const probed = answer.kind === 'raft' && condition !== 'other-server' ? answer.lastIndex : null;
   return {
     id,
     address,

@@ -45,9 +45,9 @@ it('a replica counts an entry as applied when its state machine has finished it'
   await using replica = await startReplica({ ...(await options()), machine });
   const applying = replica.apply(1);
   await waitFor('the command', async () => gate.waiting === 1);
-  const { committed, applied } = replica.status();
+  const { commitIndex, finishedIndex } = replica.status();
   gate.open();
   await applying;
-  expect(applied).toBeLessThan(committed);
-  expect(replica.status().applied).toBeGreaterThan(applied);
+  expect(finishedIndex).toBeLessThan(commitIndex);
+  expect(replica.status().finishedIndex).toBeGreaterThan(finishedIndex);
 });

@@ -23,7 +23,7 @@ function expectedMembers({ peers, discovery, join, damage }: AdminParts): Server
 /** @param startMs when the replica has started, by its monotonic clock */
 export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
   const { runner, layer, joining, clock, logs } = parts;
-  const { id, hasData, cluster: clusterName } = joining().introduce({ process: '' });
+  const { id, hasData, clusterName } = joining().introduce({ process: '' });
   const node = runner.raft?.status() ?? {
     ...EMPTY_STATUS,
     id,

@@ -18,10 +18,10 @@ export function findLeader(
 ): { readonly leader: ServerAddress; readonly clusterID: string } | { readonly reason: string } {
   const leaders = new Map<string, ServerAddress>();
   for (const answer of answers) {
-    if (answer instanceof Error || answer.leader === '') continue;
+    if (answer instanceof Error || answer.leaderAddress === '') continue;
     // After a member has moved, a server of another cluster may have got its address.
     if (own !== '' && answer.clusterID !== own) continue;
-    if (!leaders.has(answer.clusterID)) leaders.set(answer.clusterID, answer.leader);
+    if (!leaders.has(answer.clusterID)) leaders.set(answer.clusterID, answer.leaderAddress);
   }
   // Members of a new cluster learn its ID one after the other. An answer without an ID is
   // therefore no sign of a second cluster.

@@ -1,27 +1,22 @@
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { hasCause } from '../../raft/errors.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
 
 /** What a replica says of itself. */
-export interface Introduction {
-  readonly id: ServerID;
+export interface Introduction
+  extends Pick<NodeStatus, 'id' | 'clusterName' | 'clusterID' | 'hasData'> {
   /** A random name of its process. */
   readonly process: string;
-  /** The name of its cluster; '' for none. */
-  readonly cluster: string;
   /** The peers that it was started with, as one text. */
   readonly peers: string;
-  /** It has data of a cluster. */
-  readonly hasData: boolean;
   /** Its data is damaged, and it asks the leader to remove it. */
   readonly isDamaged: boolean;
   /** Where its backup to found a cluster with comes from; '' if it has none. */
   readonly backupSource: string;
-  /** The ID of its cluster; '' while that has none. */
-  readonly clusterID: string;
   /** How many members vote, as far as it knows. */
   readonly voters: number;
-  /** The leader's address; '' if it knows none. */
-  readonly leader: ServerAddress;
+  /** Empty if it knows no leader. */
+  readonly leaderAddress: ServerAddress;
   /**
    * True if the asking process was among the empty ones when this replica agreed to found the
    * cluster. That process is then a founder that starts late, and has lost no data.

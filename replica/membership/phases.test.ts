@@ -17,7 +17,7 @@ function replica(id: string, more: Partial<PhaseSettings> = {}): Phases {
 const said = (id: string, more: Partial<PhaseSettings> = {}): Introduction =>
   replica(id, more).introduce('', EMPTY);
 const member = (id: string): Introduction => {
-  return { ...said(id, { hasData: true }), clusterID: 'one', voters: 3, leader: 'b:1' };
+  return { ...said(id, { hasData: true }), clusterID: 'one', voters: 3, leaderAddress: 'b:1' };
 };
 
 function step(phases: Phases, input: PhaseInput, view = EMPTY): PhaseEffect | undefined {
@@ -50,7 +50,7 @@ describe('an empty replica', () => {
   it('founds and joins only under its own name', () => {
     const a = replica('a');
     expect(meet(a, said('b', { cluster: 'users' }), said('c'))?.kind).toBe('pause');
-    expect(meet(a, { ...member('b'), cluster: 'users' }, said('c'))?.kind).toBe('pause');
+    expect(meet(a, { ...member('b'), clusterName: 'users' }, said('c'))?.kind).toBe('pause');
     expect(a.waitsFor).toMatch('cluster "orders" at b:1, got one of "users"');
     expect(meet(a, said('b'), said('c'))).toEqual({ kind: 'start', founders: peers });
   });

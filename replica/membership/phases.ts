@@ -109,7 +109,7 @@ export class Phases {
     return {
       id,
       process,
-      cluster,
+      clusterName: cluster,
       backupSource,
       isDamaged,
       peers: rumours ? foundersText(id, rumours.founders) : listed.join(' '),
@@ -117,7 +117,7 @@ export class Phases {
       hasData: node?.hasLog ?? (isDamaged || this.#startsWithData),
       clusterID: node?.clusterID ?? '',
       voters: node?.voters ?? 0,
-      leader: node?.leader ?? '',
+      leaderAddress: node?.leader ?? '',
       knowsYou: this.#emptyProcesses.has(asker),
     };
   }
@@ -188,9 +188,9 @@ export class Phases {
     if (node !== null && node.clusterID !== '') return answers;
     const own = this.#settings.cluster;
     const check = (address: ServerAddress, answer: IdentityAnswer): IdentityAnswer => {
-      if (answer instanceof Error || answer.cluster === own) return answer;
+      if (answer instanceof Error || answer.clusterName === own) return answer;
       const text = `expected a replica of the cluster "${own}" at ${address}`;
-      return new RaftError('ERR_OTHER_CLUSTER', `${text}, got one of "${answer.cluster}"`);
+      return new RaftError('ERR_OTHER_CLUSTER', `${text}, got one of "${answer.clusterName}"`);
     };
     return new Map([...answers].map(([address, answer]) => [address, check(address, answer)]));
   }

@@ -12,6 +12,7 @@ import {
   votersOf,
 } from '../../raft/configuration.ts';
 import { asError, ErrNotLeader } from '../../raft/errors.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { repeat } from '../repeat.ts';
@@ -33,15 +34,13 @@ const MAX_ROUND_MS = 3000;
 const CHANGE_TIMEOUT_MS = 10_000;
 
 /** What a voter tells its leader. */
-export interface VoterReport {
-  readonly id: ServerID;
+export interface VoterReport extends Pick<NodeStatus, 'id' | 'lastIndex'> {
   /** The random name of its process. */
   readonly process: string;
   /** How many empty replicas it needs to found a cluster; 0 if it never founds one. */
   readonly founders: number;
   readonly priority: number;
   readonly isReady: boolean;
-  readonly lastIndex: number;
 }
 
 /** What a leader tells its voters. */

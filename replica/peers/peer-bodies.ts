@@ -84,10 +84,10 @@ export const introductionOf = bodyOf(
   objectOf<Introduction>({
     id: readString,
     process: readString,
-    cluster: readString,
+    clusterName: readString,
     peers: readString,
     clusterID: readString,
-    leader: readString,
+    leaderAddress: readString,
     backupSource: readString,
     hasData: readFlag,
     isDamaged: readFlag,

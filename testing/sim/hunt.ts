@@ -16,7 +16,7 @@ import { Scheduler, SimProcess } from './world/scheduler.ts';
 import { hashText } from './world/trace.ts';
 
 /** What a state machine takes: values for a `typedFSM`, bytes for any other. */
-export type CommandOf<F> = F extends {
+export type FSMCommand<F> = F extends {
   /** The bytes of a command. */
   encode(command: infer Command): Uint8Array;
 }
@@ -41,7 +41,7 @@ export interface HuntOptions<F extends FSM> {
    * Makes one command: a value for a `typedFSM`, bytes for any other state machine. `Math.random`
    * and `Date` follow the seed here, too.
    */
-  readonly command: () => CommandOf<F>;
+  readonly command: () => FSMCommand<F>;
   /** How many clusters are tried, each with a seed of its own. Default 100. */
   readonly runs?: number;
   /** The first seed, any whole number; the next run has the next one. Default 1. */

@@ -8,7 +8,7 @@
 export type { Violation } from './checker/invariant-checker.ts';
 export { type FaultKind, faultKinds } from './faults/fault-kinds.ts';
 export {
-  type CommandOf,
+  type FSMCommand,
   type HuntOptions,
   huntClusters,
   type Replay,

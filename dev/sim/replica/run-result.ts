@@ -60,7 +60,7 @@ export function resultOf(
 export function describeReplica({ id, isUp, running, stopCause }: SimNode<RunningReplica>): string {
   if (stopCause !== null) return `${id} has stopped: ${stopCause.message}`;
   if (running === null) return `${id} ${isUp ? 'starts' : 'is down'}`;
-  const { role, term, ready, waitsFor, committed, applied } = running.replica.status();
+  const { role, term, ready, waitsFor, commitIndex, finishedIndex } = running.replica.status();
   const state = running.isClosing ? 'closes' : (waitsFor ?? (ready ? 'ready' : 'not ready'));
-  return `${id}: ${state}; ${role} in term ${term}, committed ${committed}, applied ${applied}`;
+  return `${id}: ${state}; ${role} in term ${term}, committed ${commitIndex}, applied ${finishedIndex}`;
 }

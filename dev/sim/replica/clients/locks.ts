@@ -182,7 +182,7 @@ async function work(
 async function measureSilence(client: Client, turn: Turn): Promise<void> {
   let last = { applied: -1, sinceAt: 0 };
   while (Math.min(turn.signalledAt, turn.endedAt) === NEVER) {
-    const [{ applied }, nowAt] = [client.replica.status(), client.now()];
+    const [{ finishedIndex: applied }, nowAt] = [client.replica.status(), client.now()];
     if (applied !== last.applied) last = { applied, sinceAt: nowAt };
     turn.silenceMs = Math.max(turn.silenceMs, nowAt - last.sinceAt);
     await client.process.sleep(60);
