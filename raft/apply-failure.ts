@@ -1,7 +1,7 @@
 import { crc32 } from '../internal/checksum/crc32.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { asError, wrapError } from './errors.ts';
+import { asError } from './errors.ts';
 import { type Log, logTypeToString } from './ports/log.ts';
 
 /** The format of {@link nameOfEntry}. */
@@ -60,6 +60,19 @@ export class FailureInBatch extends Error {
   }
 }
 
+/** An FSM has thrown while it applied entries. */
+export class ApplyError extends RaftError {
+  /** The name of the entry; empty for a batch. */
+  readonly entry: string;
+
+  constructor(which: string, entry: string, cause: Error) {
+    super('ERR_FSM_APPLY', `the state machine failed to apply ${which}: ${cause.message}`, {
+      cause,
+    });
+    this.entry = entry;
+  }
+}
+
 /**
  * The error that stops a node after its FSM threw while applying `entries`. Logs what an operator
  * needs, because the FSM gets the same entries again after a restart.
@@ -73,9 +86,7 @@ export function applyFailure(entries: readonly Log[], thrown: unknown, log: Logg
   const cause = asError(thrown);
   const [first] = entries;
   const last = entries.at(-1);
-  if (first === undefined || last === undefined) {
-    return new RaftError('ERR_FSM_APPLY', cause.message, { cause });
-  }
+  if (first === undefined || last === undefined) return new ApplyError('a batch', '', cause);
   const type = logTypeToString(first.type);
   const isOne = first === last;
   const entry = isOne ? nameOfEntry(first) : `${nameOfEntry(first)} to ${nameOfEntry(last)}`;
@@ -92,5 +103,5 @@ export function applyFailure(entries: readonly Log[], thrown: unknown, log: Logg
   } catch {
     // An error of the logger must not hide the cause.
   }
-  return wrapError('ERR_FSM_APPLY', `the state machine failed to apply ${which}`, cause);
+  return new ApplyError(which, isOne ? entry : '', cause);
 }

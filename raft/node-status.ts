@@ -9,15 +9,19 @@ export interface FollowerStatus {
   /** Milliseconds since its last answer, or since this leadership began. */
   readonly silenceMs: number;
   /** The first error since its last success, which often has the cause; `null` if it works. */
-  readonly failure: string | null;
+  readonly failure: Omit<NodeFailure, 'timeMs'> | null;
 }
 
 /** Why a server stopped by itself. */
 export interface NodeFailure {
-  /** The code of the error, such as `ERR_STORE_FAILED`; empty if it has none. */
+  /** The code of the error, or of its cause for a full disk or damage; empty if it has none. */
   readonly code: string;
-  /** The text of the error, with its causes. */
-  readonly message: string;
+  /** A few words of this library. They quote no error, so they show no data. */
+  readonly summary: string;
+  /** The text of the error, with its causes; empty for a caller that may not read data. */
+  readonly detail: string;
+  /** The entry that the state machine failed to apply, as `skipEntries` takes it; or empty. */
+  readonly entry: string;
   /** When, in milliseconds since 1970. */
   readonly timeMs: number;
 }

@@ -1,6 +1,7 @@
 import { constants, type FileHandle, open, readFile, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '../internal/bytes.ts';
+import { objectOf, readNumber, readString } from '../internal/readers.ts';
 import type { NodeFailure } from '../raft/node-status.ts';
 import type { DiskReport } from '../raft/ports/log.ts';
 
@@ -9,18 +10,25 @@ export const FAILURE_FILE = 'failure';
 
 /** The file always has this size, so a full disk has room for the reason. */
 const FILE_BYTES = 4096;
-const MAX_CODE_LENGTH = 64;
 const MEASUREMENT_INTERVAL_MS = 1000;
 const SPACE = 0x20;
 
-/** One line of JSON, filled with spaces; a message that does not fit loses its end. */
+const readFailure = objectOf<NodeFailure>({
+  code: readString,
+  summary: readString,
+  detail: readString,
+  entry: readString,
+  timeMs: readNumber,
+});
+
+/** One line of JSON, filled with spaces; a text that does not fit loses its end. */
 function encode(failure: NodeFailure | null): Uint8Array {
   const bytes = new Uint8Array(FILE_BYTES).fill(SPACE);
   if (failure === null) return bytes;
-  const code = failure.code.slice(0, MAX_CODE_LENGTH);
   for (let length = FILE_BYTES; ; length >>= 1) {
-    const message = failure.message.slice(0, length);
-    const line = utf8(`${JSON.stringify({ code, message, timeMs: failure.timeMs })}\n`);
+    const cut = (_: string, value: unknown) =>
+      typeof value === 'string' ? value.slice(0, length) : value;
+    const line = utf8(`${JSON.stringify(failure, cut)}\n`);
     if (line.length > FILE_BYTES) continue;
     bytes.set(line);
     return bytes;
@@ -31,10 +39,8 @@ function encode(failure: NodeFailure | null): Uint8Array {
 export async function readFailureFile(directory: string): Promise<NodeFailure | null> {
   try {
     const text = await readFile(join(directory, FAILURE_FILE), 'utf8');
-    const { code, message, timeMs }: Record<string, unknown> = JSON.parse(text);
-    if (typeof code !== 'string' || typeof message !== 'string') return null;
-    const isTime = typeof timeMs === 'number' && !Number.isNaN(new Date(timeMs).getTime());
-    return isTime ? { code, message, timeMs } : null;
+    const failure = readFailure('failure', JSON.parse(text));
+    return Number.isNaN(new Date(failure.timeMs).getTime()) ? null : failure;
   } catch {
     return null;
   }

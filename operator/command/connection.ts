@@ -93,13 +93,15 @@ export class Connection {
   readonly routes = new Routes();
   /** The likely reason why a server closes a connection without an answer. */
   readonly whyClosed: string;
+  readonly hasTLS: boolean;
   readonly #layer: StreamLayer;
   /** Apart, so that a status neither waits for a long request nor ends it by its timeout. */
   readonly #clients: Readonly<Record<Right, AdminClient>>;
 
-  private constructor(layer: StreamLayer, whyClosed: string) {
+  private constructor(layer: StreamLayer, whyClosed: string, hasTLS: boolean) {
     this.#layer = layer;
     this.whyClosed = whyClosed;
+    this.hasTLS = hasTLS;
     const newClient = () => new AdminClient(diallerOver(layer), systemClock, tokenOfProcess());
     this.#clients = { status: newClient(), admin: newClient() };
   }
@@ -109,7 +111,11 @@ export class Connection {
     const header = headerOf(flags);
     const port = await openLayer(flags);
     const whyClosed = await adviceOf(flags).catch(() => 'it may refuse your certificate');
-    const connection = new Connection(newMux(port).layer(header), whyClosed);
+    const connection = new Connection(
+      newMux(port).layer(header),
+      whyClosed,
+      flags.tlsCert !== undefined,
+    );
     try {
       return await use(connection);
     } finally {

@@ -21,14 +21,14 @@ it('a follower with a full disk tells the leader, its directory, and its next ru
   await follower.stopped;
   const seen = () => raft.status().followers.find(({ id }) => id === full);
   await waitFor('refused connections', async () => (seen()?.silenceMs ?? 0) > 300);
-  expect(seen()?.failure).toContain('no space left');
+  expect(seen()?.failure?.code).toBe('ERR_STORE_FULL');
 
   const failure = await readFailure(cluster.directories[full]);
-  expect(failure?.message).toContain('no space left');
+  expect(failure?.detail).toContain('no space left');
   expect(follower.status().failure).toEqual(failure);
   await cluster.stop(full);
   const { out } = await quorate('verify', cluster.directories[full]);
-  expect(out).toMatch(/^last run: failed at 20.*no space left \(ERR_STORE_FAILED\)\nok$/m);
+  expect(out).toMatch(/^last run: failed at 20.*no space left \(ERR_STORE_FULL\)\nok$/m);
 
   expect((await cluster.start(full)).raft.status().failure).toEqual(failure);
   await waitFor('no failure', async () => seen()?.failure === null);
@@ -53,7 +53,8 @@ it('each of three nodes whose apply throws leaves the reason', async () => {
   for (const id of FOUNDERS) {
     const failure = await readFailure(cluster.directories[id]);
     expect(failure?.code).toBe('ERR_FSM_APPLY');
-    expect(failure?.message).toContain('bad command');
+    expect(failure?.entry).toMatch(/^\d+@\d+:/);
+    expect(failure?.detail).toContain('bad command');
   }
 });
 

@@ -137,8 +137,8 @@ function describe(log: StoredLog | null, snapshots: StoredSnapshots): string[] {
 async function describeFailure(directory: string): Promise<string[]> {
   const failure = await readFailure(directory);
   if (failure === null) return [];
-  const { timeMs, code, message } = failure;
-  const reason = printable(code === '' ? message : `${message} (${code})`);
+  const { timeMs, code, detail } = failure;
+  const reason = printable(code === '' ? detail : `${detail} (${code})`);
   return [`last run: failed at ${new Date(timeMs).toISOString()}: ${reason}`];
 }
 

@@ -1,15 +1,28 @@
 import { expect, it } from 'vitest';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { systemClock } from '../../internal/time/clock.ts';
+import { applyFailure } from '../../raft/apply-failure.ts';
+import { wrapError } from '../../raft/errors.ts';
 import { EMPTY_STATUS } from '../../raft/node-status.ts';
+import { failureOf } from '../../raft/runtime/metrics/failure.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 import { STATUS, statusHandlers } from './status.ts';
 
+const full = Object.assign(new Error('secret'), { code: 'ENOSPC' });
+
 it.each([
-  'the state machine failed to apply entry 7@2:0a1b2c3d (LogCommand, 4 bytes): secret',
-  'the state machine failed to apply a batch, entries 1 to 2: secret',
-  'failed to restore snapshot: secret',
-])('shows the error of a state machine only to those who may read data: %s', async (message) => {
-  const failure = { code: 'ERR_FSM_APPLY', message, timeMs: 0 };
-  const followers = [{ id: 'b', matchIndex: 0, silenceMs: 0, failure: message }];
+  ['ERR_FSM_APPLY', applyFailure([], full, silentLogger)],
+  ['ERR_STORE_FULL', wrapError('ERR_STORE_FAILED', 'failed to swap', full)],
+  ['ERR_STORE_FAILED', wrapError('ERR_STORE_FAILED', 'failed to swap', 'secret')],
+  ['ERR_FSM_ANSWER', new RaftError('ERR_FSM_ANSWER', 'expected a snapshot, got secret')],
+  ['ERR_REMOTE', new RaftError('ERR_REMOTE', 'secret')],
+  ['ERR_FSM_APPLY', new RaftError('ERR_REMOTE', 'the state machine failed to apply entry secret')],
+  ['', Object.assign(new Error('secret'), { code: 'secret' })],
+])('only a caller that may read data gets the text of an error: %s', async (code, error) => {
+  const failure = failureOf(error, systemClock);
+  expect(failure.code).toBe(code);
+  const followers = [{ id: 'b', matchIndex: 0, silenceMs: 0, failure }];
   const [handler] = statusHandlers({ status: () => ({ ...EMPTY_STATUS, failure, followers }) });
   const secretsFor = async (right: 'status' | 'admin') => {
     const body = await handler?.answer(encodeBody(null), { name: '', right });

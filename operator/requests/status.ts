@@ -28,16 +28,17 @@ export const readServer = objectOf<Server>({
   suffrage: readSuffrage,
 });
 
+const REASON = { code: readShown, summary: readShown, detail: readShown, entry: readShown };
+
 const readFollower = objectOf<FollowerStatus>({
   id: readShown,
   matchIndex: readNumber,
   silenceMs: readNumber,
-  failure: orNull(readShown),
+  failure: orNull(objectOf<Omit<NodeFailure, 'timeMs'>>(REASON)),
 });
 
 const readFailure = objectOf<NodeFailure>({
-  code: readShown,
-  message: readShown,
+  ...REASON,
   timeMs: readNumber,
 });
 
@@ -81,17 +82,16 @@ export const STATUS: AdminRequest<null, NodeStatus> = {
   answer: readStatus,
 };
 
-/** What follows these words is the error of a state machine, which may quote its data. */
-const BEFORE_DATA = /(failed to (?:apply (?:entry \S+|a batch)|restore)|a command at index \d+).*/s;
-
 /** The status for a caller that may not read data. */
 function withoutData(status: NodeStatus): NodeStatus {
-  const cut = (text: string) => text.replace(BEFORE_DATA, '$1 (its log has the rest)');
   const { failure, followers } = status;
   return {
     ...status,
-    failure: failure && { ...failure, message: cut(failure.message) },
-    followers: followers.map((one) => ({ ...one, failure: one.failure && cut(one.failure) })),
+    failure: failure && { ...failure, detail: '' },
+    followers: followers.map((one) => ({
+      ...one,
+      failure: one.failure && { ...one.failure, detail: '' },
+    })),
   };
 }
 

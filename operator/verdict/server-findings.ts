@@ -2,7 +2,7 @@ import { shownBytes, shownCount, shownDuration } from '../../internal/log/units.
 import type { NodeStatus } from '../../raft/node-status.ts';
 import { addCommand, command, removal, replacement } from './advice.ts';
 import { type ClusterView, idIn, type ServerView } from './cluster-view.ts';
-import { failureFinding, knownFailureFinding } from './failure-finding.ts';
+import { failureFinding, knownFailureFinding, textOf } from './failure-finding.ts';
 import type { Finding } from './verdict-types.ts';
 
 /** From where on a number is a finding. A burst of writes stays below them. */
@@ -30,12 +30,12 @@ function down(cluster: ClusterView, server: ServerView): Problem {
     const when = `${shownDuration(Math.max(cluster.timeMs - status.failure.timeMs, 0))} ago`;
     return failureFinding({ id, directory: 'DIR', failure: status.failure, when });
   }
-  const message = follower?.failure ?? errorOf(server);
-  const when = follower ? `${shownDuration(follower.silenceMs)} ago` : 'by itself';
+  const failure = follower?.failure;
+  const when = `${shownDuration(follower?.silenceMs ?? 0)} ago`;
   return (
-    knownFailureFinding({ id, directory: 'DIR', failure: { code: '', message }, when }) ?? {
+    (failure && knownFailureFinding({ id, directory: 'DIR', failure, when })) ?? {
       code: 'server-down',
-      cause: `${id || server.address} is down: ${message}.`,
+      cause: `${id || server.address} is down: ${failure ? textOf(failure) : errorOf(server)}.`,
       advice: [
         `run ${command('status', 'DIR')} on its machine, with its data directory, to see why`,
         `start ${id || 'it'} again with its data; if it runs, check the network to it`,
@@ -49,7 +49,7 @@ function refused(server: ServerView): Problem {
   const error = errorOf(server);
   const name = server.id || server.address;
   const flags = 'check --tls-ca, --tls-cert, --tls-key and --tls-server-name';
-  if (!/certificate|tls|ssl/i.test(error)) {
+  if (!('isTLS' in server.answer && server.answer.isTLS)) {
     const cause = `${name} takes connections, but gives no status: ${error}.`;
     return {
       code: 'server-refuses',
@@ -114,12 +114,14 @@ function absenceOf(cluster: ClusterView, server: ServerView): Problem | null {
         cause: `${id} has its data, but has not started: ${status?.waitsFor ?? 'it reads them'}.`,
         advice: [`wait; if this lasts, read the log of ${id}`],
       };
-    case 'cut-off':
+    case 'cut-off': {
+      const reason = follower?.failure ? textOf(follower.failure) : 'no answer';
       return {
         code: 'server-cut-off',
-        cause: `${id} runs, but the leader does not reach it: ${follower?.failure ?? 'no answer'}.`,
+        cause: `${id} runs, but the leader does not reach it: ${reason}.`,
         advice: [`unless ${id} has just started, check the network from the leader to ${address}`],
       };
+    }
     case 'other-server':
       return {
         code: 'wrong-server',
@@ -158,7 +160,7 @@ function lag({ leader }: ClusterView, { id, follower, status }: ServerView): Pro
   if (follower === null || !leader?.status) return null;
   const behind = leader.status.commitIndex - Math.max(follower.matchIndex, status?.lastIndex ?? 0);
   if (behind < (follower.failure === null ? LIMITS.behindEntries : 1)) return null;
-  const reason = follower.failure === null ? '' : `: ${follower.failure}`;
+  const reason = follower.failure === null ? '' : `: ${textOf(follower.failure)}`;
   return {
     code: 'server-behind',
     cause: `${id} lacks ${shownCount(behind)} of the leader's entries${reason}.`,

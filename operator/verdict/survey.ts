@@ -12,7 +12,7 @@ export type Answer =
   /** Nothing runs there, or it did not answer in time. */
   | { readonly kind: 'silent'; readonly error: string }
   /** Something runs there, but refuses the connection or its certificate is refused. */
-  | { readonly kind: 'refused'; readonly error: string };
+  | { readonly kind: 'refused'; readonly error: string; readonly isTLS: boolean };
 
 /** One server that was asked. */
 export interface Asked {

@@ -11,15 +11,18 @@ import {
   SILENT,
   surveyWith,
 } from '../../dev/documentation/surveys.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { reasonOf } from '../../raft/runtime/metrics/failure.ts';
 import { summaryOf } from './summary.ts';
 import { verdictOf } from './verdict.ts';
 
 const GO = { kind: 'raft', id: '', term: 4, lastIndex: LAST } as const;
-const REFUSED = { kind: 'refused', error: 'tls: certificate has expired' } as const;
+const REFUSED = { kind: 'refused', error: 'tls: certificate has expired', isTLS: true } as const;
 const PLAIN = { isReplica: false };
 const PLAIN_EMPTY = { ...NO_DATA, ...PLAIN, role: 'Follower' };
 const THROWN = 'the state machine failed to apply entry 7@2:0a1b2c3d (LogCommand, 4 bytes): ENOSPC';
-const lost = (failure: string) => heard({ failure, silenceMs: 60_000 });
+const remote = (text: string) => reasonOf(new RaftError('ERR_REMOTE', text));
+const lost = (text: string) => heard({ failure: remote(text), silenceMs: 60_000 });
 const adviceOf = (changes: Changes, members = MEMBERS): string =>
   verdictOf(surveyWith(changes, members))
     .findings.flatMap(({ advice }) => advice)
@@ -36,7 +39,7 @@ const CASES: Record<string, [Changes, string]> = {
   ],
   'a slow apply with nothing to do': [{ b: { applyMs: 300, applyLagMs: 5000 } }, 'HEALTHY'],
   'a failure of an earlier run': [
-    { b: { failure: { code: 'ERR_STORE_FULL', message: '', timeMs: 0 } } },
+    { b: { failure: { ...remote('ENOSPC'), timeMs: 0 } } },
     'HEALTHY',
   ],
   'a Go follower': [{ c: GO }, 'HEALTHY'],
@@ -61,6 +64,10 @@ const CASES: Record<string, [Changes, string]> = {
     'AT RISK certificate-ends:b',
   ],
   'a refused certificate': [{ c: REFUSED }, 'AT RISK certificate-refused:c'],
+  'a refusal that only speaks of TLS': [
+    { c: { ...REFUSED, isTLS: false } },
+    'AT RISK server-refuses:c',
+  ],
   'a recovered server beside the old two': [
     { c: { clusterID: 'other', role: 'Leader', leader: 'c', term: 9 } },
     'AT RISK two-clusters:c',

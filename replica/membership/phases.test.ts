@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { RaftError } from '../../internal/raft-error.ts';
 import type { IdentityAnswer, Introduction } from './founding.ts';
 import type { NodeView, PhaseEffect, PhaseInput, PhaseSettings, View } from './phase-types.ts';
 import { Phases } from './phases.ts';
@@ -125,6 +126,15 @@ it('a damaged replica keeps its data until it is removed, and then never founds'
   expect(step(a, { kind: 'decided', error: null })).toEqual({ kind: 'clear' });
   step(a, { kind: 'cleared' });
   expect(meet(a, said('b'), said('c'))?.kind).toBe('pause');
+});
+
+it('what a replica waits for quotes no error of its state machine; its log does', () => {
+  const a = replica('a', { hasData: true });
+  const view = { ...EMPTY, node: { ...NODE, leader: 'b:1' } };
+  step(a, { kind: 'started' }, view);
+  const error = new RaftError('ERR_SERVER_NOT_READY', 'it failed 3 times (secret)');
+  expect(a.step({ kind: 'decided', error }, view)[0]).toMatchObject({ fields: { error } });
+  expect(a.waitsFor).toMatch(/^the leader has not admitted it(?!.*secret)/);
 });
 
 it('a replica that has caught up is ready only when it lacks nothing', () => {

@@ -18,6 +18,7 @@ import type {
 const ROUND_MS = 250;
 /** How often a member looks whether it still has a leader. */
 const LOOK_MS = 1000;
+const NOT_READY = 'the leader has not admitted it, as it is not ready: the logs of both say why';
 
 /** The leader refuses the code of this replica, and would do so at every attempt. */
 const TOO_OLD = new Set<RaftErrorCode>(['ERR_MACHINE_VERSION', 'ERR_UNKNOWN_MACHINE']);
@@ -252,6 +253,8 @@ export class Phases {
     // with its old data, two processes would vote under one id.
     if (isRunning && code === 'ERR_ID_IN_USE') return this.#stop(error);
     if (code !== null && TOO_OLD.has(code)) return this.#stop(error);
+    // This error quotes those of this replica's state machine, and readers see what it waits for.
+    if (code === 'ERR_SERVER_NOT_READY') return this.#wait(NOT_READY, { error });
     return this.#wait(`the leader has not admitted it: ${error.message}`);
   }
 
@@ -266,18 +269,18 @@ export class Phases {
   }
 
   /** Ends a round that has to be repeated. */
-  #wait(reason: string): PhaseEffect[] {
+  #wait(reason: string, fields = {}): PhaseEffect[] {
     const damage = this.#phase === 'damaged' ? this.#settings.damage : null;
     const why = damage && `its data is damaged (${damage.error.message}), so it must be removed: `;
-    return [...this.#say((why ?? '') + reason), { kind: 'pause', ms: ROUND_MS }];
+    return [...this.#say((why ?? '') + reason, fields), { kind: 'pause', ms: ROUND_MS }];
   }
 
   /** Notes what this replica waits for, and logs it if it is new. */
-  #say(reason: string): PhaseEffect[] {
+  #say(reason: string, fields = {}): PhaseEffect[] {
     if (reason === '' || reason === this.#waitsFor) return [];
     this.#waitsFor = reason;
     const message = 'waiting for other replicas';
-    return [{ kind: 'log', level: 'info', fields: { reason }, message }];
+    return [{ kind: 'log', level: 'info', fields: { reason, ...fields }, message }];
   }
 }
 

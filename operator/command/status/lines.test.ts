@@ -18,7 +18,11 @@ import { jsonLine, statusLines } from './lines.ts';
 const PICTURED: Changes[] = [
   {},
   {
-    a: heard({ matchIndex: LAST - 1673, silenceMs: 840_000, failure: 'write: ENOSPC' }),
+    a: heard({
+      matchIndex: LAST - 1673,
+      silenceMs: 840_000,
+      failure: { code: 'ERR_STORE_FULL', summary: '', detail: '', entry: '' },
+    }),
     b: { applyMs: 300, finishedIndex: LAST - 496, certificateEndMs: NOW_MS + 6 * DAY_MS },
     c: SILENT,
   },

@@ -20,16 +20,20 @@ const ABOUT_THE_SERVER = [
   'ERR_NOT_ALLOWED',
 ] as const;
 
+/** A server that refuses a certificate does so after the dial, and closes the connection. */
+const IN_A_HANDSHAKE = ['ERR_DIAL', 'ERR_TLS', 'ERR_CONNECTION_LOST'] as const;
+
 function isSilence(error: unknown): boolean {
   if (error instanceof NotDialled) return error.isNobodyThere;
   return hasCode(error, 'ERR_TRANSPORT_TIMEOUT') || hasCode(error, 'ERR_PEER_UNREACHABLE');
 }
 
-function answerOf(error: unknown): Answer {
-  return {
-    kind: isSilence(error) ? 'silent' : 'refused',
-    error: printable(asError(error).message),
-  };
+function answerOf({ hasTLS }: Connection, thrown: unknown): Answer {
+  const error = printable(asError(thrown).message);
+  if (isSilence(thrown)) return { kind: 'silent', error };
+  // A dial that has reached something can fail only in the handshake.
+  const isTLS = hasTLS && IN_A_HANDSHAKE.some((code) => hasCode(thrown, code));
+  return { kind: 'refused', error, isTLS };
 }
 
 /** One attempt to learn what runs at an address, directly and through a member. */
@@ -68,7 +72,7 @@ class Inquiry {
     const answer = await this.#ask(route).catch((error: unknown) => {
       // An address that the operator has mistyped is no fact about the cluster.
       if (this.#to.id === '' && hasCode(error, 'ERR_INVALID_ADDRESS')) throw error;
-      return answerOf(error);
+      return answerOf(this.#connection, error);
     });
     this.#note(route, answer);
     if (answer.kind === 'silent') return this.#askRelay();
@@ -92,7 +96,7 @@ class Inquiry {
     } catch (error) {
       const isOfRelay = error instanceof NotDialled;
       if (isOfRelay || !ABOUT_THE_SERVER.some((code) => hasCode(error, code))) return;
-      this.#note(route, answerOf(error));
+      this.#note(route, answerOf(this.#connection, error));
     }
   }
 
@@ -115,7 +119,11 @@ class Inquiry {
     } catch (closed) {
       if (!hasCode(closed, 'ERR_CONNECTION_LOST')) throw closed;
       const error = `it closes the connection without an answer: ${this.#connection.whyClosed}`;
-      const refused: Answer = { kind: 'refused', error: printable(error) };
+      const refused: Answer = {
+        kind: 'refused',
+        error: printable(error),
+        isTLS: this.#connection.hasTLS,
+      };
       if (route.via !== null) return this.#probe(route);
       this.#note(route, refused);
       return this.#probe(route).catch(() => refused);

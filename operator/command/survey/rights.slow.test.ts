@@ -147,5 +147,5 @@ it.each(['server', 'caller'])('an expired certificate of the %s shows its dates'
   const flags = { tlsCa: await file('ca'), tlsCert: await file('cert'), tlsKey: await file('key') };
   const { servers } = await Connection.use(flags, (open) => survey(open, server.addr()));
   const error = expect.stringMatching(/valid from .* to /);
-  expect(servers[0]?.answer).toEqual({ kind: 'refused', error });
+  expect(servers[0]?.answer).toEqual({ kind: 'refused', error, isTLS: true });
 });

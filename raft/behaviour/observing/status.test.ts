@@ -35,14 +35,14 @@ it('a leader keeps the first error of a follower, which counts its time without 
   nodes.isolate(away);
   await time.pass(200);
   const [first, { leaderlessMs }] = [seen()?.failure, away.raft.status()];
-  expect(first).toEqual(expect.any(String));
+  expect(first?.code).toBe('ERR_PEER_UNREACHABLE');
   expect(leaderlessMs).toBeLessThan(200);
   const { transport } = leader;
   const send = transport.appendEntries.bind(transport);
   transport.appendEntries = (id, ...rest) =>
     id === away.id ? Promise.reject(new Error('a later error')) : send(id, ...rest);
   await time.pass(1000);
-  expect(seen()?.failure).toBe(first);
+  expect(seen()?.failure).toEqual(first);
   expect(seen()?.silenceMs).toBeGreaterThanOrEqual(1200);
   expect(away.raft.status().leaderlessMs).toBeCloseTo((leaderlessMs ?? 0) + 1000, -1);
 

@@ -1,16 +1,61 @@
+import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { codeOf } from '../../errors.ts';
+import { ApplyError } from '../../apply-failure.ts';
+import { codeOf, hasCode, isDamage } from '../../errors.ts';
 import type { NodeFailure } from '../../node-status.ts';
+
+/** A failure without its time. */
+export type Reason = Omit<NodeFailure, 'timeMs'>;
 
 /** A chain of causes may be a circle. */
 const MAX_CAUSES = 8;
+const DISK_FULL = ['ERR_STORE_FULL', 'ENOSPC', 'EDQUOT'];
+
+/** A summary depends only on the code: an error of any wording may be that of a state machine. */
+const SUMMARIES: ReadonlyMap<string, string> = new Map<RaftErrorCode, string>([
+  ['ERR_FSM_APPLY', 'the state machine failed to apply an entry'],
+  ['ERR_FSM_RESTORE', 'the state machine failed to restore a snapshot'],
+  ['ECONNREFUSED', 'connection refused'],
+  ['ERR_CONNECTION_LOST', 'the connection was lost'],
+  ['ERR_TRANSPORT_TIMEOUT', 'no answer in time'],
+]);
+
+/** Go's protocol has only the text of an error. The beginnings come first: any text may follow. */
+const REMOTE_TEXTS: readonly (readonly [RegExp, RaftErrorCode])[] = [
+  [/^the state machine failed to apply (?:entry (\d+@\d+:[0-9a-f]{8}))?/, 'ERR_FSM_APPLY'],
+  [/^the state machine of server .* cannot restore/, 'ERR_FSM_RESTORE'],
+  [/ENOSPC|EDQUOT|MDB_MAP_FULL|no space left/i, 'ERR_STORE_FULL'],
+  [/CRC mismatch/, 'ERR_SNAPSHOT_CORRUPT'],
+];
+
+function reasonWith(code: string, detail: string, entry = ''): Reason {
+  const summary = SUMMARIES.get(code) ?? `${code || 'an error'} (the log has its text)`;
+  return { code, summary, detail, entry };
+}
+
+function reasonOfRemote(text: string): Reason {
+  const [pattern, code = 'ERR_REMOTE'] = REMOTE_TEXTS.find(([one]) => one.test(text)) ?? [];
+  return reasonWith(code, text, pattern?.exec(text)?.[1]);
+}
+
+/** Describes an error of this server, or the answer of another. */
+export function reasonOf(error: Error): Reason {
+  if (hasCode(error, 'ERR_REMOTE')) return reasonOfRemote(error.message);
+  const chain = [error];
+  let detail = error.message;
+  for (let { cause } = error; cause instanceof Error; { cause } = cause) {
+    if (chain.push(cause) > MAX_CAUSES) break;
+    if (!detail.includes(cause.message)) detail += `: ${cause.message}`;
+  }
+  if (error instanceof ApplyError) return reasonWith(error.code, detail, error.entry);
+  const isFull = chain.some((one) => DISK_FULL.includes(codeOf(one)));
+  if (isFull) return reasonWith('ERR_STORE_FULL', detail);
+  // The code of a user's error may be data, too.
+  const isKnown = error instanceof RaftError || 'syscall' in error;
+  return reasonWith(chain.find(isDamage)?.code ?? (isKnown ? codeOf(error) : ''), detail);
+}
 
 /** Describes the error that stops a server now. */
 export function failureOf(error: Error, clock: Clock): NodeFailure {
-  let { message, cause } = error;
-  for (let depth = 0; cause instanceof Error && depth < MAX_CAUSES; depth += 1) {
-    if (!message.includes(cause.message)) message += `: ${cause.message}`;
-    cause = cause.cause;
-  }
-  return { code: codeOf(error), message, timeMs: clock.wallTime().getTime() };
+  return { ...reasonOf(error), timeMs: clock.wallTime().getTime() };
 }

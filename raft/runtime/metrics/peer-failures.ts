@@ -1,6 +1,7 @@
 import type { PeerInput } from '../../core/input.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import { ErrPipelineShutdown, hasCode } from '../../errors.ts';
+import { type Reason, reasonOf } from './failure.ts';
 
 /** They are kept apart: a follower may answer heartbeats while it takes no entries. */
 type Traffic = 'heartbeats' | 'entries';
@@ -20,12 +21,14 @@ export class PeerFailures {
     this.#note(input.peer, traffic, input.outcome.error);
   }
 
-  /** The text of the error; `null` if the follower works. */
-  of(peer: Progress): string | null {
+  /** The reason; `null` if the follower works. */
+  of(peer: Progress): Reason | null {
     const errors = [...(this.#errors.get(peer)?.values() ?? [])];
     // A follower that stops sends its reason on one connection, and closes the others at once.
     const error = errors.find((one) => hasCode(one, 'ERR_REMOTE')) ?? errors[0];
-    return error?.message ?? (peer.heartbeatFailures > 0 ? REJECTED : null);
+    if (error !== undefined) return reasonOf(error);
+    if (peer.heartbeatFailures === 0) return null;
+    return { code: '', summary: REJECTED, detail: '', entry: '' };
   }
 
   #note(peer: Progress, traffic: Traffic, error: Error | undefined): void {
