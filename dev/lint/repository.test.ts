@@ -88,7 +88,8 @@ describe('every import', () => {
   });
 
   it('of what is shipped is a dependency that is installed with it', () => {
-    const dependencies = new Set(Object.keys(manifest.dependencies));
+    // The bundle has the code of modern-tar.
+    const dependencies = new Set([...Object.keys(manifest.dependencies), 'modern-tar']);
     const unbundled = new Map(graph).set('operator/command/libraries.ts', []);
     expect(foreignPackages(unbundled, entries, dependencies)).toEqual([]);
   });

@@ -67,6 +67,7 @@ async function bundlePage(root) {
 
 export async function bundleCommand(root) {
   const inputs = await Promise.all([bundleLibraries(root), bundlePage(root)]);
-  const licences = await licencesOf(root, inputs.flat());
+  // The bundle of the package has the code of tar.
+  const licences = await licencesOf(root, [...inputs.flat(), 'node_modules/modern-tar']);
   await writeFile(path.join(root, 'dist/operator/command/LICENSES.txt'), licences);
 }

@@ -1,20 +1,27 @@
 import { execFileSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { constants, gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { readArchive, writeArchive } from './archive.ts';
-import { readArchiveFile, writeArchiveFile } from './archive-file.ts';
+import { writeArchiveFile } from './archive-file.ts';
 import type { Backup } from './backup.ts';
-import { TarReader, tarEnd, tarHeader, tarPadding } from './tar.ts';
 
 const STATE = Buffer.from('the state');
 const meta = {
-  ...{ version: 1, id: '2-7-1', index: 7, term: 2, peers: null, size: STATE.length },
-  ...{ configuration: new Configuration(), configurationIndex: 0, clusterID: '0123456789abcdef' },
+  version: 1,
+  id: '2-7-1',
+  index: 7,
+  term: 2,
+  peers: null,
+  size: STATE.length,
+  configuration: new Configuration(),
+  configurationIndex: 0,
+  clusterID: '0123456789abcdef',
 };
 const info = { meta, cluster: 'orders', time: new Date('2026-12-26T10:00:00Z') };
 const whole = { ...info, state: STATE };
@@ -26,33 +33,83 @@ const archive = (state = STATE) => writeArchive({ ...info, state: streamOf(state
 const load = async (backup: Backup) => ({ ...backup, state: await buffer(backup.state) });
 const read = (bytes: Uint8Array) => readArchive(streamOf(bytes), load);
 
-it("the system's tar and sha256sum accept an archive, and what tar packs is read", async () => {
+/** A shell in a directory with the unpacked files of an archive. */
+async function unpacked(): Promise<(command: string) => Buffer> {
   const cwd = await temporaryDirectory(onTestFinished);
-  const run = (command: string) => execFileSync('sh', ['-c', command], { cwd }).toString();
+  const run = (command: string) => execFileSync('sh', ['-c', command], { cwd });
   await writeArchiveFile(join(cwd, 'ours'), archive());
   expect((await stat(join(cwd, 'ours'))).mode & 0o777).toBe(0o600);
-  expect(run('tar -xzf ours && sha256sum -c SHA256SUMS')).toBe('meta.json: OK\nstate.bin: OK\n');
-  run('tar --format=ustar -czf theirs meta.json state.bin SHA256SUMS');
-  expect(await readArchiveFile(join(cwd, 'theirs'), load)).toEqual(whole);
+  const checked = run('tar -xzf ours && sha256sum -c SHA256SUMS').toString();
+  expect(checked).toBe('meta.json: OK\nstate.bin: OK\n');
+  return run;
+}
+
+/** The first bytes of an archive whose rest never comes. */
+async function* beginning(tar: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield gzipSync(tar, { finishFlush: constants.Z_SYNC_FLUSH });
+  await new Promise(() => {});
+}
+
+it.each([
+  '--format=ustar meta.json state.bin SHA256SUMS',
+  '--format=gnu SHA256SUMS meta.json state.bin',
+  '--format=pax ./meta.json ./state.bin ./SHA256SUMS',
+  // As Vault's seal, and the files that tar adds on macOS.
+  'ours meta.json state.bin SHA256SUMS ours',
+])("the system's tar unpacks an archive, and what it packs with %s is read", async (files) => {
+  const run = await unpacked();
+  expect(await read(run(`tar -czf - ${files}`))).toEqual(whole);
 });
 
-it.each([8 ** 11 - 1, 8 ** 11, 2 ** 40 + 1])('a header has a size of %d bytes', async (size) => {
-  const input = tarHeader('state.bin', size, info.time);
-  expect(await new TarReader(streamOf(input)).header('state.bin')).toBe(size);
+it.each([
+  ['tar -cf - state.bin meta.json SHA256SUMS', 'no meta.json and then state.bin'],
+  ['tar -cf - meta.json state.bin SHA256SUMS state.bin', 'a second state.bin'],
+  ['tar -cf - meta.json state.bin', 'wrong checksum'],
+  ['tar -cf - meta.json state.bin SHA256SUMS ours | head -c 3600', 'no whole tar.gz file'],
+  ['tar -cf - meta.json state.bin SHA256SUMS; echo more', 'no whole tar.gz file'],
+])('%s is refused', async (command, message) => {
+  const run = await unpacked();
+  await expect(read(gzipSync(run(command)))).rejects.toThrow(message);
+});
+
+it.each([8 ** 11 - 1, 8 ** 11, 2 ** 40 + 1])('a state may have %d bytes', async (size) => {
+  const run = await unpacked();
+  const sizeIn = (tar: Uint8Array) => readArchive(beginning(tar), async ({ meta }) => meta.size);
+  async function* endless(): AsyncGenerator<Uint8Array> {
+    for (;;) yield randomBytes(2 ** 16);
+  }
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of writeArchive({ ...info, meta: { ...meta, size }, state: endless() })) {
+    if (chunks.push(chunk) === 3) break;
+  }
+  const input = gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH });
+  expect(await sizeIn(input)).toBe(size);
   const listed = execFileSync('sh', ['-c', 'tar -tvf - 2>&1 || true'], { input });
   expect(listed.toString()).toContain(` ${size} `);
+
+  run(`sed -i 's/"Size":9/"Size":${size}/' meta.json && truncate -s ${size} state.bin`);
+  for (const format of ['gnu', 'pax']) {
+    const tar = run(`tar --format=${format} -cf - meta.json state.bin | head -c 8192`);
+    expect(await sizeIn(tar)).toBe(size);
+  }
 });
 
-it('further files are skipped, as the seal of Vault, unless they are cut or damaged', async () => {
-  const files = gunzipSync(await buffer(archive())).subarray(0, -tarEnd().length);
-  const header = tarHeader('SHA256SUMS.sealed', 600, info.time);
-  const seal = [header, Buffer.alloc(600, 7), tarPadding(600)];
-  const readWith = (...rest: Uint8Array[]) => read(gzipSync(Buffer.concat([files, ...rest])));
-  expect(await readWith(...seal, tarEnd())).toEqual(whole);
-  expect(await readWith(...seal, ...seal, tarEnd())).toEqual(whole);
-  await expect(readWith(header, Buffer.alloc(100))).rejects.toThrow('one that ends early');
-  await expect(readWith(...seal.slice(1), tarEnd())).rejects.toThrow('bytes after its last file');
-  await expect(readWith(...seal, tarEnd(), header)).rejects.toThrow('bytes after its last file');
+it.each(['0', 'x', 'g', 'L'])('a huge header or meta.json is not read: type %s', async (type) => {
+  const header = gunzipSync(await buffer(archive())).subarray(0, 512);
+  header.write('77777777777', 124);
+  header.write(`        ${type}`, 148);
+  header.write(header.reduce((sum, byte) => sum + byte).toString(8), 148);
+  const expected = type === '0' ? 'a meta.json of 8589934591 bytes' : 'exceeds maximum size';
+  await expect(readArchive(beginning(header), load)).rejects.toThrow(expected);
+});
+
+it('an error of the source is no damage', async () => {
+  const error = new Error('EIO');
+  async function* failing(): AsyncGenerator<Uint8Array> {
+    yield (await buffer(archive())).subarray(0, -20);
+    throw error;
+  }
+  await expect(readArchive(failing(), load)).rejects.toBe(error);
 });
 
 it('an archive that is cut anywhere is refused', async () => {
@@ -66,7 +123,7 @@ it.each([
   ['the state', 'The state', 'state.bin with a wrong checksum'],
   ['orders', 'Orders', 'meta.json with a wrong checksum'],
   ['"Size":9', '"Size":8', 'of 9 bytes in place of 8'],
-  ['state.bin', 'State.bin', 'no header for state.bin'],
+  ['state.bin', 'State.bin', 'no whole tar.gz file'],
 ])('an archive is refused in which %s became %s before gzip', async (from, to, message) => {
   const tar = gunzipSync(await buffer(archive())).toString('latin1');
   const changed = gzipSync(Buffer.from(tar.replace(from, to), 'latin1'));
@@ -82,5 +139,6 @@ it('a write that fails, or gets half an archive, leaves the file as it was', asy
   await expect(writeArchiveFile(path, archive(STATE.subarray(1)))).rejects.toThrow(
     '9 bytes, got 8',
   );
+  await expect(writeArchiveFile(path, archive(Buffer.alloc(10)))).rejects.toThrow('got 10');
   expect([await readdir(directory), await readFile(path, 'utf8')]).toEqual([['backup'], 'older']);
 });

@@ -1,13 +1,21 @@
 /** The archive in which Consul and Nomad keep a snapshot; see `docs/formats.md`. */
-import { createHash } from 'node:crypto';
+import { createHash, type Hash } from 'node:crypto';
 import { pipeline, Readable, type Transform } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { ReadableStream } from 'node:stream/web';
 import { createGunzip, createGzip } from 'node:zlib';
 import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
 import type { Backup, BackupInfo } from './backup.ts';
-import { badArchive, TarReader, tarEnd, tarHeader, tarPadding } from './tar.ts';
+
+type Chunks = AsyncIterable<Uint8Array>;
+type File = {
+  readonly header: { readonly name: string; readonly size: number };
+  readonly body: Chunks;
+};
+type Files = AsyncIterator<File, void>;
 
 const META = 'meta.json';
 const STATE = 'state.bin';
@@ -16,12 +24,49 @@ const MAX_SMALL_FILE_BYTES = 1024 * 1024;
 
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
+function badArchive(got: string, cause?: unknown): RaftError {
+  return new RaftError('ERR_BAD_BACKUP', `expected a whole backup, got ${got}`, { cause });
+}
+
 /**
- * The bytes of an archive. It reads the state as they are asked for, and rejects with
+ * The bytes of an archive. It reads the state at most 8 MiB ahead of them, and rejects with
  * `ERR_SNAPSHOT_SIZE` if that has another size than `meta` says.
  */
-export function writeArchive(backup: Backup): AsyncGenerator<Uint8Array, void> {
-  return through(tarOf(backup), createGzip);
+export async function* writeArchive(backup: Backup): AsyncGenerator<Uint8Array, void> {
+  const { createTarPacker } = await import('modern-tar');
+  const { readable, controller } = createTarPacker();
+  const mtime = new Date(Math.max(0, backup.time.getTime()));
+  const add = (name: string, size: number, chunks: Chunks | Uint8Array[]): Promise<void> =>
+    ReadableStream.from(chunks).pipeTo(controller.add({ name, size, mode: 0o600, mtime }));
+  const addAll = async (): Promise<void> => {
+    const text = Buffer.from(encodeInfo(backup));
+    await add(META, text.length, [text]);
+    const hash = createHash('sha256');
+    await add(STATE, backup.meta.size, sizedState(backup, hash));
+    const sums = Buffer.from(`${sha256(text)}  ${META}\n${hash.digest('hex')}  ${STATE}\n`);
+    await add(SUMS, sums.length, [sums]);
+  };
+  addAll().then(controller.finalize).catch(controller.error);
+  yield* through(readable, createGzip());
+}
+
+async function* sizedState({ meta, state }: Backup, hash: Hash): AsyncGenerator<Uint8Array, void> {
+  let sizeBytes = 0;
+  for await (const chunk of state) {
+    sizeBytes += chunk.length;
+    if (sizeBytes > meta.size) break;
+    hash.update(chunk);
+    // A copy: gzip reads it later, and the state may use its buffer again.
+    yield Buffer.from(chunk);
+  }
+  if (sizeBytes !== meta.size) {
+    throw new RaftError('ERR_SNAPSHOT_SIZE', `expected ${meta.size} bytes, got ${sizeBytes}`);
+  }
+}
+
+/** An error of either stream destroys the last one, whose reader then gets it. */
+function through(source: Chunks, transform: Transform): Transform {
+  return pipeline(Readable.from(source, { objectMode: false }), transform, () => {});
 }
 
 /**
@@ -29,81 +74,81 @@ export function writeArchive(backup: Backup): AsyncGenerator<Uint8Array, void> {
  * are compared at the end of the state. Rejects with `ERR_BAD_BACKUP`, or as `source` does.
  */
 export async function readArchive<T>(
-  source: AsyncIterable<Uint8Array>,
+  source: Chunks,
   use: (backup: Backup) => Promise<T>,
 ): Promise<T> {
-  const unpacked = gunzip(source);
+  const { createTarDecoder } = await import('modern-tar');
+  const tar = through(markingErrors(source), createGunzip());
   try {
-    return await use(await backupIn(new TarReader(unpacked)));
+    const { readable: files, writable } = createTarDecoder({ strict: true });
+    // `files` rejects with the same error.
+    ReadableStream.from(tar)
+      .pipeTo(writable)
+      .catch(() => {});
+    return await use(await backupIn(unpacked(files)));
   } finally {
-    await unpacked.return();
+    tar.destroy();
   }
 }
 
-async function backupIn(tar: TarReader): Promise<Backup> {
-  const text = await tar.smallFile(META, MAX_SMALL_FILE_BYTES);
-  const info = decodeInfo(text.toString());
-  return { ...info, state: checkedState(tar, info.meta.size, sha256(text)) };
-}
+/** The errors of tar have no codes. So those of the source are marked, and all others are damage. */
+class SourceError extends Error {}
 
-async function* through(
-  source: AsyncIterable<Uint8Array>,
-  newTransform: () => Transform,
-): AsyncGenerator<Uint8Array, void> {
-  // An error of either stream destroys the last one, whose reader then gets it.
-  yield* pipeline(Readable.from(source, { objectMode: false }), newTransform(), () => {});
-}
-
-async function* gunzip(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+async function* markingErrors(source: Chunks): AsyncGenerator<Uint8Array, void> {
   try {
-    yield* through(source, createGunzip);
+    yield* source;
+  } catch (cause) {
+    throw new SourceError('', { cause });
+  }
+}
+
+async function* unpacked<T>(stream: AsyncIterable<T>): AsyncGenerator<T, void> {
+  try {
+    yield* stream;
   } catch (error) {
-    if (!String(Object(error).code).startsWith('Z_')) throw error;
-    throw badArchive(`bytes that gzip refuses: ${asError(error).message}`, error);
+    if (error instanceof SourceError) throw error.cause;
+    throw badArchive(`no whole tar.gz file: ${asError(error).message}`, error);
   }
 }
 
-async function* tarOf(backup: Backup): AsyncGenerator<Uint8Array, void> {
-  const { meta, time, state } = backup;
-  const fileOf = (name: string, bytes: Uint8Array): Uint8Array =>
-    Buffer.concat([tarHeader(name, bytes.length, time), bytes, tarPadding(bytes.length)]);
-  const text = Buffer.from(encodeInfo(backup));
-  yield Buffer.concat([fileOf(META, text), tarHeader(STATE, meta.size, time)]);
-  const hash = createHash('sha256');
-  let sizeBytes = 0;
-  for await (const chunk of state) {
-    hash.update(chunk);
-    sizeBytes += chunk.length;
-    // A copy: gzip reads it later, and the state may use its buffer again.
-    yield Buffer.from(chunk);
+/** Reads up to the state, or to the end. Keeps the small files, and skips those of others. */
+async function nextState(files: Files, small: Map<string, Buffer>): Promise<File | null> {
+  for (let next = await files.next(); next.done !== true; next = await files.next()) {
+    const { header, body } = next.value;
+    const name = header.name.replace(/^\.\//, '');
+    if (name === STATE) return next.value;
+    if (name !== META && name !== SUMS) for await (const _ of unpacked(body));
+    else if (header.size <= MAX_SMALL_FILE_BYTES) small.set(name, await buffer(unpacked(body)));
+    else throw badArchive(`a ${name} of ${header.size} bytes`);
   }
-  if (sizeBytes !== meta.size) {
-    throw new RaftError('ERR_SNAPSHOT_SIZE', `expected ${meta.size} bytes, got ${sizeBytes}`);
-  }
-  const sums = Buffer.from(`${sha256(text)}  ${META}\n${hash.digest('hex')}  ${STATE}\n`);
-  yield Buffer.concat([tarPadding(sizeBytes), fileOf(SUMS, sums), tarEnd()]);
+  return null;
 }
 
-async function* checkedState(
-  tar: TarReader,
-  expectedBytes: number,
-  metaSum: string,
-): AsyncGenerator<Uint8Array, void> {
-  const sizeBytes = await tar.header(STATE);
-  if (sizeBytes !== expectedBytes) {
-    throw badArchive(`a ${STATE} of ${sizeBytes} bytes in place of ${expectedBytes}`);
+async function backupIn(files: Files): Promise<Backup> {
+  const small = new Map<string, Buffer>();
+  const file = await nextState(files, small);
+  const text = small.get(META);
+  if (file === null || text === undefined) throw badArchive(`no ${META} and then ${STATE}`);
+  const info = decodeInfo(text.toString());
+  if (file.header.size !== info.meta.size) {
+    throw badArchive(`a ${STATE} of ${file.header.size} bytes in place of ${info.meta.size}`);
   }
-  const hash = createHash('sha256');
-  for await (const chunk of tar.content(sizeBytes)) {
-    hash.update(chunk);
-    yield chunk;
-  }
-  const lines = (await tar.smallFile(SUMS, MAX_SMALL_FILE_BYTES)).toString().split('\n');
-  for (const [name, sum] of Object.entries({ [META]: metaSum, [STATE]: hash.digest('hex') })) {
-    if (!lines.includes(`${sum}  ${name}`)) throw badArchive(`a ${name} with a wrong checksum`);
-  }
-  // Vault adds SHA256SUMS.sealed, which only its own key opens.
-  await tar.skipRest();
+  const state = async function* (): AsyncGenerator<Uint8Array, void> {
+    const hash = createHash('sha256');
+    for await (const chunk of unpacked(file.body)) {
+      hash.update(chunk);
+      yield chunk;
+    }
+    if ((await nextState(files, small)) !== null) throw badArchive(`a second ${STATE}`);
+    const lines = small.get(SUMS)?.toString().split('\n') ?? [];
+    for (const [name, sum] of [
+      [META, sha256(text)],
+      [STATE, hash.digest('hex')],
+    ]) {
+      if (!lines.includes(`${sum}  ${name}`)) throw badArchive(`a ${name} with a wrong checksum`);
+    }
+  };
+  return { ...info, state: state() };
 }
 
 /** Go's `SnapshotMeta` as JSON, without members, and with a few more keys that Go skips. */

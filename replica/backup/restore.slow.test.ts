@@ -217,7 +217,7 @@ it('the next start finishes a restore that fails or is killed at any of its writ
   expect(steps).toEqual(expect.arrayContaining(['setUint64', 'write', 'sync', 'rename']));
 });
 
-it('a backup and a restore of 24 MiB keep less than a third of it in memory', async () => {
+it('a backup and a restore of 24 MiB keep less than half of it in memory', async () => {
   setFlagsFromString('--expose-gc');
   const collect: () => void = runInNewContext('gc');
   const usedBytes = (): number => {
@@ -252,5 +252,6 @@ it('a backup and a restore of 24 MiB keep less than a third of it in memory', as
   await old.close();
   await (await start('new', large(), { restore })).sync(0);
   expect(restored).toBe(COUNT);
-  expect(Math.max(...samplesBytes) - baseBytes).toBeLessThan(8 * 1024 * 1024);
+  // The writer of tar queues up to 8 MiB.
+  expect(Math.max(...samplesBytes) - baseBytes).toBeLessThan(12 * 1024 * 1024);
 });
