@@ -28,28 +28,20 @@ async function moveLeadership(of: ProcessCluster, from: string): Promise<number>
   return performance.now() - startMs;
 }
 
-/** Asks the current leader, and tries again if leadership changes. */
-async function onLeader(of: ProcessCluster, op: string, fields: object): Promise<void> {
-  await waitFor(op, async () => {
-    await of.ask(await of.leader(), op, fields);
-    return true;
-  });
-}
-
 async function join(of: ProcessCluster, id: string): Promise<void> {
   const { address } = of.node(id);
-  await onLeader(of, 'addNonvoter', { server: id, address });
+  await of.askLeader('addNonvoter', { server: id, address });
   await waitFor(`${id} to catch up`, async () => {
     const { commitIndex } = await of.ask(await of.leader(), 'state');
     const { appliedIndex } = await of.ask(id, 'state');
     return Number(appliedIndex) >= Number(commitIndex) - 50;
   });
-  await onLeader(of, 'addVoter', { server: id, address });
+  await of.askLeader('addVoter', { server: id, address });
 }
 
 async function leave(of: ProcessCluster, id: string): Promise<number> {
   const ms = await moveLeadership(of, id);
-  await onLeader(of, 'removeServer', { server: id });
+  await of.askLeader('removeServer', { server: id });
   await of.stop(id, 'shutdown').catch(() => of.stop(id));
   return ms;
 }

@@ -3,6 +3,7 @@ import type { Kind } from '../processes/cluster/peer-process.ts';
 import type { ProcessCluster } from '../processes/cluster/process-cluster.ts';
 import { closeClusters, startCluster } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
+import { addMember } from '../processes/faults/fault-context.ts';
 
 afterEach(closeClusters);
 
@@ -29,23 +30,7 @@ async function startAll(kind: Kind, config: object): Promise<ProcessCluster> {
 }
 
 async function write(of: ProcessCluster): Promise<void> {
-  await waitFor('a write', async () => {
-    const cmd = { op: 'append', key: 'log', value: '.' };
-    await of.ask(await of.leader(), 'apply', { cmd });
-    return true;
-  });
-}
-
-async function removeFrom(of: ProcessCluster, leader: string, id: string): Promise<void> {
-  await of.ask(leader, 'removeServer', { server: id });
-}
-
-async function addTo(of: ProcessCluster, id: string): Promise<void> {
-  const { address } = of.node(id);
-  await waitFor(`${id} to be a voter`, async () => {
-    await of.ask(await of.leader(), 'addVoter', { server: id, address });
-    return true;
-  });
+  await of.askLeader('apply', { cmd: { op: 'append', key: 'log', value: '.' } });
 }
 
 /** Stops one node and starts one of another kind under its name. */
@@ -57,7 +42,7 @@ async function replace(
 ): Promise<void> {
   const removed = leaving === 'RemoveServer, then a stop';
   const leader = await of.leader();
-  if (removed) await removeFrom(of, leader, id);
+  if (removed) await of.ask(leader, 'removeServer', { server: id });
   if (leaving === 'a transfer, then a stop' && leader === id) {
     await of.ask(id, 'transfer');
     await waitFor('another leader', async () => (await of.leader()) !== id);
@@ -66,7 +51,7 @@ async function replace(
   of.replace(id, next.kind);
   of.node(id).spec = { ...of.node(id).spec, config: next.config };
   await of.start(id);
-  if (removed) await addTo(of, id);
+  if (removed) await addMember(of, id);
 }
 
 /** Every follower first, and the leader last, which leads until then. */
@@ -119,9 +104,9 @@ describe.each(WAYS)('from %s to %s', (from, to) => {
       expect(await made.leader()).toBe(leader);
       await made.add({ id: `${id}-new`, kind: to });
       await made.start(`${id}-new`);
-      await addTo(made, `${id}-new`);
+      await addMember(made, `${id}-new`);
       await write(made);
-      await removeFrom(made, leader, id);
+      await made.ask(leader, 'removeServer', { server: id });
       await made.stop(id);
     }
     await write(made);

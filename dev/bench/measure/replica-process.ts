@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { durableMap, replicatedMap, startReplica } from '../../../replica/index.ts';
 import { measureLoad } from '../../processes/peer/bench.ts';
+import { answerLines, print } from '../../processes/peer/lines.ts';
 import type { ReplicaContender } from '../plan/contenders.ts';
 import type { Clients } from '../plan/rows.ts';
 import { LOCK_NAME, READ_KEY, randomKey } from './load.ts';
@@ -15,8 +16,6 @@ export interface ProcessOptions {
   readonly peers: Record<string, string>;
   readonly data: string;
   readonly machine: ReplicaContender['machine'];
-  /** Its start is over when the map has as many keys. */
-  readonly keys: number;
 }
 
 /** What the process is told to do. */
@@ -42,7 +41,8 @@ function newCounter() {
   };
 }
 
-async function start({ machine, keys, ...given }: ProcessOptions) {
+/** @param keys the start is over when the map has so many */
+async function start({ machine, ...given }: ProcessOptions, keys: number) {
   const options = { ...given, logger: silentLogger };
   if (machine === 'counter') {
     const replica = await startReplica({ ...options, machine: newCounter() });
@@ -60,7 +60,10 @@ async function start({ machine, keys, ...given }: ProcessOptions) {
 }
 
 const calledMs = performance.now();
-const { replica, write, get } = await start(JSON.parse(process.argv[2] ?? ''));
+const { replica, write, get } = await start(
+  JSON.parse(process.argv[2] ?? ''),
+  Number(process.argv[3] ?? 0),
+);
 const startMs = performance.now() - calledMs;
 
 async function actOf({ act, bytes }: Clients): Promise<() => Promise<unknown>> {
@@ -116,10 +119,7 @@ async function follow(order: Order): Promise<object> {
   }
 }
 
-const answer = (line: object): void => void process.send?.(line);
-process.on('message', (order: Order) => {
-  follow(order).then(answer, (error) => answer({ error: String(error) }));
-});
-process.once('disconnect', () => process.exit());
 await replica.sync(0);
-answer({ startMs });
+print({ event: 'ready', startMs });
+await answerLines(follow);
+process.exit();

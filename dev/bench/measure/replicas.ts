@@ -1,14 +1,10 @@
-import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Line, numberIn } from '../../processes/cluster/peer-process.ts';
-import { freeAddress } from '../../processes/cluster/ports.ts';
+import { numberIn, type PeerProcess } from '../../processes/cluster/peer-process.ts';
+import { ProcessCluster } from '../../processes/cluster/process-cluster.ts';
 import type { ReplicaContender } from '../plan/contenders.ts';
 import type { Length } from '../plan/estimate.ts';
 import type { Clients, LargeState } from '../plan/rows.ts';
+import { besideRounds } from './cluster.ts';
 import { sampleLoad } from './load.ts';
 import type { Order, ProcessOptions } from './replica-process.ts';
 import type { Runner } from './round.ts';
@@ -18,68 +14,25 @@ const MAX_ANSWER_MS = 300_000;
 /** Keys of a large state that change between two snapshots. */
 const CHANGED_KEYS = 3000;
 
-/** A replica in a process of its own. It takes one order at a time. */
-class ReplicaProcess {
-  readonly #options: Omit<ProcessOptions, 'keys'>;
-  #running: { readonly child: ChildProcess; readonly exited: Promise<unknown> } | null = null;
-
-  constructor(options: Omit<ProcessOptions, 'keys'>) {
-    this.#options = options;
-  }
-
-  get pid(): number {
-    return this.#running?.child.pid ?? Number.NaN;
-  }
-
-  /** Resolves when the replica has `keys` keys, and is up to date. */
-  start(keys = 0): Promise<Line> {
-    const options = JSON.stringify({ ...this.#options, keys });
-    const child = fork(PROGRAM, [options], { execArgv: ['--expose-gc'] });
-    this.#running = { child, exited: once(child, 'exit') };
-    return this.#answer();
-  }
-
-  ask(order: Order): Promise<Line> {
-    this.#running?.child.send(order);
-    return this.#answer();
-  }
-
-  async kill(): Promise<void> {
-    this.#running?.child.kill('SIGKILL');
-    await this.#running?.exited.catch(() => {});
-  }
-
-  async #answer(): Promise<Line> {
-    if (this.#running === null) throw new Error('expected a replica that was started');
-    const { child, exited } = this.#running;
-    const message = once(child, 'message', { signal: AbortSignal.timeout(MAX_ANSWER_MS) });
-    const [line] = await Promise.race([message, exited.then(() => [{ error: 'it has ended' }])]);
-    if (line.error !== undefined) throw new Error(`replica ${this.#options.id}: ${line.error}`);
-    return line;
-  }
-}
+const ask = (replica: PeerProcess, order: Order) => replica.ask(order.kind, order, MAX_ANSWER_MS);
 
 /** Starts replicas on empty disks. They are ended again if `prepare` fails. */
 async function runnerOn(
   ids: readonly string[],
   { machine }: ReplicaContender,
-  prepare: (replicas: readonly ReplicaProcess[]) => Promise<Runner['round']>,
+  prepare: (cluster: ProcessCluster) => Promise<Runner['round']>,
 ): Promise<Runner> {
-  const directory = await mkdtemp(join(tmpdir(), 'quorate-bench-'));
-  const peers: Record<string, string> = {};
-  for (const id of ids) peers[id] = await freeAddress();
-  const all = ids.map(
-    (id) => new ReplicaProcess({ id, peers, machine, data: join(directory, id) }),
-  );
-  const close = async (): Promise<void> => {
-    await Promise.all(all.map((replica) => replica.kill()));
-    await rm(directory, { recursive: true });
-  };
+  const cluster = await ProcessCluster.make(ids.map((id) => ({ id, kind: 'ts' })));
+  const peers = Object.fromEntries(ids.map((id) => [id, cluster.node(id).address]));
+  for (const [id, node] of cluster.nodes) {
+    const options: ProcessOptions = { id, peers, machine, data: node.directory };
+    node.spec = { ...node.spec, script: ['--expose-gc', PROGRAM, JSON.stringify(options)] };
+  }
   try {
-    await Promise.all(all.map((replica) => replica.start()));
-    return { round: await prepare(all), close };
+    await Promise.all(ids.map(async (id) => (await cluster.start(id)).ready()));
+    return { round: await prepare(cluster), ...besideRounds(cluster) };
   } catch (error) {
-    await close();
+    await cluster.close();
     throw error;
   }
 }
@@ -90,17 +43,17 @@ export function replicaRunner(
   who: ReplicaContender,
   length: Length,
 ): Promise<Runner> {
-  return runnerOn(['a', 'b', 'c'], who, async (all) => async () => {
-    const statuses = await Promise.all(all.map((replica) => replica.ask({ kind: 'status' })));
+  return runnerOn(['a', 'b', 'c'], who, async ({ processes: all }) => async () => {
+    const statuses = await Promise.all(all.map((replica) => ask(replica, { kind: 'status' })));
     const at = statuses.findIndex(({ isLeader }) => isLeader === true);
     const leaderFirst = [...all.slice(at), ...all.slice(0, at)];
     const host = leaderFirst[who.isOnFollower === true ? 1 : 0];
     if (at < 0 || host === undefined) throw new Error('expected a leader');
     const pids = leaderFirst.map(({ pid }) => pid);
     const sample = await sampleLoad(pids, length, (seconds) =>
-      host.ask({ kind: 'load', act, clients, bytes, seconds }),
+      ask(host, { kind: 'load', act, clients, bytes, seconds }),
     );
-    const { term } = await host.ask({ kind: 'status' });
+    const { term } = await ask(host, { kind: 'status' });
     if (statuses.some(({ term: old }) => old !== term)) throw new Error('the leader has changed');
     return sample;
   });
@@ -111,17 +64,18 @@ export function largeStateRunner(
   { keys, bytes }: LargeState,
   who: ReplicaContender,
 ): Promise<Runner> {
-  return runnerOn(['a'], who, async ([replica]) => {
-    if (replica === undefined) throw new Error('expected a replica');
-    await replica.ask({ kind: 'fill', keys, step: 1, bytes });
+  return runnerOn(['a'], who, async (cluster) => {
+    let replica = cluster.peer('a');
+    await ask(replica, { kind: 'fill', keys, step: 1, bytes });
     // The first checkpoint syncs the whole database, a later one only what has changed.
-    await replica.ask({ kind: 'snapshot' });
+    await ask(replica, { kind: 'snapshot' });
     return async () => {
-      await replica.ask({ kind: 'fill', keys, step: Math.floor(keys / CHANGED_KEYS), bytes });
-      const snapshotMs = numberIn(await replica.ask({ kind: 'snapshot' }), 'snapshotMs');
+      await ask(replica, { kind: 'fill', keys, step: Math.floor(keys / CHANGED_KEYS), bytes });
+      const snapshotMs = numberIn(await ask(replica, { kind: 'snapshot' }), 'snapshotMs');
       await replica.kill();
-      const value = numberIn(await replica.start(keys), 'startMs');
-      const heapMB = numberIn(await replica.ask({ kind: 'heap' }), 'heapBytes') / 1e6;
+      replica = await cluster.start('a', [String(keys)]);
+      const value = numberIn(await replica.ready(), 'startMs');
+      const heapMB = numberIn(await ask(replica, { kind: 'heap' }), 'heapBytes') / 1e6;
       return { value, snapshotMs, heapMB };
     };
   });

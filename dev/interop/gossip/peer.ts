@@ -3,22 +3,17 @@
  * counterpart of `dev/interop/go/gossip`, which does the same with hashicorp/memberlist.
  */
 import process from 'node:process';
-import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { createGossip } from '../../../gossip/create-gossip.ts';
 import type { Gossip } from '../../../gossip/gossip.ts';
 import type { Tags } from '../../../gossip/tags.ts';
 import { asError } from '../../../raft/errors.ts';
-import { outcomeOf } from '../../processes/peer/ops.ts';
+import { answerLines, print } from '../../processes/peer/lines.ts';
 import { objectOf } from '../../processes/peer/options.ts';
 import { Request } from '../../processes/peer/request.ts';
 
 /** As in the Go program, so that no message misses a member by chance. */
 const RETRANSMIT_MULT = 12;
-
-function print(line: object): void {
-  process.stdout.write(`${JSON.stringify(line)}\n`);
-}
 
 function tagsOf(given: object): Tags {
   return Object.fromEntries(Object.entries(given).map(([name, value]) => [name, String(value)]));
@@ -105,10 +100,7 @@ try {
   const gossip = await start();
   void printEvents(gossip);
   print({ event: 'ready', address: gossip.address });
-  for await (const line of createInterface({ input: process.stdin })) {
-    const request = new Request(objectOf('not a request', line));
-    void outcomeOf(() => run(gossip, request)).then((reply) => print({ id: request.id, ...reply }));
-  }
+  await answerLines(async (fields: Record<string, unknown>) => run(gossip, new Request(fields)));
   await gossip.close();
 } catch (error) {
   console.error(asError(error).message);

@@ -89,8 +89,12 @@ export class PeerProcess extends Program {
     }
   }
 
+  protected takeEvent(event: Line): void {
+    this.events.push(event);
+  }
+
   #take(line: Line): void {
-    if (line.event !== undefined) this.events.push(line);
+    if (line.event !== undefined) this.takeEvent(line);
     this.#waiting.get(line.event ?? line.id)?.(line);
   }
 

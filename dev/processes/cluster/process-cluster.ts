@@ -28,7 +28,7 @@ export interface NodeSpec {
   readonly args?: readonly string[];
   /** Makes the server a replica, with the defaults of replicas. */
   readonly replica?: ReplicaSettings;
-  /** A script with its arguments that runs in place of the server program. */
+  /** The arguments of `node` for a script that runs in place of the server program. */
   readonly script?: readonly string[];
   /** Not started with the others, and no member at first. */
   readonly isSpare?: boolean;
@@ -185,6 +185,11 @@ export class ProcessCluster implements AsyncDisposable {
       return id;
     };
     return waitFor('a leader', look, limitMs);
+  }
+
+  /** Asks the leader, and tries again until one has done it. */
+  askLeader(op: string, fields: object): Promise<Line> {
+    return waitFor(`a leader to do ${op}`, async () => this.ask(await this.leader(), op, fields));
   }
 
   /** Makes a node of this id lead. */

@@ -55,12 +55,7 @@ export async function removeMember(cluster: ProcessCluster, id: string): Promise
 }
 
 export async function addMember(cluster: ProcessCluster, id: string): Promise<void> {
-  await waitFor(`${id} to be added`, async () => {
-    const leader = await cluster.leader();
-    const { address } = cluster.node(id);
-    await cluster.ask(leader, 'addVoter', { server: id, address });
-    return true;
-  });
+  await cluster.askLeader('addVoter', { server: id, address: cluster.node(id).address });
 }
 
 /** Replaces a member: removes the server, and adds it again with an empty disk. */

@@ -5,7 +5,8 @@ import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises'
 import { type Logger, silentLogger } from '../../../index.ts';
 import { durableMap, startReplica } from '../../../replica/index.ts';
 import { check } from '../command-line.ts';
-import { firstValueOf, keyOf, type LargeCalls, type LargeMessage } from './large-calls.ts';
+import { answerLines, print } from '../peer/lines.ts';
+import { firstValueOf, keyOf, type LargeCalls } from './large-calls.ts';
 
 const CHANGES_AT_ONCE = 500;
 const TRANSACTIONS_AT_ONCE = 4;
@@ -15,7 +16,6 @@ const WRITE_BYTES = 256;
 const NO_LIMIT_MS = 3_600_000;
 
 const [id = '', address = '', data = '', member] = process.argv.slice(2);
-const send = (message: LargeMessage): void => void process.send?.(message);
 
 /** Leaves out what a replica says all the time while it is overloaded on purpose. */
 function show(fields: object, message: string): void {
@@ -78,7 +78,7 @@ const calls: LargeCalls = {
     for (let from = map.size; from < keys; from = map.size) {
       await fill(from, Math.min(keys, from + KEYS_PER_CHECKPOINT));
       await checkpoint();
-      send({ filled: map.size });
+      print({ event: 'filled', value: map.size });
     }
   },
   async beginWrites({ count, pauseMs, reports }) {
@@ -89,7 +89,7 @@ const calls: LargeCalls = {
         stamp += 1;
         const [key, own] = [keyOf(randomInt(keys)), stamp];
         await replica.apply({ set: [key, `${own} `.padEnd(WRITE_BYTES, '.')] }, NO_LIMIT_MS);
-        if (reports) send({ acknowledged: [key, own] });
+        if (reports) print({ event: 'acknowledged', key, value: own });
         if (pauseMs > 0) await sleep(pauseMs);
       }
       return writes;
@@ -119,9 +119,7 @@ const calls: LargeCalls = {
   close: () => replica.close(),
 };
 
-// A call that fails ends this process, and the parent reports that.
-process.on('message', async ([name, argument]: [keyof LargeCalls, never]) => {
-  send({ result: (await calls[name](argument)) ?? null });
+await answerLines(async ({ op, argument }: { op: keyof LargeCalls; argument: never }) => {
+  return { value: await calls[op](argument) };
 });
-process.on('disconnect', () => process.exit());
-send({ result: null });
+process.exit();

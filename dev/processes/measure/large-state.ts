@@ -153,7 +153,8 @@ async function fillNew(old: LargeReplica, args: readonly string[]): Promise<void
   const fromMs = performance.now();
   await old.call('beginWrites', STEADY);
   const added = start(args);
-  const joining = Promise.race([added.call('ready', null), old.failure]);
+  const failure = old.ended.then(() => Promise.reject(new Error('the old replica has ended')));
+  const joining = Promise.race([added.call('ready', null), failure]);
   await withProgress('a new replica joins under writes', joining);
   const writes = await old.call('endWrites', null);
   const { installed } = await added.call('ready', null);

@@ -5,29 +5,12 @@
  */
 import process from 'node:process';
 import { asError } from '../../../raft/errors.ts';
+import { answer, linesOfInput, print } from './lines.ts';
 import { startNode } from './node.ts';
 import { observe, watchLeadership } from './observe.ts';
-import { ops, outcomeOf } from './ops.ts';
+import { ops } from './ops.ts';
 import { objectOf, type PeerOptions, parseOptions } from './options.ts';
 import { Request, type Service } from './request.ts';
-
-function print(line: object): void {
-  // Escaped as Go does: the `readline` of Node 24 ends a line at these two characters.
-  const text = JSON.stringify(line).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
-  process.stdout.write(`${text}\n`);
-}
-
-async function* linesOfInput(): AsyncGenerator<string, void> {
-  process.stdin.setEncoding('utf8');
-  let rest = '';
-  for await (const text of process.stdin) {
-    rest += String(text);
-    if (!String(text).includes('\n')) continue;
-    const lines = rest.split('\n');
-    rest = lines.pop() ?? '';
-    yield* lines;
-  }
-}
 
 /** The request of a line; a line that is none is answered here. */
 function requestOf(line: string, node: Service): Request | null {
@@ -39,10 +22,6 @@ function requestOf(line: string, node: Service): Request | null {
     print({ id: null, ok: false, error: asError(error).message });
     return null;
   }
-}
-
-async function answer(id: unknown, act: () => PromiseLike<object> | object): Promise<void> {
-  print({ id, ...(await outcomeOf(act)) });
 }
 
 /** Answers requests until one of them, or the end of the input, ends the node. */

@@ -1,26 +1,17 @@
 import { cp } from 'node:fs/promises';
 import path from 'node:path';
 import { Configuration, serverSuffrageToString } from '../../../raft/configuration.ts';
-import { asError } from '../../../raft/errors.ts';
 import type { ApplyFuture, IndexFuture } from '../../../raft/future.ts';
 import { raftStateToString } from '../../../raft/state.ts';
 import { bench } from './bench.ts';
 import { calledFunctions, traceCalls, tracedCalls } from './functions.ts';
+import { outcomeOf } from './lines.ts';
 import { memory } from './memory.ts';
 import { openSnapshots, type PeerNode } from './node.ts';
 import { configOf } from './options.ts';
 import type { Request } from './request.ts';
 
 type Op = (node: PeerNode, request: Request) => Promise<object> | object;
-
-/** Adds to a result whether there is one. */
-export async function outcomeOf(act: () => PromiseLike<object> | object): Promise<object> {
-  try {
-    return { ok: true, ...(await act()) };
-  } catch (error) {
-    return { ok: false, error: asError(error).message };
-  }
-}
 
 async function indexOf(future: IndexFuture): Promise<object> {
   await future;
