@@ -1,8 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
 import { Connection } from '../../operator/command/connection.ts';
 import { survey } from '../../operator/command/survey.ts';
+import { plainCluster } from '../fixtures/operator/admin-cluster.ts';
 import { GENEROUS_MS } from '../fixtures/real-world.ts';
-import { plainCluster } from '../processes/cluster/admin-cluster.ts';
 import { closeClusters, makeCluster } from '../processes/cluster/steady-cluster.ts';
 
 afterEach(closeClusters);

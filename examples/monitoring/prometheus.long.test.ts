@@ -4,8 +4,8 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { needs } from '../../dev/fixtures/needs.ts';
+import { replicaCluster } from '../../dev/fixtures/operator/admin-cluster.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
-import { replicaCluster } from '../../dev/processes/cluster/admin-cluster.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { ROOT } from '../../dev/root.ts';
 

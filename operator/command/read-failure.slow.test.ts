@@ -4,7 +4,7 @@ import {
   plainCluster,
   quorate,
   replicaCluster,
-} from '../../dev/processes/cluster/admin-cluster.ts';
+} from '../../dev/fixtures/operator/admin-cluster.ts';
 import { waitFor } from '../../dev/processes/cluster/wait.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { RaftError } from '../../internal/raft-error.ts';

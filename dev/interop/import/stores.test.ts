@@ -17,8 +17,8 @@ import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { importDirectory } from '../../../operator/command/import/import.ts';
 import { DamagedSource } from '../../../operator/command/import/source-file.ts';
+import { quorate } from '../../fixtures/operator/admin-cluster.ts';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
-import { quorate } from '../../processes/cluster/admin-cluster.ts';
 import { dump, goStores, node, QUORATE, STORES } from './programs.ts';
 
 const SEGMENT = 'raft/00000000000000000001-0000000000000000.wal';

@@ -1,13 +1,13 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
-import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import {
   AdminCluster,
   FOUNDERS,
   type Name,
   quorate,
-} from '../../../dev/processes/cluster/admin-cluster.ts';
+} from '../../../dev/fixtures/operator/admin-cluster.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';
 import { Configuration, defaultConfig, newRaft, silentLogger } from '../../../index.ts';

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import {
   FOUNDERS,
   plainCluster,
   quorate,
   quorateAnswering,
   replicaCluster,
-} from '../../../dev/processes/cluster/admin-cluster.ts';
+} from '../../../dev/fixtures/operator/admin-cluster.ts';
+import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';

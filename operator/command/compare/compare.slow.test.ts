@@ -1,7 +1,5 @@
 import { rm } from 'node:fs/promises';
 import { expect, it, onTestFinished } from 'vitest';
-import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
-import { isLong } from '../../../dev/fixtures/tier.ts';
 import {
   AdminCluster,
   FOUNDERS,
@@ -9,7 +7,9 @@ import {
   plainCluster,
   quorate,
   replicaCluster,
-} from '../../../dev/processes/cluster/admin-cluster.ts';
+} from '../../../dev/fixtures/operator/admin-cluster.ts';
+import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
+import { isLong } from '../../../dev/fixtures/tier.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { Configuration, defaultConfig, newRaft, silentLogger } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';

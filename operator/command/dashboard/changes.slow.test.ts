@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { plainCluster } from '../../../dev/processes/cluster/admin-cluster.ts';
+import { plainCluster } from '../../../dev/fixtures/operator/admin-cluster.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
 import { Connection } from '../connection.ts';
 import { survey } from '../survey.ts';

@@ -1,6 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
 import { KeptLog } from '../../../dev/fixtures/observer/kept-log.ts';
-import { until } from '../../../dev/fixtures/real-world.ts';
 import {
   type Name,
   plainCluster,
@@ -8,7 +7,8 @@ import {
   quorateAnswering,
   replicaCluster,
   type ScriptedAnswer,
-} from '../../../dev/processes/cluster/admin-cluster.ts';
+} from '../../../dev/fixtures/operator/admin-cluster.ts';
+import { until } from '../../../dev/fixtures/real-world.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { ErrLeadershipLost, type Raft } from '../../../index.ts';
 import { CHANGE_MEMBERS } from '../../requests/members.ts';

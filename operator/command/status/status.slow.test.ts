@@ -5,7 +5,7 @@ import {
   plainCluster,
   quorate,
   replicaCluster,
-} from '../../../dev/processes/cluster/admin-cluster.ts';
+} from '../../../dev/fixtures/operator/admin-cluster.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { run } from '../run.ts';
 import { processTerminal } from '../terminal/terminal.ts';

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { plainCluster, replicaCluster } from '../../../dev/fixtures/operator/admin-cluster.ts';
 import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
-import { plainCluster, replicaCluster } from '../../../dev/processes/cluster/admin-cluster.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { readString } from '../../../internal/readers.ts';

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import process from 'node:process';
 import { expect, it } from 'vitest';
-import { quorate } from '../../../dev/processes/cluster/admin-cluster.ts';
+import { quorate } from '../../../dev/fixtures/operator/admin-cluster.ts';
 import { expectYes, processTerminal } from './terminal.ts';
 
 /** The verbs that the help of `path` lists, and theirs. */
