@@ -1,4 +1,5 @@
 // An exception or a rejection that nothing catches fails the run.
+
 import { once } from 'node:events';
 import net from 'node:net';
 import tls from 'node:tls';
@@ -17,6 +18,7 @@ import {
 import { Receiver } from '../../dev/fixtures/transport/stream.ts';
 import { defaultConfig, newRaft } from '../../index.ts';
 import { systemClock } from '../../internal/time/clock.ts';
+import { serveOperator } from '../../operator/index.ts';
 import { PROTOCOL_HEADER } from '../../operator/protocol/frames.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
@@ -179,6 +181,7 @@ describe('the log counts what strangers repeat', () => {
     const config = { ...defaultConfig(), localID: 'a', logger, clock };
     const snapshots = newInmemSnapshotStore();
     const raft = await newRaft(config, new ListFSM(), store, store, snapshots, transport);
+    serveOperator(raft);
     onTestFinished(() => raft.shutdown({ transferLeadership: false }));
     await send(transport.localAddr(), 30, firstByte);
     nowMs = 60_000;

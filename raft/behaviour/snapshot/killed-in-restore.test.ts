@@ -43,6 +43,8 @@ function watch(node: TestNode, steps: Steps, isReadable: boolean): ListFSM {
   };
   Object.assign(node.fsm, { restore: onDisk.restore });
   const [setUint64, create] = [store.setUint64.bind(store), snaps.create.bind(snaps)];
+  const set = store.set.bind(store);
+  store.set = (key, value) => steps.take(() => set(key, value));
   store.setUint64 = (key, value) => steps.take(() => setUint64(key, value));
   snaps.create = async (...args): Promise<SnapshotSink> => {
     const sink = await create(...args);
