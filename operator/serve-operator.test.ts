@@ -1,12 +1,20 @@
+import { once } from 'node:events';
+import net from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { KeptLog } from '../dev/fixtures/observer/kept-log.ts';
 import { GENEROUS_MS } from '../dev/fixtures/real-world.ts';
 import { ListFSM } from '../dev/fixtures/runtime.ts';
-import { defaultConfig, newRaft, systemClock } from '../index.ts';
+import { AppendEntriesRequest, defaultConfig, newRaft, systemClock } from '../index.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import { newInmemSnapshotStore } from '../snapshot/index.ts';
 import { newInmemStore } from '../store/index.ts';
-import { newInmemTransport, newTCPStreamLayer, newTCPTransport } from '../transport/index.ts';
+import {
+  newInmemTransport,
+  newTCPStreamLayer,
+  newTCPTransport,
+  newTCPTransportWithConfig,
+} from '../transport/index.ts';
+import { PROTOCOL_HEADER } from './protocol/frames.ts';
 import { AdminClient, diallerOver } from './requests/admin-client.ts';
 import { decodeBody, encodeBody } from './requests/bodies.ts';
 import { STATUS } from './requests/status.ts';
@@ -65,6 +73,25 @@ it('the port is free after the shutdown, also if the command is connected', asyn
   await statusOf(address);
   await raft.shutdown();
   await (await tcp(address)).close();
+});
+
+it.each([{}, { header: 7 }])('closeStreams() leaves no connection open, with %o', async (more) => {
+  const settings = { maxPool: 1, timeout: GENEROUS_MS, ...more };
+  const transport = await newTCPTransportWithConfig('127.0.0.1:0', null, settings);
+  const { raft, address } = await start(transport);
+  serveOperator(raft);
+  const header = Object.values(more);
+  const closed: Promise<unknown>[] = [];
+  for (const bytes of [[], header, [...header, PROTOCOL_HEADER]]) {
+    const socket = net.connect(Number(address.split(':')[1]), '127.0.0.1').on('error', () => {});
+    await once(socket, 'connect');
+    await new Promise((written) => socket.write(Uint8Array.from(bytes), written));
+    closed.push(new Promise((resolve) => socket.resume().on('close', resolve)));
+  }
+  // The server has accepted and read them before it answers a later connection.
+  await transport.appendEntries('a', address, new AppendEntriesRequest({})).catch(() => {});
+  transport.closeStreams();
+  await Promise.all(closed);
 });
 
 it('refuses anything but a node, and a second call', async () => {

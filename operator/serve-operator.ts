@@ -35,7 +35,10 @@ export function operatorProtocol(target: Omit<AdminTarget, 'dialler'>): Protocol
         maxRequestBytes: (kind) => admin.maxRequestBytes(kind),
         handle: (kind, body, stream) => admin.handle(kind, body, stream),
       });
-      return { close: async () => void (await Promise.all([server.close(), admin.close()])) };
+      return {
+        closeConnections: () => server.closeConnections(),
+        close: async () => void (await Promise.all([server.close(), admin.close()])),
+      };
     },
   };
 }

@@ -253,6 +253,11 @@ export class RequestServer {
     this.#accepting = new AcceptLoop(layer, { clock, logger, serve, withReaders: true });
   }
 
+  /** Closes every connection, and goes on listening. */
+  closeConnections(): void {
+    for (const connection of this.#accepting.connections) connection.destroy();
+  }
+
   /** Stops listening and closes every connection. */
   close(): Promise<void> {
     return this.#accepting.close();

@@ -234,6 +234,7 @@ export class NetworkTransport
   closeStreams(): void {
     for (const connection of this.#pool.takeAll()) connection.destroy(ErrTransportShutdown);
     this.#server.drainConnections();
+    this.#port.closeConnections();
   }
 
   /**

@@ -5,6 +5,7 @@ import type { StreamLayer } from '../stream/stream-layer.ts';
 import type { NetworkTransportConfig } from './network-transport-config.ts';
 
 interface Server {
+  closeConnections(): void;
   /** Also closes its layer. */
   close(): Promise<void>;
 }
@@ -24,19 +25,29 @@ export function canShare(transport: object): transport is Pick<SharedPort, 'shar
 /** The port of a transport: Raft, and the protocols that are added later. */
 export class SharedPort {
   readonly raft: StreamLayer;
+  /** Takes the header of the config off each connection. */
+  readonly #outer: Mux | null;
   readonly #mux: Mux | null;
   readonly #servers: Server[] = [];
 
   constructor(config: NetworkTransportConfig) {
     const { stream, header, exclusive = false } = config;
-    const port = header === undefined ? stream : new Mux(stream).layer(header);
-    this.#mux = exclusive ? null : new Mux(port);
+    this.#outer = header === undefined ? null : new Mux(stream, header);
+    const port = this.#outer?.layer(header) ?? stream;
+    this.#mux = exclusive ? null : new Mux(port, null);
     this.raft = this.#mux?.layer() ?? port;
   }
 
   share(protocol: Protocol): void {
     assert(this.#mux !== null, 'an exclusive port has no other protocol');
     this.#servers.push(protocol.serve(this.#mux.layer(protocol.header), this.raft));
+  }
+
+  /** Closes all connections that Raft does not have, as their certificate may be revoked. */
+  closeConnections(): void {
+    this.#outer?.closeSilent();
+    this.#mux?.closeSilent();
+    for (const server of this.#servers) server.closeConnections();
   }
 
   /** Closes the other protocols. The port closes when its layer for Raft has closed, too. */

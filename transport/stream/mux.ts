@@ -24,13 +24,19 @@ export class Mux {
   readonly #silent = new Set<PeekedConnection>();
   /** The limit for each protocol, and for connections without a first byte; sized for two. */
   readonly #maxConnections: number;
+  readonly #main: { readonly header: number | null; readonly maxConnections: number } | null;
   #isAccepting = false;
 
   /** Prefer {@link newMux}. */
-  constructor(port: StreamLayer) {
+  constructor(port: StreamLayer);
+  /** @internal The protocol of `mainHeader` gets two thirds of the connections, and not one. */
+  constructor(port: StreamLayer, mainHeader: number | null);
+  constructor(port: StreamLayer, header?: number | null) {
     checkParts({ port });
     this.#port = port;
-    this.#maxConnections = Math.floor((port.maxConnections ?? Number.POSITIVE_INFINITY) / 3);
+    const part = (parts: number) => (port.maxConnections ?? Number.POSITIVE_INFINITY) / parts;
+    this.#maxConnections = Math.max(Math.floor(part(header === undefined ? 3 : 6)), 1);
+    this.#main = header === undefined ? null : { header, maxConnections: Math.ceil(part(1.5)) };
   }
 
   /**
@@ -47,7 +53,8 @@ export class Mux {
     this.#layers.set(header, accepted);
     const port = this.#port;
     return {
-      maxConnections: this.#maxConnections,
+      maxConnections:
+        this.#main?.header === header ? this.#main.maxConnections : this.#maxConnections,
       get certificateEnd() {
         return port.certificateEnd;
       },
@@ -64,6 +71,12 @@ export class Mux {
       dial: (address, timeout, signal) => this.#dial(header, address, timeout, signal),
       ...(supportsLogger(port) && { useLogger: (logger: Logger) => port.useLogger(logger) }),
     };
+  }
+
+  /** @internal Closes the connections that have sent no byte yet. */
+  closeSilent(): void {
+    for (const connection of this.#silent) connection.destroy();
+    this.#silent.clear();
   }
 
   #checkHeader(header: number | null): void {
@@ -132,8 +145,7 @@ export class Mux {
   }
 
   async #close(): Promise<void> {
-    for (const connection of this.#silent) connection.destroy();
-    this.#silent.clear();
+    this.closeSilent();
     await this.#port.close();
   }
 }
