@@ -70,6 +70,16 @@ describe('names that no server answers for', () => {
     for (const { status } of await failures) expect(status).toBe('rejected');
   });
 
+  it('are not asked for any more once their connections are closed', async () => {
+    for (const name of ['a', 'b', 'c']) await findIn(name);
+    for (const name of ['a', 'b', 'c']) names.silent.add(name);
+    const closing = new AbortController();
+    for (const name of ['a', 'b', 'c']) await lookup.find(name, closing.signal);
+    closing.abort();
+    await clock.sleep(3 * SILENCE_MS);
+    expect(names.asked.slice(3)).toEqual(['a']);
+  });
+
   it('are asked for once at a time, however many dial them', async () => {
     names.silent.add('dead');
     const dials = Array.from({ length: 50 }, () => lookup.find('dead', patient()));

@@ -70,12 +70,9 @@ export class HostLookup {
       lookup.callers -= 1;
       answer.reject(new RaftError('ERR_DIAL', `lookup ${name}: operation was canceled`));
     });
-    try {
-      return await answer.promise;
-    } finally {
-      timer?.cancel();
-      stopWaiting();
-    }
+    // A caller that has the known addresses may still give up, and then needs no later lookup.
+    lookup.result.then(stopWaiting, stopWaiting);
+    return await answer.promise.finally(() => timer?.cancel());
   }
 
   #enqueue(name: string): SharedLookup {

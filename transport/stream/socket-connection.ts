@@ -174,10 +174,10 @@ export async function openSocket(
   const given = new AbortController();
   const lookup = names.forSocket(given.signal);
   const socket = connect({ ...socketOptions, ...target, lookup });
+  socket.once('close', () => given.abort());
   return new Promise((resolve, reject) => {
     const fail = (error: Error): void => {
       settle();
-      given.abort();
       socket.on('error', () => {}); // a second one is of no interest, and must not be unhandled
       socket.destroy();
       const cause = readableError(error);
