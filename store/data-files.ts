@@ -14,8 +14,8 @@ export const DATA_FILE = 'data.mdb';
 const LOCK_FILE = 'lock.mdb';
 /** The format of a directory, by the function that opens it. */
 export const STORE_FORMATS = {
-  newWALStore: 'quorate wal 2',
-  newLMDBStore: 'quorate lmdb 1',
+  newWALStore: 'quorate wal 3',
+  newLMDBStore: 'quorate lmdb 2',
 } as const;
 
 const MIN_FREE_BYTES = 1 << 20;

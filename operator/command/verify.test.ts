@@ -174,13 +174,13 @@ describe('verify', () => {
   it('knows a store of a newer release from one of another program', async () => {
     await store(range(1, 5));
     const whole = await readFile(dataFile());
-    const mark = utf8('quorate lmdb 1');
+    const mark = utf8('quorate lmdb 2');
     await damage(dataFile(), mark, mark.length - 1);
     expect(await text()).toMatch(/^bad: .*its format is "quorate lmdb Z"/m);
     expect(await text()).toMatch(/^do: Use the release that wrote it, .*removeServer.*addVoter/m);
     await writeFile(dataFile(), whole);
     await damage(dataFile(), mark);
-    expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 1"/m);
+    expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 2"/m);
     expect(await text()).toMatch(/^do: A replica .* repairs itself.* Do not start a plain node/m);
   });
 

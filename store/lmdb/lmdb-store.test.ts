@@ -180,9 +180,9 @@ describe('opening an LMDBStore', () => {
     await (await openStore()).close();
     await tamper('', (db) => db.put(utf8('format'), utf8('quorate store 3')));
     // A server that starts empty while it has a vote could vote twice in one term.
-    const other = /"quorate store 3", .* reads "quorate lmdb 1": use .*, or remove this server/;
+    const other = /"quorate store 3", .* reads "quorate lmdb 2": use .*, or remove this server/;
     await expect(opening()).rejects.toEqual(coded('ERR_STORE_VERSION', other));
-    await tamper('', (db) => db.put(utf8('format'), utf8('quorate wal 2')));
+    await tamper('', (db) => db.put(utf8('format'), utf8('quorate wal 3')));
     await expect(opening()).rejects.toEqual(
       coded('ERR_STORE_FORMAT', /it was made by newWALStore, which opens it/),
     );
