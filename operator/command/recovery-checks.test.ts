@@ -34,6 +34,17 @@ it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
   expect(found).toEqual(reason && expect.stringContaining(reason));
 });
 
+it('counts a directory that does not name its server for the majority', () => {
+  const answers = members.map((member) => {
+    const runs = member.id === 'b' || member.id === 'c';
+    return {
+      member,
+      status: runs ? { ...EMPTY_STATUS, ...WITH_DATA, id: member.id } : new Error(''),
+    };
+  });
+  expect(validateRecovery({ id: '', ...LOG, members }, answers)).toMatch('3 of 5 voters');
+});
+
 it('takes no member for silent that has refused the certificate', () => {
   const answers = members.map((member) => ({ member, status: new NotUnderstood('alert') }));
   expect(validateRecovery({ id: 'a', ...LOG, members }, answers)).toMatch('may still run');

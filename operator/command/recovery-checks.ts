@@ -50,7 +50,8 @@ export function validateRecovery(survivor: Survivor, answers: readonly Answer[])
     heard.some(
       (one) => one.id === id && one.hasData && one.role !== WAITING && isSameCluster(survivor, one),
     );
-  const withData = voters.filter(hasData).length;
+  // A directory that was restored or imported does not name its server, which may be a voter.
+  const withData = voters.filter(hasData).length + (survivor.id === '' ? 1 : 0);
   const isLed = heard.some(({ leader }) => leader !== '');
   if (withData > voters.length / 2 && !isLed) {
     return `${withData} of ${voters.length} voters have their data: start this server as it is`;
