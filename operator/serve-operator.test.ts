@@ -100,6 +100,7 @@ it('refuses anything but a node, and a second call', async () => {
   expect(() => serveOperator(Object(Promise.resolve(raft)))).toThrow(
     expect.objectContaining({ code }),
   );
+  expect(() => serveOperator(new Proxy(raft, {}))).toThrow(expect.objectContaining({ code }));
   serveOperator(raft);
   expect(() => serveOperator(raft)).toThrow(expect.objectContaining({ code }));
 });

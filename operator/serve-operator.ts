@@ -74,7 +74,7 @@ export function operatorProtocol(target: Omit<AdminTarget, 'dialler'>): Protocol
  * ```
  */
 export function serveOperator(raft: Raft): void {
-  if (!(raft instanceof Raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
+  if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
   const { config, logs, snaps: snapshots, trans: transport } = raft.access.parts;
   const [logger, clock] = [loggerOf(config), clockOf(config)];
   new Signals(config, logger).watch(raft);

@@ -110,9 +110,10 @@ export interface Config {
   noLegacyTelemetry: boolean;
   /**
    * Applies all that is known to be committed before `newRaft` resolves, so that this node's copy
-   * is not far behind after a restart. Needs a log store that keeps the commit index, as ours on
-   * disk do, else fails with `ErrIncompatibleLogStore`. Default false: with such a store, the
-   * node applies them after `newRaft` has resolved. In Go after v1.7.3.
+   * is not far behind after a restart. The commit index is stored with the next entries, so the last
+   * batch is applied only when there is a leader again. Needs a log store that keeps the commit
+   * index, as ours on disk do, else fails with `ErrIncompatibleLogStore`. Default false: with such a
+   * store, the node applies them after `newRaft` has resolved. In Go after v1.7.3.
    */
   restoreCommittedLogs?: boolean;
   /**

@@ -62,6 +62,11 @@ export class Raft implements RaftNode {
     return raft;
   }
 
+  /** @internal False also for a proxy of a node. */
+  static is(value: unknown): boolean {
+    return #access in Object(value);
+  }
+
   /** @internal */
   get access(): NodeAccess {
     return this.#access;

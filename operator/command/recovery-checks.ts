@@ -41,7 +41,7 @@ export function validateRecovery(survivor: Survivor, answers: readonly Answer[])
   const unclear = answers.find(({ status }) => status instanceof NotUnderstood);
   if (unclear !== undefined) {
     const { id, address } = unclear.member;
-    const advice = 'check the --tls flags and that it calls serveOperator(), or stop it';
+    const advice = 'check the --tls flags and that it serves the operator, or stop it';
     return `${id} may still run, as ${address} takes connections: ${advice}`;
   }
   const voters = survivor.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);

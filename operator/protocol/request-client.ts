@@ -125,7 +125,8 @@ class AskingConnection implements StreamHandler {
 
   failed(error: Error): void {
     const hasAnswered = this.#heardMs > Number.NEGATIVE_INFINITY;
-    const guess = 'Is it a Go server, or a node without serveOperator()? Is it the Raft port?';
+    const guess =
+      'Is it a Go server, or a node without serveOperator()? Is it the Raft port, and needs no --header?';
     const why = hasAnswered ? '' : `, without an answer. ${guess}`;
     const text = `${this.#address}: ${error.message}${why}`;
     this.destroy(new RaftError('ERR_CONNECTION_LOST', text, { cause: error }));

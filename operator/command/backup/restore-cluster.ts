@@ -128,7 +128,9 @@ async function awaitMembers(
     const behind = ids.filter((id) => (finished.get(id) ?? index) < index).join(', ');
     if (behind === '') {
       for (const id of ids.filter((one) => !finished.has(one))) {
-        terminal.print(`${id} did not answer. It gets the backup from the leader when it runs.`);
+        terminal.print(
+          `${id} gave no status. It gets the backup from the leader, if it has not yet.`,
+        );
       }
       const have = ids.filter((id) => finished.has(id));
       return terminal.print(`ok: restored; in force on ${have.join(', ') || 'a majority'}`);

@@ -39,6 +39,10 @@ function leaderIn({ servers }: Survey): NodeStatus {
     const text = 'A comparison needs a leader in Node, whose program calls serveOperator().';
     throw new Failure(Exit.CouldNotAsk, `${text}\n${advice}`);
   }
+  const named = servers.find(({ id }) => statuses.some((status) => status.leader === id));
+  if (named?.answer.kind === 'refused') {
+    throw new Failure(Exit.CouldNotAsk, `could not ask ${named.id}: ${named.answer.error}`);
+  }
   throw new Failure(Exit.NoWrites, `A comparison needs a leader, and there is none.\n${advice}`);
 }
 

@@ -148,6 +148,7 @@ export function reportComparison(comparison: Comparison, terminal: Terminal): Ex
   terminal.print(`${terminal.style(['bold', COLOURS[word]], word)}  ${text} ${at}`);
   for (const [id, reason] of comparison.skipped) terminal.print(`${id} not compared: ${reason}`);
   for (const line of details) terminal.print(line);
-  if (word === 'INCOMPLETE') terminal.print('do: compare again when all servers are up to date');
+  if (word === 'INCOMPLETE')
+    terminal.print('do: compare again when all servers answer, and are up to date');
   return exit;
 }

@@ -6,7 +6,7 @@ import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import type { Dialogue } from './dialogue.ts';
 import { isInForce, linesOf, needsTransfer, type Plan, planOf, seatOf, type Wish } from './plan.ts';
 import { type Session, shownOf } from './session.ts';
-import { moveLeadership } from './transfer.ts';
+import { moveLeadership, successorIn } from './transfer.ts';
 import { viewOf } from './view.ts';
 
 const QUESTIONS = {
@@ -52,7 +52,9 @@ async function findOutcome(
 
 async function perform(session: Session, plan: Plan): Promise<readonly Server[]> {
   const { action, id, address, view } = plan;
-  const leader = needsTransfer(plan) ? await moveLeadership(session, view.leader, '') : view.leader;
+  const leader = needsTransfer(plan)
+    ? await moveLeadership(session, view.leader, successorIn(view))
+    : view.leader;
   const change = { ...shownOf(view.leader), term: leader.term, action, id, address };
   const answer = await session.send(leader, CHANGE_MEMBERS, change);
   return answer instanceof Error ? await findOutcome(session, plan, leader, answer) : answer;

@@ -172,3 +172,14 @@ it('replicas join and leave, and their votes follow their options', async () => 
   expect(await said(true, 'members', 'remove', at, leader)).toMatch(/^0: .*is no member/s);
   await cluster.server(leader).replica.stopped;
 });
+
+it('lets a server lead that answers the command, before it removes the leader', async () => {
+  const cluster = await plainCluster((id) => ({ operator: id !== 'b' }));
+  const leader = cluster.server(await cluster.leader()).raft;
+  if (leader.status().id !== 'a') await leader.leadershipTransferToServer('a', cluster.addresses.a);
+  await waitFor('a to lead', async () => (await cluster.leader()) === 'a');
+  const refused = await quorate('transfer', cluster.addresses.a, 'b');
+  expect(refused.out).toContain('b does not answer this command');
+  const { code } = await quorate('members', 'remove', cluster.addresses.a, 'a', '--yes');
+  expect([code, cluster.server('c').raft.status().role]).toEqual([0, 'Leader']);
+});

@@ -3,7 +3,17 @@ import { TRANSFER } from '../../requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import type { Dialogue } from './dialogue.ts';
 import { type Session, shownOf } from './session.ts';
-import { isVoter, memberOf, shownTolerance, toleranceOf, viewOf } from './view.ts';
+import { isVoter, memberOf, shownTolerance, toleranceOf, type View, viewOf } from './view.ts';
+
+/**
+ * The voter that is to lead next; '' lets the leader choose. It chooses only if all that it could
+ * choose answer the command, or none does.
+ */
+export function successorIn({ leader, running, mute }: View): string {
+  const others = leader.members.filter((one) => isVoter(one) && one.id !== leader.id);
+  if (!others.some(({ id }) => mute.has(id))) return '';
+  return others.find(({ id }) => running.has(id) && !mute.has(id))?.id ?? '';
+}
 
 /** Lets `id` lead, or any other voter if it is empty. Returns the new leader. */
 export async function moveLeadership(
@@ -19,8 +29,10 @@ export async function moveLeadership(
 }
 
 /** `quorate transfer`. */
-export async function transfer(session: Session, dialogue: Dialogue, id = ''): Promise<void> {
-  const { leader, running } = viewOf(await session.survey(), session.address);
+export async function transfer(session: Session, dialogue: Dialogue, given = ''): Promise<void> {
+  const view = viewOf(await session.survey(), session.address);
+  const { leader, running, mute } = view;
+  const id = given || successorIn(view);
   if (id === leader.id) return dialogue.print(`ok: ${id} leads already`);
   const others = leader.members.filter((member) => member.id !== leader.id);
   const wanted = id === '' ? others : [memberOf(leader.members, id)];
@@ -33,6 +45,9 @@ export async function transfer(session: Session, dialogue: Dialogue, id = ''): P
   const names = fit.map((member) => member.id).join(' or ');
   dialogue.print(`${leader.id} leads now. Afterwards ${names} leads; writes pause for a moment.`);
   dialogue.print(`The members stay, and ${shownTolerance(toleranceOf(leader.members, running))}.`);
+  if (fit.every((member) => mute.has(member.id))) {
+    dialogue.print(`${names} does not answer this command, which can then change nothing more.`);
+  }
   await dialogue.expectYes('Transfer the leadership?');
   dialogue.print(`done: ${(await moveLeadership(session, leader, id)).id} leads`);
 }

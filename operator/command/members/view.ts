@@ -14,6 +14,8 @@ export interface View {
   readonly leader: NodeStatus;
   /** The members that answer the command or the leader. */
   readonly running: ReadonlySet<ServerID>;
+  /** Those of them that give no status, and so would take no request as the leader. */
+  readonly mute: ReadonlySet<ServerID>;
 }
 
 /** What the servers of a survey say of themselves. */
@@ -72,7 +74,10 @@ export function viewOf(survey: Survey, address: string): View {
   const heard = leader.followers.filter(
     ({ failure, silenceMs }) => failure === null && silenceMs < HEARD_MS,
   );
-  return { leader, running: new Set([leader, ...answering, ...heard].map(({ id }) => id)) };
+  const running = new Set([leader, ...answering, ...heard].map(({ id }) => id));
+  const mute = new Set(running);
+  for (const { id } of statusesOf(survey)) mute.delete(id);
+  return { leader, running, mute };
 }
 
 /** The member with this id. Throws if there is none. */
