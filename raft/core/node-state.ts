@@ -69,6 +69,7 @@ export interface InitialState {
   readonly proposedClusterID: ProposedClusterID | null;
   readonly formerMembers: FormerMembers;
   readonly campaignIndex: number;
+  readonly admitted?: { readonly index: number; readonly term: number } | undefined;
   /** Entries up to here are known to be committed. */
   readonly commitIndex: number;
   readonly configurations: Configurations;
@@ -97,6 +98,8 @@ export class NodeState {
   readonly formerMembers: FormerMembers;
   /** The commit index when this server joined with an empty log; see `follower.ts`. */
   campaignIndex: number;
+  /** See `Identity.admitted`. */
+  readonly admitted: InitialState['admitted'];
 
   // Volatile state on all servers.
   role: RaftState = RaftState.Follower;
@@ -149,6 +152,7 @@ export class NodeState {
     this.proposedClusterID = initial.proposedClusterID;
     this.formerMembers = initial.formerMembers;
     this.campaignIndex = initial.campaignIndex;
+    this.admitted = initial.admitted;
     this.commitIndex = initial.commitIndex;
     this.lastApplied = initial.commitIndex;
     this.configurations = { ...initial.configurations };

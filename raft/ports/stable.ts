@@ -3,6 +3,7 @@ import { hasMethod } from '../../internal/has-method.ts';
 import {
   objectOf,
   oneOf,
+  optional,
   orNull,
   type Reader,
   readFlag,
@@ -141,15 +142,19 @@ export interface Identity {
   readonly clusterID: string;
   /** The `localID` of the server when it joined the cluster. */
   readonly serverID: string;
+  /** An entry that was committed when a leader admitted this server, which was empty. */
+  readonly admitted?: SnapshotEnd | undefined;
 }
 
 /** Length of a cluster ID in hex digits. */
 export const CLUSTER_ID_LENGTH = 16;
 
+const readEnd = objectOf<SnapshotEnd>({ index: readIndex, term: readIndex });
+
 /** Whose data these are. */
 export const IDENTITY = stableRecord(
   'ClusterID',
-  objectOf<Identity>({ clusterID: readString, serverID: readString }),
+  objectOf<Identity>({ clusterID: readString, serverID: readString, admitted: optional(readEnd) }),
   { clusterID: '', serverID: '' },
 );
 
@@ -183,7 +188,7 @@ export interface SnapshotEnd {
  */
 export const NEEDED_SNAPSHOT = stableRecord(
   'NeededSnapshot',
-  objectOf<SnapshotEnd>({ index: readIndex, term: readIndex }),
+  readEnd,
   { index: 0, term: 0 },
 );
 

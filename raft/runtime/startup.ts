@@ -128,7 +128,8 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     clusterID,
     proposedClusterID,
     formerMembers,
-    campaignIndex: await readRecord(stable, CAMPAIGN_INDEX),
+    campaignIndex: Math.max(await readRecord(stable, CAMPAIGN_INDEX), identity.admitted?.index ?? 0),
+    admitted: identity.admitted,
   };
 }
 
@@ -162,9 +163,10 @@ async function readClusterID(
  */
 async function checkServer(
   { stable, self: { id, header } }: Sources,
-  { clusterID, serverID }: Identity,
+  identity: Identity,
   { latest }: Configurations,
 ): Promise<void> {
+  const { serverID } = identity;
   if (serverID === '' || serverID === id) return;
   if (header.protocolVersion >= 3 && inConfiguration(latest, serverID)) {
     throw new RaftError(
@@ -173,7 +175,7 @@ async function checkServer(
         'data directories swapped or copied? Start each server with its own',
     );
   }
-  await writeRecord(stable, IDENTITY, { clusterID, serverID: id });
+  await writeRecord(stable, IDENTITY, { ...identity, serverID: id });
 }
 
 /** The newest snapshot with a cluster ID: those from Go leaders have none. */

@@ -52,10 +52,21 @@ export interface TickEntry extends Tick {
   readonly kind: 'tick';
 }
 
+/** All founders have voted at once: from here on the cluster takes commands. */
+export interface Opened {
+  readonly kind: 'opened';
+}
+
+/** A voter is about to be removed because it has lost its disk, and will come back. */
+export interface Replacing {
+  readonly kind: 'replacing';
+  readonly server: ServerID;
+}
+
 /** What a client session writes to the log. */
 export type SessionEntry = OpenSession | SessionCommand | Nothing;
 /** What a replica writes to the log. */
-export type Entry = SessionEntry | TickEntry;
+export type Entry = SessionEntry | TickEntry | Opened | Replacing;
 
 /** Every entry begins with this byte, which no other encoder of this package begins with. */
 const MARK = 0xc1;
@@ -69,6 +80,8 @@ const OPEN = 0;
 const COMMAND = 1;
 const NOTHING = 2;
 const TICK = 3;
+const OPENED = 4;
+const REPLACING = 5;
 
 /** Where the fields of a command begin, after its kind. Its data follows the route. */
 const NUMBER_AT = 3;
@@ -142,6 +155,8 @@ function newEntry(sizeBytes: number): Uint8Array {
 
 function fieldsOf(entry: Exclude<Entry, SessionCommand>): unknown[] {
   if (entry.kind === 'tick') return [TICK, entry.tick, entry.elapsedMs];
+  if (entry.kind === 'opened') return [OPENED];
+  if (entry.kind === 'replacing') return [REPLACING, entry.server];
   const { server, session } = entry;
   if (entry.kind === 'open') return [OPEN, server, session, entry.replaces, entry.machines];
   return [NOTHING, server, session, entry.number];
@@ -175,6 +190,8 @@ function entryOf(fields: unknown): Entry | null {
   if (!Array.isArray(fields)) return null;
   const [kind, server, session, third, fourth]: unknown[] = fields;
   if (kind === TICK) return tickOf(fields);
+  if (kind === OPENED) return { kind: 'opened' };
+  if (kind === REPLACING && isText(server)) return { kind: 'replacing', server };
   if (!isText(server) || !isText(session)) return null;
   if (kind === OPEN) {
     if (!isText(third) || !isVersionList(fourth)) return null;

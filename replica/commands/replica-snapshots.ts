@@ -98,6 +98,8 @@ export class ReplicaSnapshots {
     this.#isPartial = false;
     time.restore(header.time);
     sessions.replace(header.sessions);
+    sessions.isOpen = header.isOpen;
+    versions.replacing = new Map(header.replacing);
     versions.replace(header.voters, header.machines);
     // The next holder of a lock must not run while the databases are the old ones.
     if (header.isStaged !== true) replaced();
@@ -127,7 +129,8 @@ export class ReplicaSnapshots {
   #header(): SnapshotHeader {
     const { sessions, versions, time } = this.#state;
     const { voters, used: machines } = versions;
-    return { sessions: sessions.entries(), voters, time: time.snapshot(), machines };
+    const [{ isOpen }, replacing] = [sessions, [...versions.replacing]];
+    return { isOpen, sessions: sessions.entries(), voters, replacing, time: time.snapshot(), machines };
   }
 
   #durableIn(header: SnapshotHeader): string[] {

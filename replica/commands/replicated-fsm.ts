@@ -1,7 +1,7 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import { runSteps, type Steps } from '../../internal/steps.ts';
 import { FailureInBatch } from '../../raft/apply-failure.ts';
-import { type Configuration, votersOf } from '../../raft/configuration.ts';
+import { type Configuration, inConfiguration, type ServerID } from '../../raft/configuration.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { DATABASES, type Databases } from '../../raft/durable/database.ts';
 import { wrapError } from '../../raft/errors.ts';
@@ -85,6 +85,16 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   /** The machines that have had a command, with their versions in force. */
   get inForce(): VersionList {
     return this.#versions.used;
+  }
+
+  /** False until its founders have voted. */
+  get isOpen(): boolean {
+    return this.#sessions.isOpen;
+  }
+
+  /** True for a voter that has lost its disk, until it has its vote again or is given up. */
+  isReplacing(id: ServerID): boolean {
+    return this.#versions.replacing.has(id);
   }
 
   versionOf(machine: string): number {
@@ -173,6 +183,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       if (entry === null) this.#applyOther(log);
       else if (entry.kind === 'tick') yield* this.#tick(entry, log);
       else if (entry.kind === 'open') this.#open(entry);
+      else if (entry.kind === 'opened') this.#sessions.isOpen = true;
+      else if (entry.kind === 'replacing') this.#versions.replacing.set(entry.server, false);
       else if (!this.#sessions.accept(entry)) {
         yield* run.flush();
         if (entry.server === this.#options.server) this.#tellSession(null);
@@ -227,8 +239,9 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   }
 
   #configure(configuration: Configuration): void {
-    this.#sessions.retainMembers(configuration);
-    this.#versions.setVoters(votersOf(configuration).map(({ id }) => id));
+    this.#versions.configure(configuration);
+    const { replacing } = this.#versions;
+    this.#sessions.retain((id) => inConfiguration(configuration, id) || replacing.has(id));
     this.#raiseVersions();
     this.#tellSession(null);
     this.#options.configured(configuration);

@@ -1,4 +1,4 @@
-import { type Configuration, type ServerID, serverOf } from '../../raft/configuration.ts';
+import type { ServerID } from '../../raft/configuration.ts';
 import type { Nothing, OpenSession, SessionCommand } from './entry.ts';
 import type { VersionList } from './version-list.ts';
 
@@ -18,6 +18,8 @@ export interface Session {
  * never has more sessions than the cluster has servers, and no session expires.
  */
 export class SessionTable {
+  /** False until the founders vote: the leader proposes no command before. */
+  isOpen = false;
   readonly #sessions = new Map<ServerID, Session & { next: number }>();
 
   /** The session that a server has now. */
@@ -42,10 +44,10 @@ export class SessionTable {
     return true;
   }
 
-  /** Ends the sessions of servers that are no members. */
-  retainMembers(configuration: Configuration): void {
+  /** Ends the sessions of all other servers. */
+  retain(isKept: (server: ServerID) => boolean): void {
     for (const server of this.#sessions.keys()) {
-      if (serverOf(configuration, server) === undefined) this.#sessions.delete(server);
+      if (!isKept(server)) this.#sessions.delete(server);
     }
   }
 

@@ -15,7 +15,11 @@ import { isVersionList, type VersionList } from './version-list.ts';
 /** The replicated state that belongs to no state machine. */
 export interface SnapshotHeader {
   readonly sessions: readonly [ServerID, Session][];
+  /** See `Opened`. */
+  readonly isOpen: boolean;
   readonly voters: readonly ServerID[];
+  /** See `VersionTable.replacing`. */
+  readonly replacing: readonly [ServerID, boolean][];
   readonly time: ClockItem;
   /** The state machines whose items follow, in this order, with their versions in force. */
   readonly machines: VersionList;
@@ -142,8 +146,9 @@ export function giveItems(
 }
 
 function isHeader(value: unknown): value is SnapshotHeader {
-  const { sessions, voters, time, machines }: Partial<SnapshotHeader> = Object(value);
+  const { sessions, voters, replacing, time, machines }: Partial<SnapshotHeader> = Object(value);
   const isSession = (pair: unknown): boolean => isVersionList(Object(pair)[1]?.machines);
   const hasSessions = Array.isArray(sessions) && sessions.every(isSession);
-  return hasSessions && Array.isArray(voters) && Boolean(time) && isVersionList(machines);
+  const hasVoters = Array.isArray(voters) && Array.isArray(replacing);
+  return hasSessions && hasVoters && Boolean(time) && isVersionList(machines);
 }

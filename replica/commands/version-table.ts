@@ -1,5 +1,5 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import type { ServerID } from '../../raft/configuration.ts';
+import { type Configuration, inConfiguration, type ServerID, votersOf } from '../../raft/configuration.ts';
 import type { SessionTable } from './session-table.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 
@@ -14,6 +14,11 @@ import { type VersionList, versionIn } from './version-list.ts';
 export class VersionTable {
   readonly #sessions: Pick<SessionTable, 'get' | 'entries'>;
   #voters: readonly ServerID[] = [];
+  /**
+   * Voters that are removed because they have lost their disks, each with whether it is a nonvoter
+   * by now. They still count: their code will be back.
+   */
+  replacing = new Map<ServerID, boolean>();
   /** The machines that have had a command. */
   #used = new Map<string, number>();
 
@@ -21,7 +26,7 @@ export class VersionTable {
     this.#sessions = sessions;
   }
 
-  /** The voters of the last configuration that was applied. */
+  /** The voters of the last configuration that was applied, and those that are being replaced. */
   get voters(): readonly ServerID[] {
     return this.#voters;
   }
@@ -59,9 +64,15 @@ export class VersionTable {
     this.#used.set(machine, this.of(machine));
   }
 
-  /** A configuration was applied. */
-  setVoters(voters: readonly ServerID[]): void {
-    this.#voters = voters;
+  /** A configuration was applied. A replacement ends when its nonvoter gets a vote, or is removed. */
+  configure(configuration: Configuration): void {
+    const voters = votersOf(configuration).map(({ id }) => id);
+    for (const [id, wasNonvoter] of this.replacing) {
+      const isNonvoter = inConfiguration(configuration, id) && !voters.includes(id);
+      if (wasNonvoter && !isNonvoter) this.replacing.delete(id);
+      else this.replacing.set(id, isNonvoter);
+    }
+    this.#voters = [...new Set([...voters, ...this.replacing.keys()])];
   }
 
   /** Raises each version for which every voter has announced newer code, and returns those. */

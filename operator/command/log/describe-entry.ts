@@ -15,6 +15,10 @@ export interface Description {
 
 function describeReplicaEntry(data: Uint8Array, maxLength: number): Description {
   const entry = decodeEntry(data);
+  if (entry.kind === 'opened') return { kind: 'cluster', content: 'it opens for commands' };
+  if (entry.kind === 'replacing') {
+    return { kind: 'cluster', content: `${entry.server} replaces its disk` };
+  }
   if (entry.kind === 'tick') return { kind: 'tick', content: `${Math.round(entry.elapsedMs)} ms` };
   const from = `from ${entry.server}`;
   if (entry.kind === 'open') return { kind: 'session', content: `${from}: it begins a session` };

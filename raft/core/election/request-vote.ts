@@ -39,6 +39,17 @@ function isRepeated(vote: Vote, { id, encoded }: Candidate): boolean {
 }
 
 /**
+ * The entry that a candidate must have: the last one of this log, or that at which a leader has
+ * admitted this server. A paused server may have an old configuration, in which this id still votes
+ * with a disk that is lost. It lacks that entry, and so gets no vote while this log is being filled.
+ */
+function requiredEntryOf(node: NodeState): { readonly index: number; readonly term: number } {
+  const last = lastEntryOf(node);
+  const { admitted = last } = node;
+  return (admitted.term - last.term || admitted.index - last.index) > 0 ? admitted : last;
+}
+
+/**
  * Checks that the candidate's log is at least as up to date as ours (§5.4.1).
  *
  * @param rejecting the beginning of the log message if it is not
@@ -49,7 +60,7 @@ export function isUpToDate(
   candidate: ServerAddress,
   rejecting = 'rejecting vote request since',
 ): boolean {
-  const { index, term } = lastEntryOf(node);
+  const { index, term } = requiredEntryOf(node);
   if (term > lastLogTerm) {
     // Fault: a candidate with an older last term
     const terms = { 'last-term': term, 'last-candidate-term': lastLogTerm };
