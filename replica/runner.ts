@@ -4,7 +4,6 @@ import type { Logger } from '../internal/log/logger.ts';
 import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { failureOf } from '../raft/access.ts';
-import { hasExistingState } from '../raft/bootstrap.ts';
 import {
   Configuration,
   inConfiguration,
@@ -29,10 +28,11 @@ import { LOCKS, type LockCommand } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
 import { MapMachine } from './map/map-machine.ts';
 import { Joining } from './membership/joining.ts';
-import { LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
+import { CLOSED, LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
+import type { Admission } from './membership/phase-types.ts';
 import { VoterWatch } from './membership/voter-watch.ts';
-import { bindIfEmpty, openRaft } from './open-raft.ts';
+import { hasData, openRaft, storeClusterID } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
 import { refuseFilledDatabases } from './repair/filled-databases.ts';
@@ -89,7 +89,7 @@ export class ReplicaRunner {
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
     this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
-    this.#peerRequests = this.#newPeerRequests(process, newAdmin);
+    this.#peerRequests = this.#newPeerRequests(newAdmin);
     this.#fsm = this.#newFSM(machines);
     this.#session = new SessionRunner({
       clock,
@@ -104,7 +104,7 @@ export class ReplicaRunner {
       joining: this.#joining,
       peerRequests: this.#peerRequests,
       raft: () => this.#raft,
-      isReady: () => this.#joining.isReady,
+      isReady: () => this.#joining.phases.isReady,
     });
     this.#started.promise.catch(() => {});
     for (const machine of Object.values(machines)) this.#host(machine);
@@ -116,11 +116,10 @@ export class ReplicaRunner {
    * `newRaft` rejects with; without, at once: the node starts when the other replicas are there.
    */
   static async open(parts: RunnerParts, newAdmin: NewAdmin): Promise<ReplicaRunner> {
-    const { logs, stable, snapshots } = parts;
-    const hasData = !parts.damage && (await hasExistingState(logs, stable, snapshots));
-    if (!hasData) await refuseFilledDatabases(parts);
-    const node = new ReplicaRunner(parts, hasData, newAdmin);
-    if (!hasData) return node;
+    const isEmpty = !(await hasData(parts));
+    if (isEmpty) await refuseFilledDatabases(parts);
+    const node = new ReplicaRunner(parts, !isEmpty, newAdmin);
+    if (isEmpty) return node;
     try {
       await node.#started.promise;
       return node;
@@ -153,7 +152,7 @@ export class ReplicaRunner {
   }
 
   get isReady(): boolean {
-    return this.#joining.isReady && this.locks.refusal === null;
+    return this.#joining.phases.isReady && this.locks.refusal === null;
   }
 
   get isLive(): boolean {
@@ -165,7 +164,7 @@ export class ReplicaRunner {
   }
 
   get waitsFor(): string | null {
-    return this.#joining.waitsFor;
+    return this.#joining.phases.waitsFor;
   }
 
   /** See `Replica.version`. */
@@ -235,34 +234,32 @@ export class ReplicaRunner {
   #newJoining(process: string, hasData: boolean): Joining {
     return new Joining({
       ...this.#parts,
-      code: this.#fsm.code,
+      cluster: this.#parts.cluster ?? '',
+      fsm: this.#fsm,
       process,
       hasData,
-      backupSource: this.#parts.backup?.source ?? '',
       clock: this.#clock,
       closing: this.#closing.signal,
       raft: () => this.#raft,
-      start: (founders) => this.#start(founders, process),
-      identify: (address) => this.#peerRequests.identify(address),
-      apply: (leader, applicant) => this.#peerRequests.admit(leader, applicant),
+      start: (origin) => this.#start(origin, process),
+      requests: this.#peerRequests,
       catchUp: () => this.sync(0, () => this.#readAsMember()),
-      lacks: () => this.#voters?.lacks() ?? null,
+      whyNotReady: async () => this.#voters?.whyNotReady() ?? null,
       ready: () => this.#becomeReady(),
       stop: (error) => void this.#stop(error),
     });
   }
 
-  #newPeerRequests(process: string, newAdmin: NewAdmin): PeerRequests {
+  #newPeerRequests(newAdmin: NewAdmin): PeerRequests {
     const parts = { ...this.#parts, clock: this.#clock };
     const [fsm, joining] = [() => this.#fsm, () => this.#joining];
     const requests = () => this.#peerRequests;
     return new PeerRequests({
       ...parts,
       admin: newAdmin({ ...parts, runner: this, fsm, joining, requests }),
-      process,
-      introduce: (asker) => this.#joining.introduce(asker),
-      waitsFor: () => this.#joining.waitsFor,
-      invited: (address) => this.#joining.invite(address),
+      introduce: () => this.#joining.introduce(),
+      waitsFor: () => this.#joining.phases.waitsFor,
+      invited: (address) => this.#joining.phases.invite(address),
       removed: () => void this.#stop(removed(this.id)),
     });
   }
@@ -293,14 +290,16 @@ export class ReplicaRunner {
   }
 
   /** One attempt of {@link ReplicaRunner.sync}. */
-  async #readNewest(timeout: Timeout = 0): Promise<void> {
+  async #readNewest(timeout: Timeout, mayBeClosed = false): Promise<void> {
     const index = await this.#peerRequests.readIndex();
     await this.#raft?.untilApplied(index, timeout);
+    // A restored cluster has old data, and the cluster that it replaces may still take writes.
+    if (!(mayBeClosed || this.#fsm.isOpen)) throw new Error(this.waitsFor ?? CLOSED);
   }
 
   /** The same, as long as others have not removed it. */
   async #readAsMember(): Promise<void> {
-    await this.#readNewest();
+    await this.#readNewest(0, true);
     const members = this.#raft?.getConfiguration().configuration() ?? new Configuration();
     if (!inConfiguration(members, this.#parts.id)) throw removed(this.#parts.id);
     // The next step of a rolling update follows `ready`, and must find this one's versions counted.
@@ -319,25 +318,30 @@ export class ReplicaRunner {
 
   #becomeReady(): void {
     this.#logger.info({}, 'this replica is ready');
+    this.#session.tell({ kind: 'resend' });
     this.events.ready();
     this.#parts.discovery?.entered(this.clusterID);
   }
 
-  async #start(
-    founders: ReadonlyMap<ServerID, ServerAddress> | null,
-    process: string,
-  ): Promise<void> {
+  async #start(origin: Admission | 'founder' | null, process: string): Promise<void> {
     try {
       const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
       if (tooOld !== null) throw tooOld;
-      await bindIfEmpty(this.#parts, this.#joining.chosenID);
-      const raft = await openRaft(this.#parts, this.#fsm, founders, this.events);
+      if (origin !== null) await storeClusterID(this.#parts, origin);
+      const requested = (id: ServerID) => this.#peerRequests.duties?.addressOf(id);
+      const raft = await openRaft(this.#parts, this.#fsm, requested, this.events);
       this.#raft = raft;
       const identify = (address: ServerAddress) => this.#peerRequests.identify(address);
       const own = { raft, process, clock: this.#clock, closing: this.#closing.signal };
       const [requests, isReady] = [this.#peerRequests, () => this.isReady];
-      this.#voters = new VoterWatch({ ...this.#parts, ...own, requests, isReady });
-      requests.use(new LeaderDuties(raft, identify, () => this.#fsm.inForce, this.#voters), raft);
+      const voters = new VoterWatch({ ...this.#parts, ...own, requests, isReady });
+      this.#voters = voters;
+      const { peers, discovery } = this.#parts;
+      const expect = discovery?.expect ?? null;
+      requests.use(
+        new LeaderDuties({ raft, fsm: this.#fsm, voters, identify, peers, expect }),
+        raft,
+      );
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });
@@ -379,7 +383,7 @@ export class ReplicaRunner {
     const transferLeadership = failure === ErrLeadershipTransferInProgress;
     this.#session.close(reason);
     this.#closing.abort(reason);
-    await this.#joining.diskWork;
+    await this.#joining.starting;
     // Only now: a node that starts would erase it. Closing the stores waits for the write.
     if (cause !== null)
       void this.#parts.logs.diskReport?.keepFailure(failureOf(cause, this.#clock));

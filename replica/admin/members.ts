@@ -19,7 +19,8 @@ async function add(parts: AdminParts, { id, address }: MemberChange): Promise<vo
     throw new RaftError('ERR_SERVER_NOT_READY', text);
   }
   // `join()` of a replica that is not ready would join the cluster of the other one.
-  if (!parts.joining().isReady) throw new RaftError('ERR_NOT_STARTED', 'the leader is not ready');
+  if (!parts.joining().phases.isReady)
+    throw new RaftError('ERR_NOT_STARTED', 'the leader is not ready');
   try {
     await parts.runner.membership.join(address, JOIN_TIMEOUT_MS);
   } catch (error) {

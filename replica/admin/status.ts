@@ -23,17 +23,18 @@ function expectedMembers({ peers, discovery, join, damage }: AdminParts): Server
 /** @param startMs when the replica has started, by its monotonic clock */
 export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
   const { runner, layer, joining, clock, logs } = parts;
-  const { id, hasData, clusterName } = joining().introduce({ process: '' });
+  const { id, cluster: clusterName = '' } = parts;
+  const { isEmpty, waitsFor } = joining().phases;
   const node = runner.raft?.status() ?? {
     ...EMPTY_STATUS,
     id,
     address: layer.addr(),
-    hasData,
+    hasData: !isEmpty,
     leaderlessMs: clock.monotonicMs() - startMs,
     diskFreeBytes: logs.diskReport?.freeBytes() ?? null,
     certificateEndMs: layer.certificateEnd?.getTime() ?? null,
     failure: logs.diskReport?.lastFailure() ?? null,
   };
   const members = node.members.length > 0 ? node.members : expectedMembers(parts);
-  return { ...node, members, isReplica: true, clusterName, waitsFor: joining().waitsFor };
+  return { ...node, members, isReplica: true, clusterName, waitsFor };
 }

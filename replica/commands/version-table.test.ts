@@ -1,11 +1,12 @@
 import { expect, it } from 'vitest';
+import { voters } from '../../dev/fixtures/core.ts';
 import { SessionTable } from './session-table.ts';
 import { VersionTable } from './version-table.ts';
 
 function newTable() {
   const sessions = new SessionTable();
   const versions = new VersionTable(sessions);
-  versions.setVoters(['a', 'b', 'c']);
+  versions.configure(voters('a', 'b', 'c'));
   const announce = (server: string, version: number, replaces = sessions.get(server)?.id ?? '') => {
     const session = `${server} ${version}`;
     sessions.open({ kind: 'open', server, session, replaces, machines: [['', version]] });

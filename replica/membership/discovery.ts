@@ -3,7 +3,7 @@ import { addressesOf, isEveryAddress } from '../../gossip/options.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { joinHostPort, splitHostPort } from '../../transport/stream/socket-address.ts';
-import type { Discovery } from './gossip-founders.ts';
+import type { Discovery, GossipView } from './gossip-founders.ts';
 
 /**
  * How a replica finds the others without a list of them: the options of `createGossip`. Without
@@ -131,11 +131,12 @@ export class GossipDiscovery implements Discovery {
     return this.#gossip.peer(id)?.status === 'left';
   }
 
-  members(): readonly ServerID[] {
+  members(): GossipView['members'] {
     return this.#gossip
       .members()
-      .filter(({ name, tags }) => name !== this.#gossip.name && tags[TAGS.cluster] !== undefined)
-      .map(({ name }) => name);
+      .flatMap(({ name: id, tags: { [TAGS.cluster]: clusterID } }) =>
+        id === this.#gossip.name || clusterID === undefined ? [] : { id, clusterID },
+      );
   }
 
   entered(clusterID: string): void {

@@ -1,106 +1,80 @@
 import { onAbort } from '../../internal/abort.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
-import { type ServerAddress, type ServerID, votersOf } from '../../raft/configuration.ts';
+import { type ServerAddress, votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { VersionList } from '../commands/version-list.ts';
-import type { IdentityAnswer, Introduction } from './founding.ts';
-import { type Discovery, rumoursOf } from './gossip-founders.ts';
+import { RaftState } from '../../raft/state.ts';
+import { encodeEntry } from '../commands/entry.ts';
+import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
+import { whyClosed } from './bootstrap.ts';
+import { type Discovery, gossipViewOf } from './gossip-founders.ts';
+import type { Answers, Introduction } from './introduction.ts';
 import type { Applicant } from './leader-duties.ts';
-import type { NodeView, PhaseEffect, PhaseInput, PhaseSettings, View } from './phase-types.ts';
+import type {
+  Admission,
+  NodeView,
+  PhaseEffect,
+  PhaseInput,
+  PhaseSettings,
+  View,
+} from './phase-types.ts';
 import { Phases } from './phases.ts';
 
-/** Who asks for an {@link Introduction}. */
-export interface Asker {
-  /** The random name of its process. */
-  readonly process: string;
-}
-
-/** The settings that most replicas do not have. */
-const DEFAULTS = { cluster: '', backupSource: '', damage: null, wasDamaged: false } as const;
-type Optional = keyof typeof DEFAULTS;
-
 /** What a {@link Joining} needs. */
-export interface JoiningOptions
-  extends Omit<PhaseSettings, Optional | 'expect'>,
-    Partial<Pick<PhaseSettings, Optional>> {
+export interface JoiningOptions extends Omit<PhaseSettings, 'expect'> {
   /** How this replica finds the others, if `peers` has only this one; or `null`. */
   readonly discovery: Discovery | null;
-  /** The state machines of this replica, with the versions of its code. */
-  readonly code: VersionList;
+  readonly fsm: Pick<ReplicatedFSM, 'code' | 'isOpen'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Aborted when this replica closes. */
   readonly closing: AbortSignal;
   /** The node, `null` until it has started. */
   readonly raft: () => Raft | null;
-  /** Moves damaged data aside, and opens empty stores. */
-  readonly clear?: () => Promise<void>;
-  /**
-   * Starts the node, and founds a cluster of these replicas before, unless `null`. A replica with
-   * a backup founds only with that, and is the only founder then.
-   */
-  readonly start: (founders: ReadonlyMap<ServerID, ServerAddress> | null) => Promise<void>;
-  /** Asks the replica at an address who it is. */
-  readonly identify: (address: ServerAddress) => Promise<Introduction>;
-  /** Asks the leader at an address to make this replica a member. */
-  readonly apply: (leader: ServerAddress, applicant: Applicant) => Promise<void>;
+  readonly start: (origin: Admission | 'founder' | null) => Promise<void>;
+  readonly requests: {
+    identify(address: ServerAddress): Promise<Introduction>;
+    requestAdmission(leader: ServerAddress, applicant: Applicant): Promise<Admission>;
+    requestJoin(leader: ServerAddress, applicant: Applicant): Promise<void>;
+  };
   /** Resolves when this replica, as a member, has applied all that was committed. */
   readonly catchUp: () => Promise<void>;
-  /** What else must happen before a replica that has caught up is ready; `null` for nothing. */
-  readonly lacks?: () => string | null | Promise<string | null>;
+  /** What else must happen in an open cluster before this replica is ready; `null` for nothing. */
+  readonly whyNotReady: () => Promise<string | null>;
   readonly ready: () => void;
   readonly stop: (error: Error) => void;
 }
 
 /** Performs the effects of {@link Phases}, and tells it their results. */
 export class Joining {
+  /** Only {@link tell} may make its steps. */
+  readonly phases: Omit<Phases, 'step'>;
   readonly #options: JoiningOptions;
+  readonly #settings: PhaseSettings;
   readonly #phases: Phases;
   readonly #timers = new Set<TimerHandle>();
-  #diskWork: Promise<void> = Promise.resolve();
+  #starting: Promise<void> = Promise.resolve();
 
   constructor(options: JoiningOptions) {
     this.#options = options;
-    this.#phases = new Phases({
-      ...DEFAULTS,
-      ...options,
-      expect: options.discovery?.expect ?? null,
-    });
+    this.#settings = { ...options, expect: options.discovery?.expect ?? null };
+    this.#phases = new Phases(this.#settings);
+    this.phases = this.#phases;
     onAbort(options.closing, () => {
       this.tell({ kind: 'end' });
       for (const timer of this.#timers) timer.cancel();
     });
   }
 
-  get isReady(): boolean {
-    return this.#phases.isReady;
+  /** Resolves when the node is not starting. Never rejects. */
+  get starting(): Promise<void> {
+    return this.#starting;
   }
 
-  /** See {@link Phases.waitsFor}. */
-  get waitsFor(): string | null {
-    return this.#phases.waitsFor;
-  }
-
-  /** See {@link Phases.chosenID}. */
-  get chosenID(): string {
-    return this.#phases.chosenID;
-  }
-
-  /** Resolves when neither the node is starting nor data is being moved. Never rejects. */
-  get diskWork(): Promise<void> {
-    return this.#diskWork;
-  }
-
-  /** See {@link Phases.invite}. */
-  invite(address: ServerAddress): void {
-    this.#phases.invite(address);
-  }
-
-  /** What this replica says of itself. */
-  introduce(asker: Asker): Introduction {
-    return this.#phases.introduce(asker.process, this.#view());
+  /** See {@link Phases.introduce}. */
+  introduce(): Introduction {
+    return this.#phases.introduce(this.#view());
   }
 
   /** Makes one step, and begins its effects. */
@@ -110,20 +84,20 @@ export class Joining {
         (result) => void (result && this.tell(result)),
         (error: unknown) => this.#options.stop(asError(error)),
       );
-      if (effect.kind === 'start' || effect.kind === 'clear') this.#diskWork = work;
+      if (effect.kind === 'start') this.#starting = work;
     }
   }
 
   #view(): View {
-    const { raft, discovery } = this.#options;
+    const { raft, fsm, discovery } = this.#options;
     const node = raft();
-    let rumours: View['rumours'] = null;
+    let gossip: View['gossip'] = null;
     return {
-      node: node && viewOf(node),
+      node: node && viewOf(node, fsm.isOpen),
       // Gossip may have thousands of members, and a replica with a leader needs none of them.
-      get rumours() {
-        rumours ??= discovery && rumoursOf(discovery);
-        return rumours;
+      get gossip() {
+        gossip ??= discovery && gossipViewOf(discovery);
+        return gossip;
       },
     };
   }
@@ -134,44 +108,75 @@ export class Joining {
       case 'pause':
         await this.#pause(effect.ms);
         return { kind: 'round' };
-      case 'identify': {
-        const answers = await Promise.all(effect.addresses.map((at) => this.#identify(at)));
-        return { kind: 'answered', answers: new Map(answers) };
-      }
-      case 'askLeader': {
-        const { id, peers, process, isVoter, code } = options;
-        const [address, { isRunning }] = [peers.get(id) ?? '', effect];
-        const asking = options.apply(effect.leader, {
-          id,
-          address,
-          isRunning,
-          isVoter,
-          process,
-          code,
-        });
-        return { kind: 'decided', error: await asking.then(() => null, asError) };
-      }
-      case 'clear':
-        await options.clear?.();
-        return { kind: 'cleared' };
+      case 'identify':
+        return { kind: 'answered', answers: await this.#identify(effect.addresses) };
+      case 'requestAdmission':
+      case 'requestJoin':
+        return await this.#ask(effect).catch((error) => ({
+          kind: 'refused',
+          error: asError(error),
+        }));
       case 'start':
-        await options.start(effect.founders);
+        await options.start(effect.origin);
         return { kind: 'started' };
-      case 'catchUp':
+      case 'catchUp': {
         if (effect.afterMs > 0) await this.#pause(effect.afterMs);
         await options.catchUp();
-        return { kind: 'caughtUp', lacks: (await options.lacks?.()) ?? null };
+        const whyNotReady = (await this.#open()) ?? (await options.whyNotReady());
+        return { kind: 'caughtUp', whyNotReady };
+      }
       case 'ready':
         return void options.ready();
       case 'stop':
         return void options.stop(effect.error);
       case 'log':
-        return void options.logger[effect.level](effect.fields, effect.message);
+        return void options.logger.info(effect.fields, effect.message);
     }
   }
 
-  async #identify(address: ServerAddress): Promise<[ServerAddress, IdentityAnswer]> {
-    return [address, await this.#options.identify(address).catch(asError)];
+  async #identify(addresses: readonly ServerAddress[]): Promise<Answers> {
+    const ask = async (address: ServerAddress) =>
+      [address, await this.#options.requests.identify(address).catch(asError)] as const;
+    return new Map(await Promise.all(addresses.map(ask)));
+  }
+
+  async #ask({
+    kind,
+    leader,
+    clusterID,
+  }: Extract<PhaseEffect, { leader: string }>): Promise<PhaseInput> {
+    const { id, peers, process, isVoter, expect } = this.#settings;
+    const { requests, fsm } = this.#options;
+    const address = peers.get(id) ?? '';
+    const applicant = {
+      id,
+      address,
+      clusterID,
+      isVoter,
+      expect: expect ?? 0,
+      process,
+      code: fsm.code,
+    };
+    if (kind === 'requestAdmission') {
+      return { kind: 'admitted', admission: await requests.requestAdmission(leader, applicant) };
+    }
+    await requests.requestJoin(leader, applicant);
+    return { kind: 'joined' };
+  }
+
+  /** Opens a new cluster, if this replica leads it. Returns why it is closed; `null` if it is open. */
+  async #open(): Promise<string | null> {
+    const { fsm, raft } = this.#options;
+    if (fsm.isOpen) return null;
+    const answers = await this.#identify(this.#phases.contacts(this.#view()));
+    const [{ node, gossip }, leader] = [this.#view(), raft()];
+    const own = this.#phases.withoutStrangers(answers);
+    const reason = node && whyClosed(this.#settings, node, own, gossip);
+    if (reason === null && leader?.state() === RaftState.Leader) {
+      // This entry follows the configuration in the log, so it is committed only with that.
+      await leader.apply(encodeEntry({ kind: 'opened' })).error();
+    }
+    return fsm.isOpen ? null : (reason ?? 'the leader has not opened the cluster yet');
   }
 
   /** Does not resolve if this replica closes before. */
@@ -186,13 +191,13 @@ export class Joining {
   }
 }
 
-function viewOf(raft: Raft): NodeView {
+function viewOf(raft: Raft, isOpen: boolean): NodeView {
   const configuration = raft.getConfiguration().configuration();
   return {
     leader: raft.leader(),
     clusterID: raft.clusterID(),
     members: configuration.servers.map(({ address }) => address),
-    voters: votersOf(configuration).length,
-    hasLog: raft.lastIndex() > 0,
+    voters: votersOf(configuration).map(({ id }) => id),
+    isOpen,
   };
 }

@@ -8,26 +8,27 @@ import {
   ServerSuffrage,
   serverOf,
 } from '../../raft/configuration.ts';
-import { ErrNotLeader } from '../../raft/errors.ts';
+import { asError, ErrNotLeader, hasCode } from '../../raft/errors.ts';
 import { type ApplyFuture, SettableFuture } from '../../raft/future.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
-import { openedFor } from '../commands/entry.ts';
+import { encodeEntry, openedFor } from '../commands/entry.ts';
+import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import type { VersionList } from '../commands/version-list.ts';
 import { validateCode } from '../commands/version-table.ts';
-import type { Introduction } from './founding.ts';
+import type { Introduction } from './introduction.ts';
+import type { Admission, PhaseSettings } from './phase-types.ts';
 import type { VoterWatch } from './voter-watch.ts';
 
 /** A server that wants to be a member. */
 export interface Applicant {
   readonly id: ServerID;
   readonly address: ServerAddress;
-  /**
-   * False for a server without data that has not started its node. It asks to be removed first: as
-   * a member, it may have voted and acknowledged entries that it has now lost.
-   */
-  readonly isRunning: boolean;
+  /** The cluster that it means to ask. */
+  readonly clusterID: string;
+  /** Its `discover.expect`, or 0. */
+  readonly expect: number;
   /** False for one that must count for no majority. */
   readonly isVoter: boolean;
   /** The random name of its process. */
@@ -49,30 +50,35 @@ const MAX_OPEN_BYTES = 64 * 1024;
 /** Limits in milliseconds. */
 const READ_TIMEOUT_MS = 5000;
 const CHANGE_TIMEOUT_MS = 10_000;
+/** Why a new cluster takes no command, no read and no further replica. */
+export const CLOSED = 'the cluster is closed until its founders vote';
+
+/** What {@link LeaderDuties} need. */
+export interface LeaderDutiesOptions extends Pick<PhaseSettings, 'peers' | 'expect'> {
+  readonly raft: Raft;
+  readonly fsm: ReplicatedFSM;
+  readonly voters: VoterWatch;
+  /** Asks the replica at an address who it is. */
+  readonly identify: (address: ServerAddress) => Promise<Introduction>;
+}
 
 /** What a leader does for the other replicas, and for its own process. */
 export class LeaderDuties {
   readonly voters: VoterWatch;
   readonly #raft: Raft;
-  readonly #identify: (address: ServerAddress) => Promise<Introduction>;
-  readonly #inForce: () => VersionList;
-  /** Servers that are being added; a second request waits for the same. */
-  readonly #adding = new Map<ServerID, Promise<void>>();
+  readonly #options: LeaderDutiesOptions;
+  /** The servers that are being admitted or added, with the addresses in their requests. */
+  readonly #busy = new Map<ServerID, ServerAddress>();
 
-  /**
-   * @param identify asks the replica at an address who it is
-   * @param inForce the versions of the state machines that have had a command
-   */
-  constructor(
-    raft: Raft,
-    identify: (address: ServerAddress) => Promise<Introduction>,
-    inForce: () => VersionList,
-    voters: VoterWatch,
-  ) {
-    this.voters = voters;
-    this.#inForce = inForce;
-    this.#raft = raft;
-    this.#identify = identify;
+  constructor(options: LeaderDutiesOptions) {
+    this.voters = options.voters;
+    this.#raft = options.raft;
+    this.#options = options;
+  }
+
+  /** Where a server that is being added has said that it is. */
+  addressOf(id: ServerID): ServerAddress | undefined {
+    return this.#busy.get(id);
   }
 
   /** Proposes entries in this order. See `SessionRunnerOptions.propose`. */
@@ -99,24 +105,45 @@ export class LeaderDuties {
     return this.#raft.readIndex(READ_TIMEOUT_MS);
   }
 
-  /** Makes a server a member at its address, or removes one that has lost its disk. */
-  async admit(applicant: Applicant): Promise<void> {
-    if (this.#raft.state() !== RaftState.Leader) throw ErrNotLeader;
-    const { id, address, isRunning, isVoter } = applicant;
-    const known = serverOf(this.#raft.getConfiguration().configuration(), id);
-    const hasVote = known?.suffrage === ServerSuffrage.Voter;
-    if (isRunning && known?.address === address && hasVote === isVoter) return;
-    // It would get its vote and then stop, and the majority would be one voter short.
-    const tooOld = validateCode(id, applicant.code, this.#inForce());
-    if (tooOld !== null) throw tooOld;
-    if (known !== undefined) await this.#expectSilence(known, applicant);
-    if (isRunning) await this.#freeAddress(applicant);
-    if (isRunning && hasVote && !isVoter) await this.#raft.demoteVoter(id, 0, CHANGE_TIMEOUT_MS);
-    if (isRunning) await (this.#adding.get(id) ?? this.#add(applicant));
-    else if (known !== undefined) await this.#raft.removeServer(id, 0, CHANGE_TIMEOUT_MS);
-    // An earlier request may have removed it by an entry that is not committed yet. If this leader
-    // failed now, the server would be a voter again. The barrier waits for that commit.
-    else await this.#raft.barrier(CHANGE_TIMEOUT_MS);
+  /**
+   * Confirms to an empty replica that its id is no member. A member with that id has lost its disk,
+   * and with it votes and entries that others count on, so it is removed first.
+   */
+  admit(applicant: Applicant): Promise<Admission> {
+    const { id, address, isVoter } = applicant;
+    const [raft, { fsm }] = [this.#raft, this.#options];
+    return this.#alone(applicant, true, async (known) => {
+      const term = raft.currentTerm();
+      if (isVoter && (known?.suffrage === ServerSuffrage.Voter || fsm.isReplacing(id))) {
+        await raft.apply(encodeEntry({ kind: 'replacing', server: id }), CHANGE_TIMEOUT_MS);
+      }
+      if (known !== undefined) await raft.removeServer(id, 0, CHANGE_TIMEOUT_MS);
+      // An old leader may not know that the id is a member, and an earlier removal may not be
+      // committed yet. The commit of this barrier rules out both.
+      const index = await raft.access.barrier(new Uint8Array());
+      if (raft.currentTerm() !== term || this.#member(id) !== undefined) throw ErrNotLeader;
+      if (fsm.isReplacing(id)) {
+        // From now on an operator can give it up like any member, and with it its versions.
+        await this.#freeAddress(applicant);
+        await raft.addNonvoter(id, address, 0, { timeout: CHANGE_TIMEOUT_MS, unchecked: true });
+      }
+      return { clusterID: raft.clusterID(), term, index };
+    });
+  }
+
+  /** Makes a running server a member at its address. A new voter is first committed as a nonvoter. */
+  async add(applicant: Applicant): Promise<void> {
+    const { id, address, isVoter } = applicant;
+    const isAdded = (known?: Server): boolean =>
+      known?.address === address && (known.suffrage === ServerSuffrage.Voter) === isVoter;
+    if (this.#raft.state() === RaftState.Leader && isAdded(this.#member(id))) return;
+    await this.#alone(applicant, false, async (known) => {
+      await this.#freeAddress(applicant);
+      if (isVoter) return await this.voters.addVoter(applicant);
+      if (known?.suffrage === ServerSuffrage.Voter)
+        await this.#raft.demoteVoter(id, 0, CHANGE_TIMEOUT_MS);
+      await this.#raft.addNonvoter(id, address, 0, CHANGE_TIMEOUT_MS);
+    });
   }
 
   /**
@@ -134,37 +161,73 @@ export class LeaderDuties {
   }
 
   /**
-   * Throws for an entry that opens a session for a server which is no member. The session would
-   * stay until the members change, and block the commands of each state machine that it does not
-   * name. A server that is about to join tries again.
+   * Throws for a command while the cluster is closed, and for an entry that opens a session for a
+   * server which is no member. That session would stay until the members change, and block the
+   * commands of each state machine that it does not name. The sender tries again.
    */
   #checkSession(entry: Uint8Array): void {
     const server = openedFor(entry);
-    if (server === null) return;
+    if (server === null) {
+      if (this.#options.fsm.isOpen) return;
+      throw new RaftError('ERR_NOT_STARTED', CLOSED);
+    }
     if (entry.length > MAX_OPEN_BYTES) {
       const text = `expected at most ${MAX_OPEN_BYTES} bytes to name the state machines`;
       throw new RaftError('ERR_COMMAND_TOO_LARGE', `${text} of a replica, got ${entry.length}`);
     }
-    if (serverOf(this.#raft.getConfiguration().configuration(), server) !== undefined) return;
+    if (this.#member(server) !== undefined) return;
     throw new RaftError('ERR_NOT_MEMBER', `${server} is no member of this cluster`);
   }
 
+  #member(id: ServerID): Server | undefined {
+    return serverOf(this.#raft.getConfiguration().configuration(), id);
+  }
+
   /**
-   * Throws if another process with the id of the applicant answers at the address of the member.
+   * Checks an applicant, and runs `change` while no other request with its id runs. Otherwise a
+   * server could get a vote for the entries that it had on a disk which it has lost since.
    */
-  async #expectSilence({ id, address }: Server, applicant: Applicant): Promise<void> {
-    let found: Introduction;
-    try {
-      found = await this.#identify(address);
-    } catch {
-      return;
+  async #alone<T>(
+    applicant: Applicant,
+    isEmpty: boolean,
+    change: (known?: Server) => Promise<T>,
+  ): Promise<T> {
+    const { id, address, code } = applicant;
+    const { fsm, peers, expect } = this.#options;
+    if (this.#raft.state() !== RaftState.Leader) throw ErrNotLeader;
+    // It would get its vote and then stop, and the majority would be one voter short.
+    const tooOld = validateCode(id, code, fsm.inForce);
+    if (tooOld !== null) throw tooOld;
+    // Only a founder knows when to open the cluster, so no other replica may lead before.
+    const isFounder = expect === null ? peers.has(id) : applicant.expect === expect;
+    if (!(fsm.isOpen || isFounder)) throw new RaftError('ERR_NOT_STARTED', CLOSED);
+    if (this.#busy.has(id)) throw new RaftError('ERR_NOT_STARTED', `${id} is being added`);
+    if (this.#busy.size >= MAX_ADDING) {
+      const text = `expected at most ${MAX_ADDING} servers that join at the same time, got more`;
+      throw new RaftError('ERR_TOO_MANY_SERVERS', text);
     }
-    // A replica asks to be removed only while it has no data, or damaged data. Otherwise the
-    // request is an old one, or somebody else has sent it in its name.
-    const isApplicant =
-      found.process === applicant.process &&
-      (applicant.isRunning || !found.hasData || found.isDamaged);
-    if (found.id !== id || isApplicant) return;
+    this.#busy.set(id, address);
+    try {
+      const known = this.#member(id);
+      if (known !== undefined) await this.#expectSilence(known, applicant, isEmpty);
+      return await change(known);
+    } finally {
+      this.#busy.delete(id);
+    }
+  }
+
+  /** Throws if another process with the id of the applicant answers at the address of the member. */
+  async #expectSilence(
+    { id, address }: Server,
+    applicant: Applicant,
+    isEmpty: boolean,
+  ): Promise<void> {
+    const found = await this.#options.identify(address).catch(asError);
+    if (hasCode(found, 'ERR_NOT_STARTED')) throw found;
+    if (found instanceof Error || found.id !== id) return;
+    // A replica asks for admission only while it is empty. Otherwise the request is an old one, or
+    // somebody else has sent it in its name.
+    if (found.process === applicant.process && (found.clusterID === '') === isEmpty) return;
     const text = `${id} runs already at ${address}, and cannot run at ${applicant.address} too`;
     throw new RaftError('ERR_ID_IN_USE', `${text}: give each replica an id of its own`);
   }
@@ -181,28 +244,13 @@ export class LeaderDuties {
     const members = this.#raft.getConfiguration();
     const { servers } = members.configuration();
     const former = servers.find((server) => server.address === address && server.id !== id);
-    if (former === undefined || (await this.#identify(address)).process !== process) return;
+    if (former === undefined || (await this.#options.identify(address)).process !== process) return;
     const nowhere = `${encodeURIComponent(former.id)}.moved.invalid:0`;
     const how = { timeout: CHANGE_TIMEOUT_MS, unchecked: true };
     const isVoter = former.suffrage === ServerSuffrage.Voter;
     await (isVoter
       ? this.#raft.addVoter(former.id, nowhere, members.index(), how)
       : this.#raft.addNonvoter(former.id, nowhere, members.index(), how));
-  }
-
-  #add(applicant: Applicant): Promise<void> {
-    if (this.#adding.size >= MAX_ADDING) {
-      const text = `expected at most ${MAX_ADDING} servers that join at the same time, got more`;
-      throw new RaftError('ERR_TOO_MANY_SERVERS', text);
-    }
-    const { id, address, isVoter } = applicant;
-    const add = async (): Promise<void> => {
-      if (isVoter) await this.voters.addVoter(applicant);
-      else await this.#raft.addNonvoter(id, address, 0, CHANGE_TIMEOUT_MS);
-    };
-    const adding = add().finally(() => this.#adding.delete(id));
-    this.#adding.set(id, adding);
-    return adding;
   }
 }
 

@@ -50,9 +50,10 @@ export class MembershipChanges {
     if (isReady()) {
       return this.#repeat(timeout, `${address} did not join`, () => this.#invite(address));
     }
-    joining.invite(address);
+    joining.phases.invite(address);
     await this.#repeat(timeout, 'this replica did not join', async () => {
-      if (!isReady()) throw new RaftError('ERR_NOT_STARTED', joining.waitsFor ?? 'it starts');
+      if (!isReady())
+        throw new RaftError('ERR_NOT_STARTED', joining.phases.waitsFor ?? 'it starts');
       // It may have become ready in a cluster that the other one is no member of.
       const servers = this.#options.raft()?.getConfiguration().configuration().servers ?? [];
       if (!servers.some((server) => server.address === address)) await this.#invite(address);
@@ -117,7 +118,7 @@ export class MembershipChanges {
     const own = node?.clusterID();
     // The id alone proves nothing: a member with that id may run at another address. The invited
     // replica has joined only when it also reports the ID of this cluster.
-    const isSame = other.clusterID === own;
+    const isSame = other.clusterID === own && other.suffrage !== 'none';
     if (isSame && members !== undefined && inConfiguration(members, other.id)) return;
     throw new RaftError('ERR_NOT_STARTED', `${other.id} has not joined yet`);
   }

@@ -1,131 +1,144 @@
 import { describe, expect, it } from 'vitest';
 import { RaftError } from '../../internal/raft-error.ts';
-import type { IdentityAnswer, Introduction } from './founding.ts';
+import { whyClosed } from './bootstrap.ts';
+import type { GossipView } from './gossip-founders.ts';
+import type { Introduction } from './introduction.ts';
 import type { NodeView, PhaseEffect, PhaseInput, PhaseSettings, View } from './phase-types.ts';
 import { Phases } from './phases.ts';
 
-const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));
-const EMPTY: View = { node: null, rumours: null };
-const NODE: NodeView = { leader: '', clusterID: '', members: [], voters: 0, hasLog: false };
-const damage = { error: new Error('log 3'), members: [], clusterID: '' };
+type Answer = Introduction | Error;
 
-function replica(id: string, more: Partial<PhaseSettings> = {}): Phases {
-  const flags = { isVoter: true, hasData: false, backupSource: '', wasDamaged: false };
+const peers = new Map(['a', 'b', 'c'].map((id) => [id, `${id}:1`]));
+const EMPTY: View = { node: null, gossip: null };
+const NODE: NodeView = { leader: '', clusterID: 'one', members: [], voters: [], isOpen: true };
+const FOUND = { kind: 'start', origin: 'founder' };
+const GOSSIPS = { peers: new Map([['a', 'a:1']]), expect: 3 };
+const GOSSIP: GossipView = {
+  others: new Map(Object.entries({ b: 'b:1', c: 'c:1' })),
+  founders: new Map(Object.entries({ b: 3, c: 3 })),
+  members: [],
+  lastError: null,
+};
+
+function settingsOf(id: string, more: Partial<PhaseSettings> = {}): PhaseSettings {
   const names = { id, process: `${id}1`, cluster: 'orders' };
-  return new Phases({ ...names, ...flags, peers, join: null, expect: null, damage: null, ...more });
+  return { ...names, isVoter: true, hasData: false, peers, join: null, expect: null, ...more };
 }
 
-const said = (id: string, more: Partial<PhaseSettings> = {}): Introduction =>
-  replica(id, more).introduce('', EMPTY);
-const member = (id: string): Introduction => {
-  return { ...said(id, { hasData: true }), clusterID: 'one', voters: 3, leaderAddress: 'b:1' };
+const replica = (id: string, more?: Partial<PhaseSettings>) => new Phases(settingsOf(id, more));
+const said = (id: string, more?: Partial<PhaseSettings>) => replica(id, more).introduce(EMPTY);
+const member = (id: string, more: Partial<Introduction> = {}): Introduction => {
+  return { ...said(id), clusterID: 'one', leaderAddress: 'b:1', isOpen: true, ...more };
 };
+const answersOf = (b: Answer, c: Answer) => new Map(Object.entries({ 'b:1': b, 'c:1': c }));
 
 function step(phases: Phases, input: PhaseInput, view = EMPTY): PhaseEffect | undefined {
   return phases.step(input, view).find(({ kind }) => kind !== 'log');
 }
 
 /** What a does when b and c have given these answers in two rounds, or in one if that is enough. */
-function meet(a: Phases, b: IdentityAnswer, c: IdentityAnswer): PhaseEffect | undefined {
-  const answers = new Map(Object.entries({ 'b:1': b, 'c:1': c }));
-  const first = step(a, { kind: 'answered', answers });
-  return first?.kind === 'pause' ? step(a, { kind: 'answered', answers }) : first;
+function meet(a: Phases, b: Answer, c: Answer, view = EMPTY): PhaseEffect | undefined {
+  const input = { kind: 'answered', answers: answersOf(b, c) } as const;
+  const first = step(a, input, view);
+  return first?.kind === 'pause' ? step(a, input, view) : first;
 }
 
 describe('an empty replica', () => {
-  it('says the error of each peer that it waits for', () => {
+  it('founds when the same processes were empty in two rounds in a row', () => {
     const a = replica('a');
-    meet(a, new Error('refused'), new Error('timeout'));
-    expect(a.waitsFor).toBe('b does not answer: refused; c does not answer: timeout');
+    const round = (c: Answer) => step(a, { kind: 'answered', answers: answersOf(said('b'), c) });
+    const again = said('c', { process: 'c2' });
+    const rounds = [
+      said('c'),
+      again,
+      new Error(''),
+      again,
+      member('c', { leaderAddress: '' }),
+      again,
+    ];
+    for (const c of rounds) expect(round(c)?.kind).toBe('pause');
+    expect(round(again)).toEqual(FOUND);
+    expect(() => a.introduce(EMPTY)).toThrow('a has not read its data yet');
+  });
+
+  it('founds only if it is the first by name', () => {
+    const b = replica('b');
+    const answers = new Map(Object.entries({ 'a:1': said('a'), 'c:1': said('c') }));
+    for (const _ of [1, 2, 3]) expect(step(b, { kind: 'answered', answers })?.kind).toBe('pause');
+    expect(b.waitsFor).toBe('a founds the cluster');
+  });
+
+  it.each<[Answer, string | RegExp]>([
+    [new Error('timeout'), 'c does not answer: timeout'],
+    [
+      new Error('', { cause: Object.assign(new Error(''), { code: 'ENOTFOUND' }) }),
+      'publishNotReady',
+    ],
+    [
+      said('c', { peers: new Map([['c', 'c:1']]) }),
+      'c was started with other peers: c=c:1, here a=',
+    ],
+    [said('b'), 'c:1 should be c, but is b'],
+    [said('c', { cluster: 'users' }), 'cluster "orders" at c:1, got one of "users"'],
+    [member('c', { clusterName: 'users' }), 'cluster "orders" at c:1, got one of "users"'],
+    [member('a', { id: 'x' }), 'c:1 should be c, but is x'],
+  ])('neither founds nor joins, and says why (%#)', (c, reason) => {
+    const a = replica('a');
+    expect(meet(a, said('b'), c)?.kind).toBe('pause');
+    expect(a.waitsFor).toMatch(reason);
   });
 
   it('says the error of each address that gossip has told it', () => {
-    const a = replica('a', { peers: new Map([['a', 'a:1']]), expect: 3 });
-    const [others, founders] = [new Map([['b', 'b:1']]), new Map([['b', 3]])];
-    const rumours = { others, founders, members: [], lastError: null };
-    const answers = new Map([['b:1', new Error('b:1 refused')]]);
-    step(a, { kind: 'answered', answers }, { node: null, rumours });
+    const a = replica('a', GOSSIPS);
+    const gossip = { ...GOSSIP, founders: new Map([['b', 3]]) };
+    meet(a, new Error('b:1 refused'), said('c'), { node: null, gossip });
     expect(a.waitsFor).toMatch(/^2 of 3 replicas are there.*b:1 refused/);
   });
 
-  it('founds and joins only under its own name', () => {
-    const a = replica('a');
-    expect(meet(a, said('b', { cluster: 'users' }), said('c'))?.kind).toBe('pause');
-    expect(meet(a, { ...member('b'), clusterName: 'users' }, said('c'))?.kind).toBe('pause');
-    expect(a.waitsFor).toMatch('cluster "orders" at b:1, got one of "users"');
-    expect(meet(a, said('b'), said('c'))).toEqual({ kind: 'start', founders: peers });
-  });
-
-  it('founds alone if it is the first with a backup, and else waits for that one', () => {
-    const backupSource = 'monday';
-    const a = replica('a', { backupSource });
-    const founders = new Map([['a', 'a:1']]);
-    expect(meet(a, said('b', { backupSource }), said('c'))).toEqual({ kind: 'start', founders });
-    expect(a.introduce('', EMPTY).hasData).toBe(true);
-    const without = replica('a');
-    meet(without, said('b', { backupSource }), said('c', { backupSource }));
-    expect(without.waitsFor).toBe('b restores its backup');
-  });
-
-  it('uses its backup only if all founders answer and none has data', () => {
-    const a = replica('a', { backupSource: 'monday' });
-    expect(meet(a, said('b'), new Error('refused'))?.kind).toBe('pause');
-    expect(meet(a, member('b'), said('c'))).toMatchObject({ kind: 'askLeader', isRunning: false });
-  });
-
   it('joins although another replica has the address of a founder that gossip remembers', () => {
-    const a = replica('a', { peers: new Map([['a', 'a:1']]), expect: 3 });
-    const others = new Map(Object.entries({ b: 'b:1', c: 'c:1' }));
-    const founders = new Map(Object.entries({ b: 3, c: 3 }));
-    const rumours = { others, founders, members: ['b', 'c'], lastError: null };
-    const answers = new Map(Object.entries({ 'b:1': member('b'), 'c:1': member('d') }));
-    const next = step(a, { kind: 'answered', answers }, { node: null, rumours });
-    expect(next).toMatchObject({ kind: 'askLeader' });
+    const next = meet(replica('a', GOSSIPS), member('b'), member('d'), {
+      node: null,
+      gossip: GOSSIP,
+    });
+    expect(next).toEqual({ kind: 'requestAdmission', leader: 'b:1', clusterID: 'one' });
   });
 
-  it('founds with neither of two different backups', () => {
-    const a = replica('a', { backupSource: 'monday' });
-    meet(a, said('b', { backupSource: 'friday' }), said('c'));
-    expect(a.waitsFor).toBe('expected one backup to restore, but a has monday, b has friday');
-  });
-
-  it('says that it has data while it writes the first configuration', () => {
+  it('waits if its peers name several clusters, also one without a leader', () => {
     const a = replica('a');
-    meet(a, said('b'), said('c'));
-    expect(a.introduce('', EMPTY).hasData).toBe(true);
+    const other = member('c', { clusterID: 'two', leaderAddress: '' });
+    expect(meet(a, member('b'), other)?.kind).toBe('pause');
+    expect(a.waitsFor).toMatch(/b has one, c has two.*quorate reset/);
   });
 
-  it('starts its node for the cluster whose leader it has asked', () => {
+  it.each([
+    [true, /Start every other replica\. Only if .*quorate recover/],
+    [false, /Start every other replica\. Only if .*quorate reset/],
+  ])('names the way on in a cluster without a leader (open: %s)', (isOpen, reason) => {
     const a = replica('a');
-    expect(meet(a, member('b'), member('c'))).toMatchObject({ kind: 'askLeader' });
-    expect(a.chosenID).toBe('one');
-  });
-
-  it('asks no leader of another cluster to remove it when it is damaged', () => {
-    const a = replica('a', { damage: { ...damage, clusterID: 'two' } });
-    expect(meet(a, member('b'), member('c'))).toMatchObject({ kind: 'pause' });
-  });
-
-  it('founds although a peer has started again with a term and nothing else', () => {
-    const b = replica('b', { hasData: true }).introduce('a1', { ...EMPTY, node: NODE });
-    expect(meet(replica('a'), b, said('c'))).toEqual({ kind: 'start', founders: peers });
-  });
-
-  it('never founds after damaged data was moved aside', () => {
-    expect(meet(replica('a', { wasDamaged: true }), said('b'), said('c'))?.kind).toBe('pause');
+    meet(a, member('b', { leaderAddress: '', isOpen }), said('c'));
+    expect(a.waitsFor).toMatch(reason);
   });
 });
 
-it('a damaged replica keeps its data until it is removed, and then never founds', () => {
-  const a = replica('a', { damage });
-  expect(a.introduce('', EMPTY)).toMatchObject({ hasData: true, isDamaged: true });
-  const removal = { kind: 'askLeader', leader: 'b:1', isRunning: false };
-  expect(meet(a, member('b'), member('c'))).toEqual(removal);
-  expect(step(a, { kind: 'decided', error: new Error('no majority') })?.kind).toBe('pause');
-  expect(a.waitsFor).toMatch(/log 3.*no majority/);
-  expect(step(a, { kind: 'decided', error: null })).toEqual({ kind: 'clear' });
-  step(a, { kind: 'cleared' });
-  expect(meet(a, said('b'), said('c'))?.kind).toBe('pause');
+describe('a new cluster', () => {
+  const node = { ...NODE, voters: ['a', 'b', 'c'], isOpen: false };
+  const all = answersOf(member('b'), member('c'));
+
+  it('opens when its founders vote, but for one that wants no vote', () => {
+    const two = { ...node, voters: ['a', 'b'] };
+    expect(whyClosed(settingsOf('a'), node, all, null)).toBeNull();
+    expect(whyClosed(settingsOf('a'), two, all, null)).toMatch('founders vote: start c');
+    expect(whyClosed(settingsOf('a', GOSSIPS), two, all, GOSSIP)).toMatch('2 of 3');
+    const without = answersOf(member('b'), member('c', { suffrage: 'nonvoter' }));
+    expect(whyClosed(settingsOf('a'), two, without, null)).toBeNull();
+  });
+
+  it('stays closed while a peer or gossip names another cluster', () => {
+    const other = answersOf(member('b'), member('c', { clusterID: 'two' }));
+    expect(whyClosed(settingsOf('a'), node, other, null)).toMatch('c has two');
+    const gossip = { ...GOSSIP, members: [{ id: 'x', clusterID: 'old' }] };
+    expect(whyClosed(settingsOf('a', GOSSIPS), node, all, gossip)).toMatch('x has old');
+  });
 });
 
 it('what a replica waits for quotes no error of its state machine; its log does', () => {
@@ -133,7 +146,7 @@ it('what a replica waits for quotes no error of its state machine; its log does'
   const view = { ...EMPTY, node: { ...NODE, leader: 'b:1' } };
   step(a, { kind: 'started' }, view);
   const error = new RaftError('ERR_SERVER_NOT_READY', 'it failed 3 times (secret)');
-  expect(a.step({ kind: 'decided', error }, view)[0]).toMatchObject({ fields: { error } });
+  expect(a.step({ kind: 'refused', error }, view)[0]).toMatchObject({ fields: { error } });
   expect(a.waitsFor).toMatch(/^the leader has not admitted it(?!.*secret)/);
 });
 
@@ -141,9 +154,9 @@ it('a replica that has caught up is ready only when it lacks nothing', () => {
   const a = replica('a', { hasData: true });
   const view = { ...EMPTY, node: { ...NODE, leader: 'b:1' } };
   step(a, { kind: 'started' }, view);
-  step(a, { kind: 'decided', error: null }, view);
-  expect(step(a, { kind: 'caughtUp', lacks: 'its vote' }, view)?.kind).toBe('catchUp');
+  step(a, { kind: 'joined' }, view);
+  expect(step(a, { kind: 'caughtUp', whyNotReady: 'its vote' }, view)?.kind).toBe('catchUp');
   expect([a.isReady, a.waitsFor]).toEqual([false, 'its vote']);
-  step(a, { kind: 'caughtUp', lacks: null }, view);
+  step(a, { kind: 'caughtUp', whyNotReady: null }, view);
   expect([a.isReady, a.waitsFor]).toEqual([true, null]);
 });

@@ -1,23 +1,21 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { removed } from '../stop-reasons.ts';
-import { errorsOf, findLeader } from './find-leader.ts';
-import type { IdentityAnswer, Introduction } from './founding.ts';
-import { foundersText } from './gossip-founders.ts';
-import { Meeting } from './meeting.ts';
-import type {
-  Answers,
-  Phase,
-  PhaseEffect,
-  PhaseInput,
-  PhaseSettings,
-  View,
-} from './phase-types.ts';
+import { Bootstrap, foundersOf, isFounder } from './bootstrap.ts';
+import {
+  type Answers,
+  errorsOf,
+  findLeader,
+  type Introduction,
+  membersIn,
+} from './introduction.ts';
+import type { Phase, PhaseEffect, PhaseInput, PhaseSettings, View } from './phase-types.ts';
 
 /** Time between two rounds of questions to the other replicas. */
 const ROUND_MS = 250;
 /** How often a member looks whether it still has a leader. */
 const LOOK_MS = 1000;
+
 const NOT_READY = 'the leader has not admitted it, as it is not ready: the logs of both say why';
 
 /** The leader refuses the code of this replica, and would do so at every attempt. */
@@ -27,40 +25,33 @@ const TOO_OLD = new Set<RaftErrorCode>(['ERR_MACHINE_VERSION', 'ERR_UNKNOWN_MACH
  * Decides what a replica does about its membership. It only computes: `Joining` performs the
  * effects. One round is under way at a time; catching up runs beside it.
  *
+ * Every voter but the first has got its vote by joining, with the disk that it has now. So an empty
+ * replica whose id is a member has lost its disk, and there is nothing to guess.
+ *
  * ```
- * damaged ─► clearing ─► resigning ─┐
- *                        meeting ───┴─► starting ─► joining ◄─► catchingUp ─► ready ◄─► rejoining
+ * empty ─► starting ─► joining ◄─► catchingUp ─► ready ◄─► rejoining
  * ```
  */
 export class Phases {
   readonly #settings: PhaseSettings;
   readonly #address: ServerAddress;
-  readonly #meeting: Meeting;
+  readonly #bootstrap: Bootstrap;
   #phase: Phase;
   #waitsFor: string | null = null;
   /** The last member that has asked this replica to join. */
   #inviter: ServerAddress | null = null;
-  /** Processes that were empty when the cluster was founded. */
-  #emptyProcesses: ReadonlySet<string> = new Set();
-  /** True while a node starts that has data, or is writing its first. */
-  #startsWithData: boolean;
-  /** Catching up begins once, when the leader has first admitted this replica. */
-  #wasAdmitted = false;
-  #chosenID = '';
+  /** Catching up begins once, when the leader has first added this replica. */
+  #hasJoined = false;
 
   constructor(settings: PhaseSettings) {
-    const { id, peers, damage, hasData, wasDamaged } = settings;
     this.#settings = settings;
-    this.#address = peers.get(id) ?? '';
-    this.#meeting = new Meeting(settings);
-    this.#startsWithData = hasData;
-    if (damage !== null) this.#phase = 'damaged';
-    else if (hasData) this.#phase = 'starting';
-    else this.#phase = this.#isFounder && !wasDamaged ? 'meeting' : 'resigning';
+    this.#address = settings.peers.get(settings.id) ?? '';
+    this.#bootstrap = new Bootstrap(settings);
+    this.#phase = settings.hasData ? 'starting' : 'empty';
   }
 
-  get phase(): Phase {
-    return this.#phase;
+  get isEmpty(): boolean {
+    return this.#phase === 'empty';
   }
 
   get isReady(): boolean {
@@ -72,18 +63,8 @@ export class Phases {
     return this.#waitsFor;
   }
 
-  /** The ID of the cluster for which an empty replica starts its node; '' if there is none yet. */
-  get chosenID(): string {
-    return this.#chosenID;
-  }
-
-  /** True if its options let it found a cluster. */
-  get #isFounder(): boolean {
-    return this.#settings.join === null && this.#settings.expect !== 0;
-  }
-
   /** True if it comes back when others have removed it, because they could not reach it. */
-  get #returns(): boolean {
+  get #rejoinsAfterRemoval(): boolean {
     return this.#settings.expect !== null || !this.#settings.isVoter;
   }
 
@@ -92,7 +73,7 @@ export class Phases {
    * it joined another cluster, its fellow founders would wait for it for ever.
    */
   invite(address: ServerAddress): void {
-    if (this.#phase === 'meeting') {
+    if (this.isEmpty && isFounder(this.#settings)) {
       const advice = 'start it with join to make it a member of one';
       const text = `${this.#settings.id} waits to found a cluster: ${advice}`;
       throw new RaftError('ERR_INVALID_CONFIG', text);
@@ -100,27 +81,59 @@ export class Phases {
     this.#inviter = address;
   }
 
-  /** What this replica says of itself to the process `asker`. */
-  introduce(asker: string, view: View): Introduction {
+  /** What this replica says of itself. Throws while it has a cluster ID and no node. */
+  introduce(view: View): Introduction {
+    const { id, process, cluster, isVoter, expect } = this.#settings;
     const { node } = view;
-    const rumours = this.#isFounder ? view.rumours : null;
-    const { id, process, cluster, peers, backupSource } = this.#settings;
-    const isDamaged = this.#phase === 'damaged';
-    const listed = [...peers].sort(([a], [b]) => (a < b ? -1 : 1)).map((peer) => peer.join('='));
+    if (node === null && !this.isEmpty) {
+      throw new RaftError('ERR_NOT_STARTED', `${id} has not read its data yet`);
+    }
+    const founders = node === null ? [...foundersOf(this.#settings, view.gossip)] : [];
+    const suffrage = isVoter ? 'voter' : 'nonvoter';
     return {
       id,
       process,
       clusterName: cluster,
-      backupSource,
-      isDamaged,
-      peers: rumours ? foundersText(id, rumours.founders) : listed.join(' '),
-      // A term alone is no data: a server of another cluster may have sent it to an empty node.
-      hasData: node?.hasLog ?? (isDamaged || this.#startsWithData),
       clusterID: node?.clusterID ?? '',
-      voters: node?.voters ?? 0,
+      founders: founders.map(([name, at]) => (expect === null ? `${name}=${at}` : name)).join(' '),
       leaderAddress: node?.leader ?? '',
-      knowsYou: this.#emptyProcesses.has(asker),
+      suffrage: this.#hasJoined ? suffrage : 'none',
+      isOpen: node?.isOpen ?? false,
     };
+  }
+
+  /** All addresses, except its own, at which this replica may find a member. */
+  contacts({ node, gossip }: View): ServerAddress[] {
+    const { join, peers } = this.#settings;
+    const addresses = new Set([
+      ...(join ?? []),
+      ...peers.values(),
+      ...(this.#inviter === null ? [] : [this.#inviter]),
+      ...(node?.members ?? []),
+      ...(gossip?.others.values() ?? []),
+    ]);
+    addresses.delete(this.#address);
+    return [...addresses];
+  }
+
+  /**
+   * Replaces the answers of strangers by errors. An empty replica knows its cluster only by the
+   * name, and by the ids of its `peers`.
+   */
+  withoutStrangers(answers: Answers): Answers {
+    const { cluster, peers } = this.#settings;
+    const ids = new Map(Array.from(this.isEmpty ? peers : [], ([id, address]) => [address, id]));
+    const check = (address: ServerAddress, answer: Introduction | Error): Introduction | Error => {
+      if (answer instanceof Error) return answer;
+      if (answer.clusterName !== cluster) {
+        const text = `expected a replica of the cluster "${cluster}" at ${address}`;
+        return new RaftError('ERR_OTHER_CLUSTER', `${text}, got one of "${answer.clusterName}"`);
+      }
+      const id = ids.get(address) ?? answer.id;
+      if (id === answer.id) return answer;
+      return new RaftError('ERR_WRONG_SERVER', `${address} should be ${id}, but is ${answer.id}`);
+    };
+    return new Map(Array.from(answers, ([address, answer]) => [address, check(address, answer)]));
   }
 
   /** Takes one input, and returns what has to be done. */
@@ -130,17 +143,19 @@ export class Phases {
       case 'round':
         return this.#beginRound(view);
       case 'answered':
-        return this.#answered(this.#ofOwnCluster(input.answers, view), view);
-      case 'decided':
-        return input.error === null ? this.#granted() : this.#refused(input.error);
-      case 'cleared':
-        return this.#enter('resigning', () => this.#beginRound(view));
+        return this.#answered(this.withoutStrangers(input.answers), view);
+      case 'admitted':
+        return this.#start(input.admission, 'no data here, but there is a cluster: joining it');
+      case 'joined':
+        return this.#joined();
+      case 'refused':
+        return this.#refused(input.error);
       case 'started':
         return this.#enter('joining', () => this.#beginRound(view));
       case 'caughtUp':
-        return this.#caughtUp(input.lacks);
+        return this.#caughtUp(input.whyNotReady);
       case 'configured':
-        if (input.isMember || !this.isReady || this.#returns) return [];
+        if (input.isMember || !this.isReady || this.#rejoinsAfterRemoval) return [];
         return this.#stop(removed(this.#settings.id));
       case 'end':
         return this.#enter('ending', () => []);
@@ -154,94 +169,49 @@ export class Phases {
   }
 
   #beginRound(view: View): PhaseEffect[] {
-    if (this.#phase === 'starting') return [{ kind: 'start', founders: null }];
-    const leader = view.node?.leader ?? '';
-    if (this.#phase === 'ready' && !this.#returns) return [];
+    if (this.#phase === 'starting') return [{ kind: 'start', origin: null }];
+    const { leader = '', clusterID = '' } = view.node ?? {};
+    if (this.#phase === 'ready' && !this.#rejoinsAfterRemoval) return [];
     if (this.#phase === 'ready' || this.#phase === 'catchingUp') {
       if (leader !== '') return [{ kind: 'pause', ms: LOOK_MS }];
       // The leader sends nothing to a server that it has removed for being unreachable, so this
       // replica only sees that it has no leader.
       this.#phase = this.#phase === 'ready' ? 'rejoining' : 'joining';
     }
-    if (leader !== '') return [{ kind: 'askLeader', leader, isRunning: true }];
-    const addresses = this.#contacts(view);
-    const isAlone = addresses.length === 0 && view.rumours === null && view.node === null;
-    if (!isAlone || this.#phase === 'meeting') return [{ kind: 'identify', addresses }];
+    if (leader !== '') return [{ kind: 'requestJoin', leader, clusterID }];
+    const addresses = this.contacts(view);
+    const isAlone = addresses.length === 0 && view.gossip === null && view.node === null;
+    if (!isAlone || isFounder(this.#settings)) return [{ kind: 'identify', addresses }];
     return this.#wait(`it knows no other replica: call join('${this.#address}') on a member`);
   }
 
-  /** All addresses, except its own, at which this replica may find a member. */
-  #contacts({ node, rumours }: View): ServerAddress[] {
-    const { join, peers, damage } = this.#settings;
-    const addresses = new Set([
-      ...(join ?? []),
-      ...peers.values(),
-      ...(this.#inviter === null ? [] : [this.#inviter]),
-      ...(node?.members ?? damage?.members ?? []),
-      ...(rumours?.others.values() ?? []),
-    ]);
-    addresses.delete(this.#address);
-    return [...addresses];
-  }
-
-  /** Until it has a cluster ID, only the name keeps a replica out of another service. */
-  #ofOwnCluster(answers: Answers, { node }: View): Answers {
-    if (node !== null && node.clusterID !== '') return answers;
-    const own = this.#settings.cluster;
-    const check = (address: ServerAddress, answer: IdentityAnswer): IdentityAnswer => {
-      if (answer instanceof Error || answer.clusterName === own) return answer;
-      const text = `expected a replica of the cluster "${own}" at ${address}`;
-      return new RaftError('ERR_OTHER_CLUSTER', `${text}, got one of "${answer.clusterName}"`);
-    };
-    return new Map([...answers].map(([address, answer]) => [address, check(address, answer)]));
-  }
-
   #answered(answers: Answers, view: View): PhaseEffect[] {
-    if (this.#phase === 'meeting') {
-      const step = this.#meeting.step(this.introduce('', view), answers, view.rumours);
-      if (step.kind === 'wait') return this.#wait(step.reason);
-      this.#emptyProcesses = emptyProcesses(answers);
-      this.#chosenID = step.kind === 'start' ? clusterIDIn(answers) : '';
-      if (step.kind === 'start') return this.#start(null);
-      if (step.kind !== 'replace') return this.#found(step.kind === 'restore');
-      // The phase stays: if the leader fails, the next round asks all peers again. They may have
-      // lost their data meanwhile, and then no leader will come, and a cluster must be founded.
+    const own = this.introduce(view);
+    if (this.isEmpty && isFounder(this.#settings) && membersIn(answers).length === 0) {
+      const reason = this.#bootstrap.whyNot(own, answers, view.gossip);
+      if (reason !== null) return this.#wait(reason);
+      return this.#start('founder', 'all replicas are there and empty: founding');
     }
-    // Only its own cluster may tell a damaged replica that its data is no longer needed.
-    const damage = this.#phase === 'damaged' ? this.#settings.damage : null;
-    const found = findLeader(
-      [...answers.values()],
-      view.node?.clusterID ?? damage?.clusterID ?? '',
-    );
-    if ('reason' in found) return this.#wait(found.reason + errorsOf([view.rumours?.lastError]));
-    this.#chosenID = found.clusterID;
-    return [{ kind: 'askLeader', leader: found.leader, isRunning: view.node !== null }];
+    this.#bootstrap.reset();
+    const found = findLeader(own, answers);
+    if (typeof found === 'string') return this.#wait(found + errorsOf([view.gossip?.lastError]));
+    const kind = this.isEmpty ? 'requestAdmission' : 'requestJoin';
+    return [{ kind, leader: found.leaderAddress, clusterID: found.clusterID }];
   }
 
-  #found(isAlone: boolean): PhaseEffect[] {
-    const founders = isAlone
-      ? new Map([[this.#settings.id, this.#address]])
-      : this.#meeting.founders;
-    const message = 'all replicas are there and empty: founding';
-    const fields = { replicas: [...founders.keys()] };
-    // A peer that starts again while this one writes must not take it for empty.
-    this.#startsWithData = true;
-    return [{ kind: 'log', level: 'info', fields, message }, ...this.#start(founders)];
+  #start(
+    origin: Extract<PhaseEffect, { kind: 'start' }>['origin'],
+    message: string,
+  ): PhaseEffect[] {
+    return this.#enter('starting', () => [
+      { kind: 'log', fields: {}, message },
+      { kind: 'start', origin },
+    ]);
   }
 
-  #start(founders: Meeting['founders'] | null): PhaseEffect[] {
-    return this.#enter('starting', () => [{ kind: 'start', founders }]);
-  }
-
-  /** The leader has committed what this replica asked for. */
-  #granted(): PhaseEffect[] {
-    if (this.#phase === 'damaged') return this.#enter('clearing', () => [{ kind: 'clear' }]);
-    if (this.#phase === 'meeting' || this.#phase === 'resigning') {
-      const message = 'no data here, but there is a cluster: joining it as a new member';
-      return [{ kind: 'log', level: 'warn', fields: {}, message }, ...this.#start(null)];
-    }
-    const effects: PhaseEffect[] = this.#wasAdmitted ? [] : [{ kind: 'catchUp', afterMs: 0 }];
-    this.#wasAdmitted = true;
+  #joined(): PhaseEffect[] {
+    const effects: PhaseEffect[] = this.#hasJoined ? [] : [{ kind: 'catchUp', afterMs: 0 }];
+    this.#hasJoined = true;
     effects.push({ kind: 'pause', ms: LOOK_MS });
     return this.#enter(this.isReady ? 'ready' : 'catchingUp', () => effects);
   }
@@ -258,8 +228,10 @@ export class Phases {
     return this.#wait(`the leader has not admitted it: ${error.message}`);
   }
 
-  #caughtUp(lacks: string | null): PhaseEffect[] {
-    if (lacks !== null) return [...this.#say(lacks), { kind: 'catchUp', afterMs: ROUND_MS }];
+  #caughtUp(whyNotReady: string | null): PhaseEffect[] {
+    if (whyNotReady !== null) {
+      return [...this.#say(whyNotReady), { kind: 'catchUp', afterMs: ROUND_MS }];
+    }
     const phase = this.#phase === 'joining' ? 'rejoining' : 'ready';
     return this.#enter(phase, () => [{ kind: 'ready' }]);
   }
@@ -270,32 +242,13 @@ export class Phases {
 
   /** Ends a round that has to be repeated. */
   #wait(reason: string, fields = {}): PhaseEffect[] {
-    const damage = this.#phase === 'damaged' ? this.#settings.damage : null;
-    const why = damage && `its data is damaged (${damage.error.message}), so it must be removed: `;
-    return [...this.#say((why ?? '') + reason, fields), { kind: 'pause', ms: ROUND_MS }];
+    return [...this.#say(reason, fields), { kind: 'pause', ms: ROUND_MS }];
   }
 
   /** Notes what this replica waits for, and logs it if it is new. */
   #say(reason: string, fields = {}): PhaseEffect[] {
     if (reason === '' || reason === this.#waitsFor) return [];
     this.#waitsFor = reason;
-    const message = 'waiting for other replicas';
-    return [{ kind: 'log', level: 'info', fields: { reason, ...fields }, message }];
+    return [{ kind: 'log', fields: { reason, ...fields }, message: 'waiting for other replicas' }];
   }
-}
-
-function clusterIDIn(answers: Answers): string {
-  const ids = [...answers.values()].map((one) => (one instanceof Error ? '' : one.clusterID));
-  return ids.find((id) => id !== '') ?? '';
-}
-
-/** The processes that have answered, if none of them has data. */
-function emptyProcesses(answers: Answers): ReadonlySet<string> {
-  const processes = new Set<string>();
-  for (const answer of answers.values()) {
-    if (answer instanceof Error) continue;
-    if (answer.hasData) return new Set();
-    processes.add(answer.process);
-  }
-  return processes;
 }

@@ -131,8 +131,8 @@ export class VoterWatch {
     }
   }
 
-  /** Why the leader does not confirm the seat of this replica; `null` when it does. */
-  async lacks(): Promise<string | null> {
+  /** Why the voter that this replica replaces is not removed yet; `null` if there is none. */
+  async whyNotReady(): Promise<string | null> {
     const { id, isVoter, requests } = this.#options;
     try {
       if (isVoter) this.learn(await requests.confirmSeat(id));
@@ -166,7 +166,11 @@ export class VoterWatch {
     }
     this.#joining.add(id);
     try {
-      await this.#options.raft.addVoter(id, address, 0, CHANGE_TIMEOUT_MS);
+      const { raft } = this.#options;
+      // Then a majority of the voters knows it before it votes, and a recovery asks it.
+      const isMember = serverOf(raft.getConfiguration().configuration(), id) !== undefined;
+      if (!isMember) await raft.addNonvoter(id, address, 0, CHANGE_TIMEOUT_MS);
+      await raft.addVoter(id, address, 0, CHANGE_TIMEOUT_MS);
     } finally {
       this.#joining.delete(id);
     }

@@ -1,20 +1,23 @@
 import { throwInvalid } from '../../internal/checks.ts';
 import {
   objectOf,
+  oneOf,
   orNull,
   type Reader,
   readArray,
+  readCount,
   readFlag,
   readIndex,
   readNumber,
   readString,
+  readText,
   withCode,
 } from '../../internal/readers.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { decodeVersions } from '../commands/version-list.ts';
-import type { Introduction } from '../membership/founding.ts';
-import type { Asker } from '../membership/joining.ts';
+import type { Introduction } from '../membership/introduction.ts';
 import type { Applicant } from '../membership/leader-duties.ts';
+import type { Admission } from '../membership/phase-types.ts';
 import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
 
@@ -43,7 +46,10 @@ export const clusterIDOf = bodyOf('the ID of a cluster', readString);
 
 export const indexOf = bodyOf('an index', readIndex);
 
-export const askerOf = bodyOf('asker', objectOf<Asker>({ process: readString }));
+export const admissionOf = bodyOf(
+  'admission',
+  objectOf<Admission>({ clusterID: readText, term: readCount, index: readCount }),
+);
 
 export const removalOf = bodyOf(
   'member',
@@ -72,7 +78,8 @@ export const applicantOf = bodyOf(
   objectOf<Applicant>({
     id: readString,
     address: readString,
-    isRunning: readFlag,
+    clusterID: readText,
+    expect: readIndex,
     isVoter: readFlag,
     process: readString,
     code: (name, bytes) => decodeVersions(bytes) ?? throwInvalid(name, 'a list of versions', bytes),
@@ -85,14 +92,11 @@ export const introductionOf = bodyOf(
     id: readString,
     process: readString,
     clusterName: readString,
-    peers: readString,
+    founders: readString,
     clusterID: readString,
     leaderAddress: readString,
-    backupSource: readString,
-    hasData: readFlag,
-    isDamaged: readFlag,
-    knowsYou: readFlag,
-    voters: readIndex,
+    suffrage: oneOf('none', 'nonvoter', 'voter'),
+    isOpen: readFlag,
   }),
 );
 

@@ -15,16 +15,16 @@ import {
 } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import { encodeVersions } from '../commands/version-list.ts';
-import type { Introduction } from '../membership/founding.ts';
-import type { Asker } from '../membership/joining.ts';
+import type { Introduction } from '../membership/introduction.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
+import type { Admission } from '../membership/phase-types.ts';
 import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
 import type { ReplicaLimits } from '../replica-limits.ts';
 import type { Greetings } from './greetings.ts';
 import {
   addressOf,
+  admissionOf,
   applicantOf,
-  askerOf,
   clusterIDOf,
   entriesOf,
   indexOf,
@@ -53,9 +53,7 @@ export interface PeerRequestsOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: ReplicaLimits;
-  /** The random name of this process. */
-  readonly process: string;
-  readonly introduce: (asker: Asker) => Introduction;
+  readonly introduce: () => Introduction;
   /** Why this replica has not started yet. */
   readonly waitsFor: () => string | null;
   /** A member at this address wants this replica to join. */
@@ -117,9 +115,7 @@ export class PeerRequests {
 
   /** Asks the replica at an address who it is. Rejects if it is not `id`, unless that is ''. */
   async identify(address: ServerAddress, id: ServerID = ''): Promise<Introduction> {
-    const asker: Asker = { process: this.#options.process };
-    const answer = await this.#ask({ id, address }, RequestKind.Hello, asker);
-    return introductionOf(answer);
+    return introductionOf(await this.#ask({ id, address }, RequestKind.Hello, null));
   }
 
   /** Asks the replica at an address for its report, and tells it how many voters may fail. */
@@ -137,10 +133,16 @@ export class PeerRequests {
     return toleranceOf(await this.#askLeader(leader, RequestKind.Seat, body, PROPOSE_TIMEOUT_MS));
   }
 
-  /** Asks the leader at an address to admit a server. */
-  async admit(leader: ServerAddress, applicant: Applicant): Promise<void> {
+  /** See `LeaderDuties.admit`. */
+  async requestAdmission(leader: ServerAddress, applicant: Applicant): Promise<Admission> {
+    const body = { ...applicant, code: encodeVersions(applicant.code) };
+    return admissionOf(await this.#askLeader(leader, RequestKind.Admit, body, ADMIT_TIMEOUT_MS));
+  }
+
+  /** See `LeaderDuties.add`. */
+  async requestJoin(leader: ServerAddress, applicant: Applicant): Promise<void> {
     const duties = this.#dutiesAt(leader);
-    if (duties !== null) return await duties.admit(applicant);
+    if (duties !== null) return await duties.add(applicant);
     const body = { ...applicant, code: encodeVersions(applicant.code) };
     await this.#askLeader(leader, RequestKind.Join, body, ADMIT_TIMEOUT_MS);
   }
@@ -263,10 +265,10 @@ export class PeerRequests {
       throw new RaftError('ERR_NOT_ALLOWED', "a reader's certificate shows only the status");
     }
     if (kind === RequestKind.Greet) return this.#options.greetings.answer(body);
-    if (kind === RequestKind.Hello) return this.#options.introduce(askerOf(body));
+    if (kind === RequestKind.Hello) return this.#options.introduce();
     if (kind === RequestKind.Invite) {
       this.#options.invited(addressOf(body));
-      return this.#options.introduce({ process: '' });
+      return this.#options.introduce();
     }
     if (kind === RequestKind.Leave) return this.#leave(removalOf(body));
     const duties = this.#duties;
@@ -280,7 +282,11 @@ export class PeerRequests {
       duties.voters.learn(toleranceOf(body));
       return duties.voters.report();
     }
-    if (kind === RequestKind.Join) return duties.admit(applicantOf(body));
+    if (kind === RequestKind.Join || kind === RequestKind.Admit) {
+      const applicant = applicantOf(body);
+      this.#checkCluster(applicant.clusterID);
+      return kind === RequestKind.Join ? duties.add(applicant) : duties.admit(applicant);
+    }
     if (kind === RequestKind.Remove) {
       const removal = removalOf(body);
       this.#checkCluster(removal.clusterID);
@@ -302,12 +308,12 @@ export class PeerRequests {
   /** Stops this replica. Refuses a request for another server, which had this address before. */
   #leave({ clusterID, id }: Removal): void {
     this.#checkCluster(clusterID);
-    const own = this.#options.introduce({ process: '' }).id;
+    const own = this.#options.introduce().id;
     if (id === own) return this.#options.removed();
     throw new RaftError('ERR_NOT_MEMBER', `expected a request for ${own}, got one for ${id}`);
   }
 
-  /** The ID of this cluster, which never changes; '' while it has none. */
+  /** The ID of this cluster, which never changes; '' until the node has started. */
   #ownCluster(): string {
     this.#clusterID ||= this.#raft?.clusterID() ?? '';
     return this.#clusterID;
@@ -321,7 +327,7 @@ export class PeerRequests {
   #checkCluster(body: unknown): void {
     const cluster = clusterIDOf(body);
     const own = this.#ownCluster();
-    if (cluster === own || cluster === '' || own === '') return;
+    if (cluster === own) return;
     const text = `expected a request of cluster ${own}, got one of cluster ${cluster}`;
     throw new RaftError('ERR_OTHER_CLUSTER', text);
   }

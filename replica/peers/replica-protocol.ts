@@ -25,6 +25,8 @@ export const RequestKind = Object.freeze({
   Leave: 7,
   /** Remove this member. */
   Remove: 8,
+  /** I am empty: confirm that my id is no member. */
+  Admit: 9,
   /** Is the member that I replace removed? */
   Seat: 12,
   /** This is who I am; who are you? The first request of a replica on each connection. */
@@ -46,6 +48,7 @@ const MAX_PROPOSE_BYTES = MAX_RAW_BYTES + 5 * 1024 * 1024;
 /** The largest request of a kind that a replica accepts, in bytes. */
 export function maxRequestBytes(kind: number): number {
   if (kind === RequestKind.Propose) return MAX_PROPOSE_BYTES;
-  const hasList = kind === RequestKind.Join || kind === RequestKind.Stats;
+  const hasList =
+    kind === RequestKind.Join || kind === RequestKind.Admit || kind === RequestKind.Stats;
   return hasList ? MAX_JOIN_BYTES : MAX_SMALL_REQUEST_BYTES;
 }

@@ -5,11 +5,11 @@ export const replicaMembershipBugs: readonly PlantedBug[] = [
   {
     name: 'founded-without-the-silent-one',
     title: 'a replica that does not answer is taken for an empty one',
-    file: 'replica/membership/founding.ts',
+    file: 'replica/membership/bootstrap.ts',
     find: 'if (answer instanceof Error) return',
     replace: 'if (answer instanceof Error) return null;\nif (false) return',
     search: 'replicas',
-    test: 'replica/membership/founding.test.ts',
+    test: 'replica/membership/phases.test.ts',
   },
   {
     name: 'dead-by-gossip-alone',

@@ -1,0 +1,62 @@
+import type { ServerAddress } from '../../raft/configuration.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
+
+/** What a replica says of itself. It is empty if it has no `clusterID`. */
+export interface Introduction extends Pick<NodeStatus, 'id' | 'clusterName' | 'clusterID'> {
+  /** A random name of its process. */
+  readonly process: string;
+  /** The founders that its options or gossip name, as one text. */
+  readonly founders: string;
+  /** Empty if it knows no leader. */
+  readonly leaderAddress: ServerAddress;
+  /** `none` until the leader has made it a member; then what its options ask for. */
+  readonly suffrage: 'none' | 'nonvoter' | 'voter';
+  /** It has seen its cluster open. */
+  readonly isOpen: boolean;
+}
+
+/** The answers of one round of questions, or why there is none. */
+export type Answers = ReadonlyMap<ServerAddress, Introduction | Error>;
+
+/** The messages of the errors among `answers`, to append to a reason; '' if there are none. */
+export function errorsOf(answers: Iterable<Introduction | Error | null | undefined>): string {
+  const messages = [...answers].flatMap((one) => (one instanceof Error ? [one.message] : []));
+  return messages.length === 0 ? '' : ` (${messages.join('; ')})`;
+}
+
+/** The replicas that have answered, and are not empty. */
+export function membersIn(answers: Answers): Introduction[] {
+  return [...answers.values()].flatMap((one) =>
+    one instanceof Error || !one.clusterID ? [] : one,
+  );
+}
+
+/** Says who has which cluster, if these replicas have several; else `null`. */
+export function whySeveral(
+  members: readonly Pick<Introduction, 'id' | 'clusterID'>[],
+): string | null {
+  if (new Set(members.map(({ clusterID }) => clusterID)).size <= 1) return null;
+  const places = members.map(({ id, clusterID }) => `${id} has ${clusterID}`).join(', ');
+  const advice =
+    'keep one, stop the replicas of the others, and run "npx quorate reset DIR" for them';
+  return `there are several clusters of this name (${places}): ${advice}`;
+}
+
+/** The leader that the answers name to the replica `own`, or why there is none to ask. */
+export function findLeader(
+  own: Introduction,
+  answers: Answers,
+): Pick<Introduction, 'leaderAddress' | 'clusterID'> | string {
+  // After a member has moved, a server of another cluster may have got its address.
+  const members = membersIn(answers).filter(({ clusterID }) =>
+    [clusterID, ''].includes(own.clusterID),
+  );
+  const found = whySeveral(members) ?? members.find(({ leaderAddress }) => leaderAddress !== '');
+  if (found !== undefined) return found;
+  const reason = `there is no leader: a majority of the replicas must run${errorsOf(answers.values())}`;
+  if (own.clusterID === '' && members.length === 0) return reason;
+  const remedy = [own, ...members].some(({ isOpen }) => isOpen)
+    ? 'a majority is lost for good, stop one that has data, and run "npx quorate recover DIR" for it'
+    : 'a disk was lost before the cluster opened, stop the others, and run "npx quorate reset DIR"';
+  return `${reason}. Start every other replica. Only if ${remedy}`;
+}
