@@ -38,6 +38,16 @@ it('an idle cluster gives a backup after a change of members, without its member
   expect(header).toMatchObject({ sessions: [], voters: [], machines: [['', 1]] });
 });
 
+it('a replica gives a backup if it has applied nothing since the snapshot of its start', async () => {
+  const { replicas, leader, follower, backup } = await running();
+  await replicas.call(leader, (node) => node.apply('', 'written', 10_000));
+  await backup();
+  replicas.crash(follower);
+  replicas.start();
+  await replicas.until('its start', () => follower.node !== null);
+  expect((await backup()).includes('written')).toBe(true);
+});
+
 it('a replica refuses raft.restore(), with advice', async () => {
   const { replicas, leader } = await running();
   const restoring = replicas.call(leader, async ({ raft }) => {

@@ -2,7 +2,7 @@ import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { clockOf } from '../../raft/config.ts';
 import { openState } from '../../raft/durable/open-state.ts';
-import { hasCode } from '../../raft/errors.ts';
+import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { RunnerParts } from '../runner-parts.ts';
@@ -24,19 +24,31 @@ export async function takeBackup(
     throw new RaftError('ERR_INVALID_CONFIG', 'a backup needs Node.js: take it on a server');
   }
   const time = new Date(clockOf(config).wallTime().getTime());
-  for (;;) {
-    await replica.sync(timeout);
-    if (replica.raft === null)
-      throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
-    const error = await replica.raft.snapshot().error();
-    if (error === null) break;
-    // The members changed after the sync; the next one waits until that is applied.
-    if (!hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) throw error;
-  }
+  const afterSync = async <T>(work: (raft: Raft) => Promise<T>): Promise<T> => {
+    for (;;) {
+      await replica.sync(timeout);
+      const { raft } = replica;
+      if (raft === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
+      try {
+        return await work(raft);
+      } catch (error) {
+        // The members changed after the sync; the next one waits until that is applied.
+        if (!hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) throw error;
+      }
+    }
+  };
+  const { access } = await afterSync(async (raft) => {
+    const error = await raft.snapshot().error();
+    // With nothing new, the snapshot from which this process has started has all writes.
+    if (error !== null && error !== ErrNothingNewToSnapshot) throw error;
+    return raft;
+  });
+  const open = () => openState(access, snapshots, { convert: backupState });
   // The snapshot is opened only when the first bytes are read.
   return (async function* () {
-    const { meta, reader } = await openState(replica.raft?.access ?? null, snapshots, {
-      convert: backupState,
+    const { meta, reader } = await open().catch((error: unknown) => {
+      if (hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) return afterSync(open);
+      throw error;
     });
     const state = new HeldReader(reader);
     try {
