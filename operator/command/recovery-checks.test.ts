@@ -1,12 +1,13 @@
 import { expect, it } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
 import { printable } from '../../internal/log/printable.ts';
+import { ServerSuffrage } from '../../raft/configuration.ts';
 import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
 import { NotUnderstood, validateRecovery } from './recovery-checks.ts';
 
 const { servers: members } = voters('a', 'b', 'c', 'd', 'e');
 const LOG = { clusterID: 'old', lastIndex: 10, lastTerm: 3 };
-const WITH_DATA = { ...LOG, role: 'Follower', hasData: true };
+const WITH_DATA = { ...LOG, role: 'Follower', hasData: true, members };
 
 it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
   ['all are silent', {}, null],
@@ -32,6 +33,22 @@ it.each<[string, Record<string, Partial<NodeStatus>>, string | null]>([
   });
   const found = validateRecovery({ id: 'a', ...LOG, members }, answers);
   expect(found).toEqual(reason && expect.stringContaining(reason));
+});
+
+it.each([
+  ['is enough for a majority', ['a', 'b', 'c'], '2 of 3 voters have their data'],
+  ['is not enough', ['a', 'b', 'c', 'd'], 'c has a newer log'],
+])('counts the vote that a nonvoter has got in a newer log, if that %s', (_, ids, reason) => {
+  const { servers: newer } = voters(...ids);
+  const older = newer.map((one) =>
+    one.id === 'c' ? { ...one, suffrage: ServerSuffrage.Nonvoter } : one,
+  );
+  const c = { ...EMPTY_STATUS, ...WITH_DATA, id: 'c', lastIndex: 11, members: newer };
+  const answers = older.map((member) => ({
+    member,
+    status: member.id === 'c' ? c : new Error(''),
+  }));
+  expect(validateRecovery({ id: 'a', ...LOG, members: older }, answers)).toMatch(reason);
 });
 
 it('counts a directory that does not name its server for the majority', () => {

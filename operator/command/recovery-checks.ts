@@ -18,6 +18,11 @@ function isSameCluster({ clusterID: own }: Survivor, { clusterID }: NodeStatus):
   return own === '' || clusterID === '' || own === clusterID;
 }
 
+/** Positive if the log of `one` is newer. */
+function compareLogs(one: Survivor, other: Survivor): number {
+  return one.lastTerm - other.lastTerm || one.lastIndex - other.lastIndex;
+}
+
 /** Why one member rules a recovery out; `null` if it does not. */
 function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
   const { id, clusterID, leader, lastIndex, lastTerm } = status;
@@ -30,7 +35,7 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
   if (leader !== '') return `the cluster works, ${leader} leads it: start this server as it is`;
   if (status.hasData && status.role === WAITING)
     return `${id} has not read its data: wait, or stop it`;
-  if ((lastTerm - survivor.lastTerm || lastIndex - survivor.lastIndex) <= 0) return null;
+  if (compareLogs(status, survivor) <= 0) return null;
   return `${id} has a newer log, up to entry ${lastIndex} of term ${lastTerm}: recover that one`;
 }
 
@@ -44,13 +49,15 @@ export function validateRecovery(survivor: Survivor, answers: readonly Answer[])
     const advice = 'check the --tls flags and that it serves the operator, or stop it';
     return `${id} may still run, as ${address} takes connections: ${advice}`;
   }
-  const voters = survivor.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
+  const running = heard.filter(
+    (one) => one.hasData && one.role !== WAITING && isSameCluster(survivor, one),
+  );
+  // The newest log says who votes: a nonvoter of the survivor may have got its vote there.
+  const [newest = survivor] = [survivor, ...running].sort((one, other) => compareLogs(other, one));
+  const voters = newest.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
   const hasData = ({ id }: Server): boolean =>
-    id === survivor.id ||
-    heard.some(
-      (one) => one.id === id && one.hasData && one.role !== WAITING && isSameCluster(survivor, one),
-    );
-  // A directory that was restored or imported does not name its server, which may be a voter.
+    id === survivor.id || running.some((one) => one.id === id);
+  // A directory that was imported does not name its server, which may be a voter.
   const withData = voters.filter(hasData).length + (survivor.id === '' ? 1 : 0);
   const isLed = heard.some(({ leader }) => leader !== '');
   if (withData > voters.length / 2 && !isLed) {
