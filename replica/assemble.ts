@@ -7,7 +7,6 @@ import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
-import { RECOVERY, readRecord, type StableStore } from '../raft/ports/stable.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
@@ -27,6 +26,7 @@ import {
   readStore,
   readStream,
 } from './arguments/replica-options.ts';
+import { checkRecovery } from './backup/restore.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import { MapMachine } from './map/map-machine.ts';
 import { OpenMaps } from './map/open-maps.ts';
@@ -67,8 +67,6 @@ export interface Platform {
     discover: DiscoverOptions,
     options: PlatformOptions,
   ): Promise<Discovery & { close(): Promise<void> }>;
-  /** Looks for a backup to found a cluster from. */
-  findBackup(options: PlatformOptions): Promise<RunnerParts['backup']>;
   readonly writeArchive: RunnerParts['writeArchive'];
   /** The simulator makes a transport whose messages it sees. */
   readonly newTransport?: (config: NetworkTransportConfig) => Transport;
@@ -79,7 +77,7 @@ export interface Platform {
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
   ReplicaOptions<AnyMachine>,
-  'cluster' | 'data' | 'restore' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
+  'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
 >;
 
 const MAX_POOL = 3;
@@ -174,19 +172,6 @@ function loggerOf({ logger, config }: AnyOptions): PartLogger {
   return new PartLogger('replica', own ?? newLineLogger('replica', config?.logOutput));
 }
 
-/**
- * After a recovery all other replicas start empty. If they had all founders among them, they would
- * found a second cluster without waiting for this replica.
- */
-async function refuseRecovery(stable: StableStore): Promise<void> {
-  if ((await readRecord(stable, RECOVERY)) === null) return;
-  throw invalidConfig(
-    'expected peers or discover.expect for a recovery, got a replica that only joins: the empty ' +
-      'ones could found a second cluster. Give all replicas the same peers, or move expect from ' +
-      'a lost replica to this one',
-  );
-}
-
 /** Opens the store, unless one is given, and checks that it belongs to this cluster. */
 function openDataOf(options: AnyOptions, platform: Platform, config: Config, logger: PartLogger) {
   const { store: given, cluster = '', peers = {}, join, discover } = options;
@@ -196,7 +181,7 @@ function openDataOf(options: AnyOptions, platform: Platform, config: Config, log
       const store = given ?? (await platform.openStore(options));
       try {
         await keepClusterName(store, cluster);
-        if (!isFounder(options)) await refuseRecovery(store);
+        await checkRecovery(store, isFounder(options));
         return store;
       } catch (error) {
         if (store !== given) await store.close?.();
@@ -306,7 +291,6 @@ export async function assembleReplica<
       closeStores,
       ...maps.includeIn(opened.repair),
       ...givenParts(options, platform),
-      backup: await platform.findBackup(options),
       layer,
       greetings,
       machines,

@@ -15,6 +15,7 @@ export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export { Replica } from './replica.ts';
 
 export const durableMap = needsNode('durableMap', 'replicatedMap()');
+export const restoreReplica = needsNode('restoreReplica', 'an empty store, and join');
 
 const browser: Platform = {
   isVoter: false,
@@ -25,10 +26,6 @@ const browser: Platform = {
   },
   async openStream() {
     throw invalidConfig('a browser cannot listen: expected a stream layer as stream, got none');
-  },
-  async findBackup({ restore }) {
-    if (restore === undefined) return null;
-    throw invalidConfig('a browser has no files: expected no restore, got one');
   },
   writeArchive: null,
   async openDiscovery() {

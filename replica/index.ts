@@ -29,6 +29,7 @@
  * @packageDocumentation
  */
 
+export { type RestoreOptions, restoreReplica } from './backup/restore-replica.ts';
 export type { StateMachine } from './commands/state-machine.ts';
 export type {
   AppliedCommand,

@@ -9,7 +9,7 @@ import {
 import { IDENTITY, readRecord, writeRecord } from '../raft/ports/stable.ts';
 import { supportsClose, type Transport } from '../raft/ports/transport.ts';
 import type { Raft } from '../raft/raft.ts';
-import { foundFromBackup, refuseRestore } from './backup/restore.ts';
+import { refuseRestore } from './backup/restore.ts';
 import type { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import type { NodeEvents } from './events/node-events.ts';
 import type { RunnerParts } from './runner-parts.ts';
@@ -30,8 +30,7 @@ export async function bindIfEmpty(
 /**
  * Opens the transport and starts the Raft node of a replica. Closes the transport if that fails.
  *
- * @param founders the members of a new cluster; `null` if the cluster exists. A replica with a
- *   backup founds it alone
+ * @param founders the members of a new cluster; `null` if the cluster exists
  */
 export async function openRaft(
   parts: RunnerParts,
@@ -39,7 +38,7 @@ export async function openRaft(
   founders: ReadonlyMap<ServerID, ServerAddress> | null,
   events: NodeEvents,
 ): Promise<Raft> {
-  const { config, logs, stable, snapshots, openTransport, newRaft, backup } = parts;
+  const { config, logs, stable, snapshots, openTransport, newRaft } = parts;
   let raft: Raft | null = null;
   const { handler } = events.newSnapshotRequests((rpc) => {
     const sending = transport.consumer().send(rpc);
@@ -48,15 +47,11 @@ export async function openRaft(
   const provider = { serverAddr: (id: ServerID) => addressOf(id, parts, raft) };
   const transport: Transport = openTransport(provider, handler);
   try {
-    const restores = founders !== null && backup !== null;
-    if (restores) await foundFromBackup(backup, parts, fsm, transport);
-    else if (founders !== null) {
+    if (founders !== null) {
       const members = new Configuration(Array.from(founders, ([id, address]) => ({ id, address })));
       await bootstrapCluster(config, logs, stable, snapshots, transport, members);
     }
-    if (backup !== null && (await hasExistingState(logs, stable, snapshots))) await backup.drop();
-    const settings = restores ? { ...config, noSnapshotRestoreOnStart: true } : config;
-    raft = await newRaft(settings, fsm, logs, stable, snapshots, transport);
+    raft = await newRaft(config, fsm, logs, stable, snapshots, transport);
     raft.restore = refuseRestore;
     return raft;
   } catch (error) {

@@ -60,12 +60,6 @@ export interface ReplicaOptions<
   /** A directory of this replica only, which outlives the process. Needed without `store`. */
   readonly data?: string;
   /**
-   * The path of a file with the bytes of {@link Replica.backup}. It is read only if all founders are
-   * there and none has data: the new cluster then begins with it. If that fails, the replica stops
-   * with the reason, and has no data. So it may be given to all, and may stay. Default: none.
-   */
-  readonly restore?: string;
-  /**
    * In place of `data`, such as in a browser: keeps the data of this replica. The replica closes it
    * at the end.
    */

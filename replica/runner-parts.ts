@@ -17,16 +17,6 @@ import type { Greetings } from './peers/greetings.ts';
 import type { Repair } from './repair/open-data.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
-/** The backup from which a replica founds its cluster, if there is none yet. */
-export interface RestoreRequest {
-  /** Tells two backups apart, and a person which one it is. */
-  readonly source: string;
-  /** Opens the backup for as long as `use` runs. */
-  read<T>(use: (backup: Backup) => Promise<T>): Promise<T>;
-  /** The replica has a cluster, and needs the backup no more. */
-  drop(): Promise<void>;
-}
-
 /** What a replica is made of. Tests and the simulator bring their own. */
 export interface RunnerParts extends Repair {
   readonly id: ServerID;
@@ -56,8 +46,6 @@ export interface RunnerParts extends Repair {
   readonly logs: LogStore;
   readonly stable: StableStore;
   readonly snapshots: SnapshotStore;
-  /** The backup to found a cluster from, or `null`. */
-  readonly backup: RestoreRequest | null;
   /** Gives the bytes of the archive of a backup; `null` in a browser. */
   readonly writeArchive: ((backup: Backup) => AsyncIterable<Uint8Array>) | null;
   /** Checks who is at the other end of each connection. */

@@ -238,7 +238,6 @@ export class ReplicaRunner {
       code: this.#fsm.code,
       process,
       hasData,
-      backupSource: this.#parts.backup?.source ?? '',
       clock: this.#clock,
       closing: this.#closing.signal,
       raft: () => this.#raft,

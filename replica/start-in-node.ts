@@ -1,23 +1,17 @@
-import { join } from 'node:path';
 import { invalidConfig } from '../internal/checks.ts';
-import { refuseGoFiles } from '../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { writeArchive } from '../operator/archive/archive.ts';
-import { newFileSnapshotStore } from '../snapshot/file/new-file-snapshot-store.ts';
-import { newWALStore } from '../store/wal/index.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
-import { findRestoreRequest } from './backup/restore-request.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { addressesBeside, checkKeys, GossipDiscovery } from './membership/discovery.ts';
+import { openDirectory } from './open-directory.ts';
 import type { ReplicaOptions } from './options.ts';
 import { DamagedDirectory } from './repair/damaged-directory.ts';
 import type { Replica } from './replica.ts';
-
-const RETAINED_SNAPSHOTS = 2;
 
 const node: Platform = {
   isVoter: true,
@@ -25,17 +19,7 @@ const node: Platform = {
   async openStore({ data }) {
     if (data === undefined)
       throw invalidConfig('expected a directory as data, or a store; got neither');
-    // Before the store is made: nothing is written into the directory of a Go server.
-    await refuseGoFiles(data, 1);
-    const store = await newWALStore({ path: join(data, 'raft') });
-    try {
-      return Object.assign(store, {
-        snapshots: await newFileSnapshotStore(data, RETAINED_SNAPSHOTS),
-      });
-    } catch (error) {
-      await store.close();
-      throw error;
-    }
+    return openDirectory(data);
   },
   damagedData: ({ data }) =>
     data === undefined ? null : new DamagedDirectory(nodeFileSystem, data),
@@ -50,7 +34,6 @@ const node: Platform = {
     const { newTLSStreamLayer } = await import('../transport/stream/tls-stream-layer.ts');
     return newTLSStreamLayer(listen, address, { logger: log, ...tls });
   },
-  findBackup: findRestoreRequest,
   writeArchive,
   addressesBeside,
   openDiscovery(id, address, discover, { cluster: label = '', tls, logger, config }) {

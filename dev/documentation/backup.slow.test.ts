@@ -33,9 +33,8 @@ beforeAll(async () => {
 });
 afterAll(() => rm(cwd, { recursive: true, force: true }));
 
-it('the walks print what the page says, and the start deletes the request', async () => {
+it('the walks print what the page says', () => {
   expect(formOf(printed)).toBe(formOf(textsOf('text')[0]));
-  expect(await readdir(join(cwd, 'new/a'))).not.toContain('restore.tar.gz');
 });
 
 it('restore takes what backup has saved from a disk', async () => {
@@ -48,5 +47,4 @@ it('restore changes nothing for half a backup, or in a directory with data', asy
   await expect(half).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('whole') });
   expect(await readdir(cwd)).not.toContain('other');
   await expect(run('npx quorate restore monday.tar.gz old/a')).rejects.toMatchObject({ code: 2 });
-  expect(await readdir(join(cwd, 'old/a'))).not.toContain('restore.tar.gz');
 });

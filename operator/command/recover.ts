@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { printable } from '../../internal/log/printable.ts';
+import { ServerSuffrage } from '../../raft/configuration.ts';
 import {
   CLUSTER_ID_LENGTH,
   DATABASES,
@@ -32,8 +33,11 @@ const NEXT_STEPS = [
   'do: never start a server on the data of the old cluster again',
 ];
 
-function describe({ member: { id, address }, status }: Answer): string {
-  if (status instanceof Error) return `${id} at ${address}: silent (${status.message})`;
+function describe({ member: { id, address, suffrage }, status }: Answer): string {
+  if (status instanceof Error) {
+    const vote = suffrage === ServerSuffrage.Voter ? '' : '; it may have become a voter';
+    return `${id} at ${address}: silent (${status.message})${vote}`;
+  }
   const data = `has entries up to ${status.lastIndex} of term ${status.lastTerm}`;
   return `${status.id} at ${address}: ${status.hasData ? data : 'runs without data'}`;
 }
@@ -103,7 +107,12 @@ export async function recover(
   }
   const places = await findPlaces(directory);
   return withStores(places, async (stores) => {
-    if ((await readRecord(stores.stable, RECOVERY))?.hasBegun) {
+    const waiting = await readRecord(stores.stable, RECOVERY);
+    if (waiting?.isRestore) {
+      const advice = `to give the backup up: npx quorate reset ${directory}`;
+      throw refusal('this directory has a restore, and no old cluster', advice);
+    }
+    if (waiting?.hasBegun) {
       throw refusal('a recovery has begun here: start the server to complete it');
     }
     return flags.cancel

@@ -6,6 +6,7 @@ import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
 import { readFailure } from './read-failure.ts';
 import { readLog, type StoredLog } from './read-log.ts';
+import { readPending, UNFINISHED_RESTORE } from './read-pending.ts';
 import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
@@ -207,9 +208,11 @@ export async function verify(directory: string): Promise<Verdict> {
     findings.push(...checkOrder(path, log, covered));
     findings.push(...checkFit(path, log, snapshots));
   }
-  const isGood = findings.length === 0;
+  const pending = await readPending(places);
+  const isGood = findings.length === 0 && pending !== UNFINISHED_RESTORE;
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
+  if (pending !== null) facts.push(pending.what, ...pending.advice.map((step) => `do: ${step}`));
   const lines = [...facts, ...linesOf(judged), ...(isGood ? ['ok'] : [])];
   const mayStart = judged.every(({ remedy }) => remedy === 'none');
   return { isGood, mayStart, lines: store === null ? [NO_STORE, ...lines] : lines };

@@ -186,11 +186,7 @@ export interface SnapshotEnd {
  * The end of the snapshot for which entries were last deleted: snapshot and log together must reach
  * it. It is written after the snapshot is durable, and before the entries are deleted.
  */
-export const NEEDED_SNAPSHOT = stableRecord(
-  'NeededSnapshot',
-  readEnd,
-  { index: 0, term: 0 },
-);
+export const NEEDED_SNAPSHOT = stableRecord('NeededSnapshot', readEnd, { index: 0, term: 0 });
 
 /** Asks the next start to make this server the only voter of a new cluster. */
 export interface RecoveryRequest {
@@ -198,11 +194,19 @@ export interface RecoveryRequest {
   readonly clusterID: string;
   /** A start may have applied entries that were not committed, so there is no way back. */
   readonly hasBegun: boolean;
+  /** The state is the snapshot of a backup, which is written after this request. */
+  readonly isRestore?: boolean | undefined;
 }
 
-/** The request that `quorate recover` leaves for the next start. */
+/** The request that `quorate recover` or `quorate restore` leaves for the next start. */
 export const RECOVERY = stableRecord(
   'Recovery',
-  orNull(objectOf<RecoveryRequest>({ clusterID: readText, hasBegun: readFlag })),
+  orNull(
+    objectOf<RecoveryRequest>({
+      clusterID: readText,
+      hasBegun: readFlag,
+      isRestore: optional(readFlag),
+    }),
+  ),
   null,
 );

@@ -132,7 +132,7 @@ export async function readRecoveredState(sources: Sources & Recovered): Promise<
   if (request === null) return before;
   const { clusterID } = request;
   if (before.clusterID !== clusterID) {
-    await writeRecord(stable, RECOVERY, { clusterID, hasBegun: true });
+    await writeRecord(stable, RECOVERY, { ...request, hasBegun: true });
     const snapshot = { index: before.snapshotIndex, term: before.snapshotTerm };
     const apply = (entry: Log) => applyEntry(sources, entry);
     const last = await replay(sources, snapshot, before.terms.lastIndex, apply);
@@ -149,8 +149,8 @@ export async function readRecoveredState(sources: Sources & Recovered): Promise<
     };
     await apply(entry);
     await writeSnapshot(sources, entry, { clusterID, configuration, configurationIndex: index });
-    await writeRecord(stable, IDENTITY, { clusterID, serverID: self.id });
   }
+  await writeRecord(stable, IDENTITY, { clusterID, serverID: self.id });
   await forgetOldCluster(stable);
   await writeRecord(stable, RECOVERY, null);
   log.warn({ 'cluster-id': clusterID }, 'recovered: this server is the only one of a new cluster');

@@ -173,7 +173,6 @@ const readFields = fieldsOf<AnyOptions>(
     discover: readDiscover,
     join: listOf(readName),
     data: readText,
-    restore: readText,
     store: readStore,
     machine: readMachine,
     on: readListeners,

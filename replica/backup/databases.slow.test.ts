@@ -9,7 +9,7 @@ import { silentLogger as logger } from '../../internal/log/logger.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { RECOVERY, writeRecord } from '../../raft/ports/stable.ts';
 import { newWALStore } from '../../store/wal/index.ts';
-import { type Machine, startReplica } from '../index.ts';
+import { type Machine, restoreReplica, startReplica } from '../index.ts';
 
 const config = { heartbeatTimeout: 100, electionTimeout: 100, leaderLeaseTimeout: 100 };
 let directory = '';
@@ -34,8 +34,8 @@ async function filled(name: string, commands: readonly string[]) {
   return database;
 }
 
-/** A backup of a machine in memory. */
-async function backupOf(commands: readonly string[]): Promise<string> {
+/** Restores the backup of a machine in memory into the directory "new". */
+async function restore(commands: readonly string[]): Promise<void> {
   const items: string[] = [];
   const machine = {
     apply: (item: string) => items.push(item),
@@ -47,20 +47,20 @@ async function backupOf(commands: readonly string[]): Promise<string> {
   const path = join(directory, 'backup.tar.gz');
   await writeFile(path, await replica.backup(GENEROUS_MS));
   await replica.close();
-  return path;
+  await restoreReplica({ backup: path, data: join(directory, 'new') });
 }
 
 it('a backup fills an empty database, and overwrites no other', async () => {
-  const [restore, newer] = await Promise.all([backupOf(['a', 'b']), filled('old', ['x'])]);
+  const [, newer] = await Promise.all([restore(['a', 'b']), filled('old', ['x'])]);
   const refusal = { code: 'ERR_STATE_DAMAGED' };
-  await expect(start('new', newer.machine(), { restore })).rejects.toMatchObject(refusal);
+  await expect(start('new', newer.machine())).rejects.toMatchObject(refusal);
   expect(newer.items).toEqual(['x']);
   const database = new SimulatedDatabase();
   const machine = database.machine();
-  const replica = await start('new', machine, { restore });
+  const replica = await start('new', machine);
   expectTypeOf(await replica.apply('next', GENEROUS_MS)).toEqualTypeOf<number>();
   await replica.close();
-  expect(await (await start('new', machine, { restore })).apply('last', GENEROUS_MS)).toBe(4);
+  expect(await (await start('new', machine)).apply('last', GENEROUS_MS)).toBe(4);
   expect([database.items, database.misuses]).toEqual([['a', 'b', 'next', 'last'], []]);
 });
 
@@ -80,11 +80,12 @@ it('two machines do not start with their databases exchanged', async () => {
 });
 
 it('a start stages a backup again after a failure', async () => {
-  const [restore, database] = [await backupOf(['a']), new SimulatedDatabase()];
+  await restore(['a']);
+  const database = new SimulatedDatabase();
   const stage = () => Promise.reject(new Error('the disk is full'));
-  const failing = await start('new', { ...database.machine(), stage }, { restore });
-  expect(await failing.stopped).toMatchObject({ code: 'ERR_STARTUP' });
-  await (await start('new', database.machine(), { restore })).apply('next', GENEROUS_MS);
+  const failing = start('new', { ...database.machine(), stage });
+  await expect(failing).rejects.toMatchObject({ code: 'ERR_STARTUP' });
+  await (await start('new', database.machine())).apply('next', GENEROUS_MS);
   expect(database.items).toEqual(['a', 'next']);
 });
 

@@ -1,79 +1,94 @@
-import { supportsLogger } from '../../internal/log/part-logger.ts';
+import { invalidConfig } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { systemRandom } from '../../internal/random.ts';
+import type { Random } from '../../internal/random.ts';
+import type { Backup } from '../../operator/archive/backup.ts';
+import { hasExistingState } from '../../raft/bootstrap.ts';
 import { Configuration } from '../../raft/configuration.ts';
-import { DATABASES } from '../../raft/durable/database.ts';
 import { type Future, rejectedFuture } from '../../raft/future.ts';
-import { type SnapshotSink, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
-import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
-import type { Transport } from '../../raft/ports/transport.ts';
-import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
-import { SnapshotReader } from '../commands/snapshot-format.ts';
-import { validateCode } from '../commands/version-table.ts';
+import { newestSnapshot, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
+import {
+  IDENTITY,
+  KEY_CURRENT_TERM,
+  RECOVERY,
+  readRecord,
+  writeRecord,
+} from '../../raft/ports/stable.ts';
+import { newInmemTransport } from '../../transport/inmem-transport.ts';
+import type { ReplicaStore } from '../options.ts';
 import { randomName } from '../random-name.ts';
-import type { RestoreRequest, RunnerParts } from '../runner-parts.ts';
 import { backupState } from './backup-state.ts';
 
-/** Stores with this term and no vote still count as empty. */
+/** `hasExistingState` is false for this term, so a restore that did not finish can be repeated. */
 const FIRST_TERM = 1;
 
 /**
- * Founds a cluster whose only voter is this replica, and gives `fsm` the state of the backup. The
- * stores count as empty until the last step, the closing of the snapshot; so after a failure or a
- * crash before it, the next start does all of this again. An `fsm` with databases gets the state
- * only from the start of the node, which finds a full snapshot in the store.
+ * Leaves a backup in an empty store, as a recovery for the next start. The request comes first, and
+ * a start refuses it until the snapshot is complete: so no crash leaves a store that founds a
+ * cluster without the backup.
+ *
+ * @param tokensAbove all tokens of the new cluster are above this one
  */
-export async function foundFromBackup(
-  request: RestoreRequest,
-  { id, peers, config, stable, snapshots, logger }: RunnerParts,
-  fsm: ReplicatedFSM,
-  transport: Transport,
+export async function restoreStore(
+  store: ReplicaStore,
+  { meta, state }: Pick<Backup, 'meta' | 'state'>,
+  random: Random,
+  tokensAbove = 0,
 ): Promise<void> {
-  // No state machine gets an item of a damaged backup, or of one that it cannot take.
-  await request.read(({ state }) => fsm.checkRestore(backupState(state)));
-  const { machines } = await request.read(({ state }) => new SnapshotReader(state).header());
-  const tooOld = validateCode(id, fsm.code, machines);
-  if (tooOld !== null) throw tooOld;
-  const members = new Configuration([{ id, address: peers.get(id) ?? '' }]);
-  const clusterID = randomName(config.random ?? systemRandom);
-  // Until `newRaft` gives it the node's logger, the store would write to standard error.
-  if (supportsLogger(snapshots)) snapshots.useLogger(logger);
-  await stable.setUint64(KEY_CURRENT_TERM, FIRST_TERM);
-  await request.read(async ({ meta: { index }, cluster, time, state }) => {
-    const version = SnapshotVersionMax;
-    const sink = await snapshots.create(
-      version,
-      index,
-      FIRST_TERM,
-      members,
-      1,
-      transport,
-      clusterID,
-    );
-    try {
-      if (fsm[DATABASES] === null) await fsm.restore(copiedTo(sink, backupState(state)));
-      else for await (const chunk of backupState(state)) await sink.write(chunk);
-      await sink.close();
-    } catch (error) {
-      await sink.cancel();
-      throw error;
-    }
-    const fields = { cluster, index, taken: time.toISOString() };
-    logger.warn(
-      fields,
-      'restored a backup: jobs of once that ended after it was taken may run again',
-    );
+  const { snapshots } = store;
+  const [identity, request] = [
+    await readRecord(store, IDENTITY),
+    await readRecord(store, RECOVERY),
+  ];
+  const hasCluster = identity.clusterID !== '' || (request !== null && !request.isRestore);
+  if (hasCluster || (await hasExistingState(store, store, snapshots)))
+    throw notEmpty('one with data');
+  await writeRecord(store, RECOVERY, {
+    clusterID: randomName(random),
+    hasBegun: false,
+    isRestore: true,
   });
+  await store.setUint64(KEY_CURRENT_TERM, FIRST_TERM);
+  // The snapshot has no members and no cluster ID: the start writes the next one with both.
+  const [members, [, trans]] = [new Configuration(), newInmemTransport('')];
+  const sink = await snapshots.create(
+    SnapshotVersionMax,
+    meta.index,
+    FIRST_TERM,
+    members,
+    0,
+    trans,
+  );
+  try {
+    for await (const chunk of backupState(state, tokensAbove)) await sink.write(chunk);
+    await sink.close();
+  } catch (error) {
+    await sink.cancel();
+    throw error;
+  }
 }
 
-async function* copiedTo(
-  sink: SnapshotSink,
-  chunks: AsyncIterable<Uint8Array>,
-): AsyncGenerator<Uint8Array, void> {
-  for await (const chunk of chunks) {
-    await sink.write(chunk);
-    yield chunk;
+/**
+ * Rejects if a start must not make the cluster that a restore or a recovery requests. All other
+ * replicas start empty: with all founders among them, they would not wait for this one.
+ */
+export async function checkRecovery(store: ReplicaStore, isFounder: boolean): Promise<void> {
+  const request = await readRecord(store, RECOVERY);
+  if (request?.isRestore && (await newestSnapshot(store.snapshots)) === null) {
+    const text = 'expected the snapshot of a backup, got none: the restore did not finish';
+    throw new RaftError('ERR_STARTUP', `${text}. Run it again: npx quorate restore FILE DIR`);
   }
+  if (request === null || isFounder) return;
+  throw invalidConfig(
+    'expected peers or discover.expect for a restored or recovered directory, got a replica that ' +
+      'only joins: the empty ones would found a cluster without this data. Give all replicas the ' +
+      'same peers, or move expect from another replica to this one',
+  );
+}
+
+/** The error of a restore that would replace data. */
+export function notEmpty(got: string): RaftError {
+  const advice = 'take a new one, or empty it with "npx quorate reset DIR"';
+  return new RaftError('ERR_CANT_BOOTSTRAP', `expected an empty directory, got ${got}: ${advice}`);
 }
 
 /** What `replica.raft.restore()` does. It would set sessions and locks back under their holders. */

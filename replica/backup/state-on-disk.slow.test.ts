@@ -10,7 +10,7 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { readArchiveFile } from '../../operator/archive/archive-file.ts';
 import { SnapshotReader } from '../commands/snapshot-format.ts';
 import { decodeSnapshot } from '../events/snapshot-stream.ts';
-import { startReplica } from '../index.ts';
+import { restoreReplica, startReplica } from '../index.ts';
 
 const config = { heartbeatTimeout: 20, electionTimeout: 20, leaderLeaseTimeout: 20 };
 
@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 
 /** One replica that keeps a list, in a database or in memory. */
-async function start(name: string, database: SimulatedDatabase | null, restore?: string) {
+async function start(name: string, database: SimulatedDatabase | null, backup?: string) {
   let list: string[] = [];
   const inMemory = {
     apply: (command: string) => list.push(command),
@@ -30,11 +30,11 @@ async function start(name: string, database: SimulatedDatabase | null, restore?:
       for await (const item of items) list.push(item);
     },
   };
+  if (backup !== undefined) await restoreReplica({ backup, data: join(directory, name) });
   const address = await freeAddress();
   const replica = await startReplica({
     ...{ id: 'a', peers: { a: address }, data: join(directory, name), config },
     ...{ machine: database?.machine() ?? inMemory, logger: silentLogger },
-    ...(restore !== undefined && { restore }),
   });
   onTestFinished(() => replica.close());
   await replica.sync(GENEROUS_MS);

@@ -17,7 +17,7 @@ export async function refuseFilledDatabases(parts: RunnerParts): Promise<void> {
     const text =
       `${database} is at entry ${database.index}, but the log of this replica is ` +
       `${damage ? 'damaged' : 'missing'}: put the data directory back, or delete the database, ` +
-      `and the replica gets everything from ${parts.backup ? 'the backup or ' : ''}the others`;
+      'and the replica gets everything from the others';
     throw new RaftError('ERR_STATE_DAMAGED', text, damage ? { cause: damage.error } : {});
   }
 }

@@ -34,7 +34,7 @@ export interface ReplicaStart {
   /** Gets its transport before that is used. */
   readonly watchTransport?: (transport: WatchedTransport) => void;
   /** What its platform has beyond a disk and a network. Default: nothing. */
-  readonly platform?: Partial<Pick<Platform, 'damagedData' | 'findBackup' | 'writeArchive'>>;
+  readonly platform?: Partial<Pick<Platform, 'damagedData' | 'writeArchive'>>;
 }
 
 /** The program of a node that is a replica: the one of `startReplica`, on a simulated platform. */
@@ -120,8 +120,6 @@ class SimulatedPlatform implements Platform {
   }
 
   config: Platform['config'] = () => ({});
-
-  findBackup: Platform['findBackup'] = async () => null;
 
   readonly writeArchive: Platform['writeArchive'] = ({ state }) => state;
 

@@ -1,48 +1,30 @@
-import { mkdir, readdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
 import { printable } from '../../../internal/log/printable.ts';
-import { backupState } from '../../../replica/backup/backup-state.ts';
-import { REQUEST_FILE } from '../../../replica/backup/restore-request.ts';
-import { nullIfMissing, syncDirectory } from '../../../store/data-files.ts';
-import { writeArchive } from '../../archive/archive.ts';
-import { checkBackup, readArchiveFile, writeArchiveFile } from '../../archive/archive-file.ts';
-import { LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
-
-/** An earlier request is replaced, so the command can be repeated. */
-const ALLOWED_NAMES = [LOST_AND_FOUND, REQUEST_FILE, `${REQUEST_FILE}.tmp`];
+import { hasCode } from '../../../raft/errors.ts';
+import { restoreReplica } from '../../../replica/backup/restore-replica.ts';
+import { readArchiveFile } from '../../archive/archive-file.ts';
+import { refusal } from '../terminal/exit.ts';
+import { inspect } from './inspect.ts';
 
 /**
- * Checks a backup of replicas, and leaves it in the empty `directory` for the next start.
+ * Checks a backup of replicas, and leaves it in the empty `directory` for the next start. Throws a
+ * `Failure` for a backup of plain nodes, or as `restoreReplica` does.
  *
  * @param backup the path of an archive
  * @param tokensAbove all tokens of the new cluster are above this one
  * @returns the lines to print
- * @throws NotADataDirectory if `directory` is not empty; `ERR_BAD_BACKUP` or
- *   `ERR_MALFORMED_SNAPSHOT` for anything but a whole backup of replicas. Nothing is changed then
  */
-export async function requestRestore(
+export async function restoreDirectory(
   backup: string,
   directory: string,
-  tokensAbove?: number,
+  tokensAbove = 0,
 ): Promise<string[]> {
-  const names = (await readdir(directory).catch(nullIfMissing)) ?? [];
-  const other = names.find((name) => !ALLOWED_NAMES.includes(name));
-  if (other !== undefined) {
-    throw new NotADataDirectory(`expected an empty directory, got ${directory} with ${other}`);
-  }
-  await readArchiveFile(backup, checkBackup);
-  // Without its locks, and with another token, the state has another size.
-  const info = await readArchiveFile(backup, async ({ state, ...info }) => {
-    let size = 0;
-    for await (const chunk of backupState(state, tokensAbove)) size += chunk.length;
-    return { ...info, meta: { ...info.meta, size } };
+  await restoreReplica({ backup, data: directory, tokensAbove }).catch(async (error: unknown) => {
+    if (!hasCode(error, 'ERR_MALFORMED_SNAPSHOT')) throw error;
+    if ((await readArchiveFile(backup, inspect)).isOfReplicas) throw error;
+    const advice = 'start the nodes, and give an address: npx quorate restore FILE HOST:PORT';
+    throw refusal('the backup is of plain nodes, and only replicas start from a directory', advice);
   });
-  await mkdir(directory, { recursive: true, mode: 0o700 });
-  await syncDirectory(dirname(directory));
-  await readArchiveFile(backup, ({ state }) => {
-    const archive = writeArchive({ ...info, state: backupState(state, tokensAbove) });
-    return writeArchiveFile(join(directory, REQUEST_FILE), archive);
-  });
+  const info = await readArchiveFile(backup, async (opened) => opened);
   const { index, clusterID = 'unknown' } = info.meta;
   const cluster = info.cluster === '' ? clusterID : `${info.cluster} (${clusterID})`;
   return [

@@ -12,13 +12,13 @@ it.each([
   ['restore FILE FILE', 2, 'expected a directory, got a file'],
   ['backup DIR DIR', 2, 'expected the name of a file'],
   ['inspect DIR', 2, 'make one of a data directory with "npx quorate backup'],
-  ['restore DIR DIR', 2, 'expected the file of a backup, got the directory'],
-  ['status DIR', 0, 'A backup waits in this directory'],
+  ['restore DIR NEW', 2, 'expected the file of a backup, got the directory'],
 ])('quorate %s ends with %i, and says: %s', async (line, code, expected) => {
   const directory = await temporaryDirectory(onTestFinished);
   const paths = new Map([
     ['DIR', directory],
-    ['FILE', join(directory, 'restore.tar.gz')],
+    ['NEW', join(directory, 'new')],
+    ['FILE', join(directory, 'monday.tar.gz')],
   ]);
   await writeFile(paths.get('FILE') ?? '', '');
   const lines: string[] = [];

@@ -1,15 +1,13 @@
+import { MAX_TOKEN } from '../../../replica/backup/restore-replica.ts';
 import { failOnDamage } from '../backup/damage.ts';
 import { withFile } from '../backup/pipes.ts';
 import { restoreCluster } from '../backup/restore-cluster.ts';
-import { requestRestore } from '../backup/restore-directory.ts';
+import { restoreDirectory } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { InvalidArgumentError } from '../libraries.ts';
 import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
-
-/** Leaves as many safe integers for later tokens. */
-const MAX_TOKEN = 2 ** 52;
 
 function tokenOf(text: string): number {
   if (/^\d+$/.test(text) && Number(text) <= MAX_TOKEN) return Number(text);
@@ -50,7 +48,8 @@ export function addRestore({ command, terminal }: Program): void {
             restoreCluster(open, terminal, path, target, flags),
           );
         } else
-          for (const line of await requestRestore(path, target, tokensAbove)) terminal.print(line);
+          for (const line of await restoreDirectory(path, target, tokensAbove))
+            terminal.print(line);
       };
       await failOnDamage(file, 'Nothing was changed.', withFile(file, restore));
     });

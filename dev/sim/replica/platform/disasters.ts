@@ -1,7 +1,7 @@
 /** The walks that make a new cluster from what is left of the old one. @module */
 import { utf8ToString } from '../../../../internal/bytes.ts';
+import type { Backup as Archive } from '../../../../operator/archive/backup.ts';
 import type { ServerID } from '../../../../raft/configuration.ts';
-import type { RestoreRequest } from '../../../../replica/runner-parts.ts';
 import { damageSnapshot } from '../../../../testing/sim/disk/damage.ts';
 import { serves } from '../faults.ts';
 import type { Operator } from './operator.ts';
@@ -13,7 +13,7 @@ const NOTICE_MS = 6000;
 
 /** A backup, and the commands that it must have. */
 interface Backup {
-  readonly request: RestoreRequest;
+  readonly request: () => Archive;
   readonly commands: readonly string[];
 }
 
@@ -62,20 +62,18 @@ function remembersLost({ running }: Host): boolean {
   return /^(no member of the cluster|expected \d+ replicas with discover.expect)/.test(reason);
 }
 
-/** All machines are lost, and new ones start from a backup; one of them perhaps from a wrong one. */
-async function startFrom(operator: Operator, backup: Backup, wrong: Backup | null): Promise<void> {
+/** All machines are lost, and new ones start from a backup. */
+async function startFrom(operator: Operator, backup: Backup): Promise<void> {
   const { judge, service, discovers, until } = operator.site;
   const lost = operator.hosts;
   for (const host of lost) operator.lose(host);
   operator.hasFirstCluster = false;
   judge.expectNewCluster(backup.commands);
-  // The option stays in the manifest during all later walks.
-  service.restore = backup.request;
   const ids = IDS.slice(0, lost.length);
-  const [misled] = operator.shuffled(ids);
+  const [restorer] = operator.shuffled(ids);
   const start = (id: ServerID): void => {
     const host = operator.add(id, firstManifest(operator, ids.indexOf(id), ids.length));
-    if (wrong !== null && id === misled) service.wrongBackups.set(host, wrong.request);
+    if (id === restorer) service.requestRestore(host, backup.request);
   };
   // A survivor of a recovery would be a majority by itself.
   const old = judge.formerCluster.size > 0 ? [] : drawReturning(operator, lost, lost.length);
@@ -85,8 +83,6 @@ async function startFrom(operator: Operator, backup: Backup, wrong: Backup | nul
     ids.map((id) => ({ id, start: () => start(id) })),
     old,
   );
-  if (wrong !== null) await operator.pause(NOTICE_MS);
-  for (const host of operator.hosts) if (service.wrongBackups.delete(host)) operator.start(host);
   // The new processes remember the old ones, and may pass that on to one that restarts alone.
   if (discovers && old.length > 0) await restartAll(operator);
   await until(() => operator.hosts.every(serves), NOTICE_MS);
@@ -94,15 +90,11 @@ async function startFrom(operator: Operator, backup: Backup, wrong: Backup | nul
   if (operator.hosts.some(remembersLost)) await restartAll(operator);
 }
 
-/** Backups are taken on any replica. The wrong one is older, and lacks an acknowledged write. */
+/** Backups are taken on any replica. */
 async function restore(operator: Operator): Promise<void> {
-  const { judge } = operator.site;
-  const wrong = operator.hosts.length > 1 && operator.chance(0.3) ? await backUp(operator) : null;
-  const { writes } = judge;
-  if (wrong !== null) await operator.expect('two more writes', () => judge.writes > writes + 1);
   const backup = await backUp(operator);
   await operator.pause(1500);
-  await startFrom(operator, backup, wrong);
+  await startFrom(operator, backup);
 }
 
 /** Those of the commands that a replica has applied, or has in its log. */
@@ -162,7 +154,7 @@ async function recoverBesideOld(operator: Operator): Promise<void> {
   damageSnapshot(survivor.disk);
   operator.start(survivor);
   await operator.pause(NOTICE_MS);
-  await startFrom(operator, backup, null);
+  await startFrom(operator, backup);
 }
 
 export const DISASTERS: readonly Walk[] = [

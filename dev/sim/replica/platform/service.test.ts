@@ -52,7 +52,7 @@ it('a recovery is refused on a replica that only joins, and holds on a founder',
     survivor.crash('kill');
     service.start(survivor, manifest);
     await cluster.until(() => survivor.hasStopped, 1000);
-    const message = expect.stringMatching(/^expected peers or discover.expect for a recovery/);
+    const message = expect.stringMatching(/^expected peers or discover.expect for a restored/);
     expect(survivor.stopCause).toMatchObject({ code: 'ERR_INVALID_CONFIG', message });
   }
 

@@ -1,13 +1,13 @@
 import type { Random } from '../../../../internal/random.ts';
-import type { BackupInfo } from '../../../../operator/archive/backup.ts';
+import type { Backup, BackupInfo } from '../../../../operator/archive/backup.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
 import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
+import { restoreStore } from '../../../../replica/backup/restore.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
 import { randomName } from '../../../../replica/random-name.ts';
 import type { DamagedData } from '../../../../replica/repair/open-data.ts';
 import type { Replica } from '../../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../../replica/replica-limits.ts';
-import type { RestoreRequest } from '../../../../replica/runner-parts.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
@@ -43,14 +43,11 @@ export class Service {
   /** Each service has its own: the codec of gossip drops what has the label of another one. */
   readonly sockets: SocketsWithLateName;
   readonly random: Random;
-  /** The option `restore` of all replicas. */
-  restore: RestoreRequest | null = null;
-  /** Hosts that have another backup than that. */
-  readonly wrongBackups = new Map<SimNode, RestoreRequest>();
   readonly #limits: ReplicaLimits;
   readonly #manifests = new Map<SimNode, Manifest>();
   readonly #repaired = new Set<SimNode>();
   readonly #survivors = new Set<SimNode>();
+  readonly #restored = new Map<SimNode, () => Backup>();
   /** What the newest backup says of itself. */
   #written: BackupInfo | null = null;
 
@@ -89,8 +86,13 @@ export class Service {
     this.#survivors.add(host);
   }
 
+  /** The next start of a host finds what `quorate restore` leaves. */
+  requestRestore(host: Host, backup: () => Backup): void {
+    this.#restored.set(host, backup);
+  }
+
   /** Takes a backup, and keeps it in memory in place of an archive. */
-  async backUp(replica: Replica, timeoutMs: number): Promise<RestoreRequest> {
+  async backUp(replica: Replica, timeoutMs: number): Promise<() => Backup> {
     const chunks: Uint8Array[] = [];
     for await (const chunk of await replica.backup(timeoutMs)) chunks.push(chunk.slice());
     const info = this.#written;
@@ -98,11 +100,7 @@ export class Service {
     async function* state(): AsyncGenerator<Uint8Array> {
       yield* chunks;
     }
-    return {
-      source: `the backup of ${Math.round(this.cluster.world.scheduler.nowMs)} ms`,
-      read: (use) => use({ ...info, state: state() }),
-      drop: async () => {},
-    };
+    return () => ({ ...info, state: state() });
   }
 
   async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
@@ -112,8 +110,18 @@ export class Service {
       this.#survivors.delete(node);
       if ('close' in store) await store.close();
     }
+    const backup = this.#restored.get(node);
+    if (backup !== undefined) {
+      const store = await node.openStore(process);
+      const snapshots = await node.openSnapshots(process);
+      // A crash may have ended the last process after its last write.
+      if ((await snapshots.list()).length === 0) {
+        await restoreStore(Object.assign(store, { snapshots }), backup(), node.random);
+      }
+      this.#restored.delete(node);
+      if ('close' in store) await store.close();
+    }
     const { address } = node;
-    const restore = this.wrongBackups.get(node) ?? this.restore;
     const manifest = this.manifestOf(node);
     const place =
       'peers' in manifest
@@ -127,7 +135,6 @@ export class Service {
       discovery,
       platform: {
         damagedData: () => this.#damagedData(node),
-        findBackup: async () => restore,
         writeArchive: ({ state, ...info }) => {
           this.#written = info;
           return state;
