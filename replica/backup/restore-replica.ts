@@ -26,9 +26,6 @@ export interface RestoreOptions {
 /** Leaves as many safe integers for later tokens. */
 export const MAX_TOKEN = 2 ** 52;
 
-/** What a new disk, or a replica without a cluster, has in its directory. */
-const EMPTY_NAMES = /^(lost\+found|raft|snapshots)$/;
-
 const readRestoreOptions = fieldsOf<RestoreOptions>(
   { backup: readText, data: readText, store: readStore, tokensAbove: wholeNumber(0, MAX_TOKEN) },
   ['backup'],
@@ -53,7 +50,8 @@ export async function restoreReplica(options: RestoreOptions): Promise<void> {
     throw invalidConfig(`expected data or a store, got ${target ? 'both' : 'neither'}`);
   }
   const names = (data && (await readdir(data).catch(nullIfMissing))) || [];
-  const other = names.find((name) => !EMPTY_NAMES.test(name));
+  // In the directory of a replica the store decides: a reset leaves other files there.
+  const other = names.includes('raft') ? undefined : names.find((name) => name !== 'lost+found');
   if (other !== undefined) throw notEmpty(`${data} with ${other}`);
   await readArchiveFile(backup, ({ state }) => checkBackup({ state: backupState(state) }));
   if (typeof target !== 'string') return await write(target);

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -95,6 +95,15 @@ it('restores into a store of the caller, with a floor for tokens', async () => {
   const map = replicatedMap<string, number>();
   const fresh = await start('new', map, { data: undefined, store });
   expect((await fresh.lock('any')).token).toBe(4e15 + 1);
+  expect(map.get('saved')).toBe(1);
+});
+
+it('restores into the directory of a replica that has other files, but no data', async () => {
+  await backUp();
+  for (const name of ['raft', 'aside'])
+    await mkdir(join(directory, 'new', name), { recursive: true });
+  const map = replicatedMap<string, number>();
+  await startRestored(map);
   expect(map.get('saved')).toBe(1);
 });
 
