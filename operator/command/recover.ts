@@ -24,11 +24,15 @@ export interface RecoverFlags extends ConnectionFlags {
   readonly cancel?: boolean;
 }
 
-const EMPTY_DATABASES =
-  'do: keep the database of this server, and delete those of the others with their directories';
+const NEW_CLUSTER = 'at its next start, this server becomes the only member of a new cluster';
+
+/** No record says where a database is. A start without it fails before the recovery begins. */
+const WITH_DATABASE = [
+  `not checked: the database. If it is there and whole, ${NEW_CLUSTER}`,
+  'do: keep the database of this server, and delete those of the others with their directories',
+];
 
 const NEXT_STEPS = [
-  'ok: at its next start, this server becomes the only member of a new cluster',
   'do: start this server. Then start the others with empty directories: replicas join by themselves; without startReplica, call addVoter() for each',
   'do: never start a server on the data of the old cluster again',
 ];
@@ -86,8 +90,9 @@ async function request(
   if (!flags.yes && silent.length > 0) await confirm(terminal, silent);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
-  for (const line of NEXT_STEPS) terminal.print(line);
-  if ((await readRecord(stores.stable, DATABASES)) !== 'none') terminal.print(EMPTY_DATABASES);
+  const hasDatabase = (await readRecord(stores.stable, DATABASES)) !== 'none';
+  const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
+  for (const line of [...outcome, ...NEXT_STEPS]) terminal.print(line);
 }
 
 /**

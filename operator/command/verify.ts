@@ -2,17 +2,20 @@ import { dirname } from 'node:path';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { DAMAGE_ADVICE } from '../../raft/errors.ts';
+import { DATABASES } from '../../raft/ports/stable.ts';
 import { type Finding, REMEDIES, remedyFor } from './findings.ts';
 import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
 import { readFailure } from './read-failure.ts';
 import { readLog, type StoredLog } from './read-log.ts';
-import { readPending, UNFINISHED_RESTORE } from './read-pending.ts';
+import { readPending, readStoredRecord, UNFINISHED_RESTORE } from './read-pending.ts';
 import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =
   'state: in a database, which only a start checks; the snapshots are checkpoints without its ' +
   'data. Keep, move or delete the database together with the log';
+/** No record says where a database is. */
+const UNCHECKED = 'not checked: whether the database is there and whole. All else is good';
 
 /** The result for a data directory. */
 export interface Verdict {
@@ -213,7 +216,8 @@ export async function verify(directory: string): Promise<Verdict> {
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
   if (pending !== null) facts.push(pending.what, ...pending.advice.map((step) => `do: ${step}`));
-  const lines = [...facts, ...linesOf(judged), ...(isGood ? ['ok'] : [])];
+  const good = (await readStoredRecord(places, DATABASES)) === 'none' ? 'ok' : UNCHECKED;
+  const lines = [...facts, ...linesOf(judged), ...(isGood ? [good] : [])];
   const mayStart = judged.every(({ remedy }) => remedy === 'none');
   return { isGood, mayStart, lines: store === null ? [NO_STORE, ...lines] : lines };
 }

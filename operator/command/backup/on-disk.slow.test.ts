@@ -145,7 +145,7 @@ it('no verb takes the checkpoint in a directory for the data', async () => {
   const refused = await quorate('backup', data, file);
   expect(refused.err).toMatch(/got a checkpoint, .*\ndo: start the server, .*--stale/);
   expect([refused.code, existsSync(file)]).toEqual([2, false]);
-  expect((await quorate('verify', data)).out).toMatch(/state: in a database, .*\nok$/);
+  expect((await quorate('verify', data)).out).toMatch(/state: in a database, .*\nnot checked: /);
   expect((await quorate('inspect', data)).err).toMatch('expected the file of a backup');
   expect((await quorate('status', data)).out).toMatch('No failure is recorded');
 
@@ -154,7 +154,9 @@ it('no verb takes the checkpoint in a directory for the data', async () => {
   expect((await quorate('inspect', file)).out).toMatch(/\(plain node\) +2 /);
   await cluster.stop(leader);
 
-  expect((await quorate('recover', data, '--yes')).out).toMatch('keep the database of this server');
+  expect((await quorate('recover', data, '--yes')).out).toMatch(
+    /\nnot checked: the database.*\ndo: keep the database/,
+  );
   await cluster.start(leader);
   await write('recovered');
   expect(cluster.server(leader).items()).toEqual(['before', 'after', 'recovered']);
