@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { printable } from '../../internal/log/printable.ts';
+import { ServerSuffrage } from '../../raft/configuration.ts';
 import {
   CLUSTER_ID_LENGTH,
   DATABASES,
@@ -23,17 +24,24 @@ export interface RecoverFlags extends ConnectionFlags {
   readonly cancel?: boolean;
 }
 
-const EMPTY_DATABASES =
-  'do: keep the database of this server, and delete those of the others with their directories';
+const NEW_CLUSTER = 'at its next start, this server becomes the only member of a new cluster';
+
+/** No record says where a database is. A start without it fails before the recovery begins. */
+const WITH_DATABASE = [
+  `not checked: the database. If it is there and whole, ${NEW_CLUSTER}`,
+  'do: keep the database of this server, and delete those of the others with their directories',
+];
 
 const NEXT_STEPS = [
-  'ok: at its next start, this server becomes the only member of a new cluster',
   'do: start this server. Then start the others with empty directories: replicas join by themselves; without startReplica, call addVoter() for each',
   'do: never start a server on the data of the old cluster again',
 ];
 
-function describe({ member: { id, address }, status }: Answer): string {
-  if (status instanceof Error) return `${id} at ${address}: silent (${status.message})`;
+function describe({ member: { id, address, suffrage }, status }: Answer): string {
+  if (status instanceof Error) {
+    const vote = suffrage === ServerSuffrage.Voter ? '' : '; it may have become a voter';
+    return `${id} at ${address}: silent (${status.message})${vote}`;
+  }
   const data = `has entries up to ${status.lastIndex} of term ${status.lastTerm}`;
   return `${status.id} at ${address}: ${status.hasData ? data : 'runs without data'}`;
 }
@@ -82,8 +90,9 @@ async function request(
   if (!flags.yes && silent.length > 0) await confirm(terminal, silent);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
-  for (const line of NEXT_STEPS) terminal.print(line);
-  if ((await readRecord(stores.stable, DATABASES)) !== 'none') terminal.print(EMPTY_DATABASES);
+  const hasDatabase = (await readRecord(stores.stable, DATABASES)) !== 'none';
+  const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
+  for (const line of [...outcome, ...NEXT_STEPS]) terminal.print(line);
 }
 
 /**
@@ -103,7 +112,12 @@ export async function recover(
   }
   const places = await findPlaces(directory);
   return withStores(places, async (stores) => {
-    if ((await readRecord(stores.stable, RECOVERY))?.hasBegun) {
+    const waiting = await readRecord(stores.stable, RECOVERY);
+    if (waiting?.isRestore) {
+      const advice = `to give the backup up: npx quorate reset ${directory}`;
+      throw refusal('this directory has a restore, and no old cluster', advice);
+    }
+    if (waiting?.hasBegun) {
       throw refusal('a recovery has begun here: start the server to complete it');
     }
     return flags.cancel
