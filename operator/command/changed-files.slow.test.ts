@@ -27,7 +27,7 @@ import { LMDBStore } from '../../store/lmdb/index.ts';
 import { LMDBEnvironment } from '../../store/lmdb/lmdb-environment.ts';
 import { openSegments, WALStore } from '../../store/wal/wal-store.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
-import { REMEDIES } from './findings.ts';
+import { REMEDIES } from '../stored/findings.ts';
 import { verify } from './verify.ts';
 
 type Opener = 'newWALStore' | 'newLMDBStore';

@@ -9,7 +9,7 @@ import { NEEDED_SNAPSHOT, writeRecord } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
-import { REMEDIES } from './findings.ts';
+import { REMEDIES } from '../stored/findings.ts';
 import { verify } from './verify.ts';
 
 const SECTOR_BYTES = 512;

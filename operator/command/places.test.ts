@@ -12,7 +12,7 @@ import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-snapshot-store.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
-import { NotADataDirectory } from './places.ts';
+import { NotADataDirectory } from '../stored/places.ts';
 import { verify } from './verify.ts';
 
 let directory = '';

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import type { NodeFailure } from '../../raft/node-status.ts';
 import { readFailureFile } from '../../store/failure-file.ts';
-import { findPlaces } from './places.ts';
+import { findPlaces } from '../stored/places.ts';
 
 /**
  * Why the last node on a data directory has stopped; `null` if not by a failure, or if a node has

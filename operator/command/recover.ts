@@ -8,8 +8,8 @@ import {
   type StableStore,
   writeRecord,
 } from '../../raft/ports/stable.ts';
+import { findPlaces, type Places } from '../stored/places.ts';
 import type { ConnectionFlags } from './connection.ts';
-import { findPlaces, type Places } from './places.ts';
 import { type Answer, validateRecovery } from './recovery-checks.ts';
 import { askFormerMembers } from './survey/former-members.ts';
 import { readSurvivor, type Stores, withStores } from './survivor.ts';

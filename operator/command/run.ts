@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError, codeOf } from '../../raft/errors.ts';
-import { isSystemError } from './findings.ts';
+import { isSystemError } from '../stored/findings.ts';
+import { NotADataDirectory } from '../stored/places.ts';
 import { Command, CommanderError } from './libraries.ts';
-import { NotADataDirectory } from './places.ts';
 import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup } from './verbs/backup.ts';

@@ -12,8 +12,8 @@ import { ageOf } from '../../snapshot/snapshot-name.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
-import { NotADataDirectory, type Places } from './places.ts';
-import { readSnapshots } from './read-snapshots.ts';
+import { NotADataDirectory, type Places } from '../stored/places.ts';
+import { readSnapshots } from '../stored/read-snapshots.ts';
 import type { Survivor } from './recovery-checks.ts';
 
 /** The stores of a stopped server; one object may be both. */

@@ -15,7 +15,7 @@ import { newFileSnapshotStoreWithLogger } from '../../snapshot/file/new-file-sna
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
-import { NotADataDirectory } from './places.ts';
+import { NotADataDirectory } from '../stored/places.ts';
 import { verify } from './verify.ts';
 
 let directory = '';

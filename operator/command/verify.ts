@@ -2,11 +2,17 @@ import { dirname } from 'node:path';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { DAMAGE_ADVICE } from '../../raft/errors.ts';
-import { type Finding, REMEDIES, remedyFor } from './findings.ts';
-import { findPlaces, lastWrites, NotADataDirectory, type Places, severalNodes } from './places.ts';
+import { type Finding, REMEDIES, remedyFor } from '../stored/findings.ts';
+import {
+  findPlaces,
+  lastWrites,
+  NotADataDirectory,
+  type Places,
+  severalNodes,
+} from '../stored/places.ts';
+import { readLog, type StoredLog } from '../stored/read-log.ts';
+import { readSnapshots, type StoredSnapshots } from '../stored/read-snapshots.ts';
 import { readFailure } from './read-failure.ts';
-import { readLog, type StoredLog } from './read-log.ts';
-import { readSnapshots, type StoredSnapshots } from './read-snapshots.ts';
 
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =

@@ -7,9 +7,9 @@ import { asError } from '../../../raft/errors.ts';
 import type { OpenSnapshot, SnapshotMeta } from '../../../raft/ports/snapshot.ts';
 import { FileSnapshotReader } from '../../../snapshot/file/file-snapshot-reader.ts';
 import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
-import { throwUnlessDamage } from '../findings.ts';
-import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
-import { checkState, isStoredCheckpoint, readMeta } from '../read-snapshots.ts';
+import { throwUnlessDamage } from '../../stored/findings.ts';
+import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from '../../stored/places.ts';
+import { checkState, isStoredCheckpoint, readMeta } from '../../stored/read-snapshots.ts';
 import { shownAge } from './inspect.ts';
 import { saveBackup } from './pipes.ts';
 

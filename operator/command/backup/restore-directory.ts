@@ -6,7 +6,7 @@ import { REQUEST_FILE } from '../../../replica/backup/restore-request.ts';
 import { nullIfMissing, syncDirectory } from '../../../store/data-files.ts';
 import { writeArchive } from '../../archive/archive.ts';
 import { checkBackup, readArchiveFile, writeArchiveFile } from '../../archive/archive-file.ts';
-import { LOST_AND_FOUND, NotADataDirectory } from '../places.ts';
+import { LOST_AND_FOUND, NotADataDirectory } from '../../stored/places.ts';
 
 /** An earlier request is replaced, so the command can be repeated. */
 const ALLOWED_NAMES = [LOST_AND_FOUND, REQUEST_FILE, `${REQUEST_FILE}.tmp`];

@@ -6,7 +6,7 @@ import process from 'node:process';
 import { findGoFiles, isWALSegment } from '../../../internal/files/go-stores.ts';
 import { codeOf } from '../../../raft/errors.ts';
 import { ageOf } from '../../../snapshot/snapshot-name.ts';
-import { NotADataDirectory, SNAPSHOTS, severalNodes } from '../places.ts';
+import { NotADataDirectory, SNAPSHOTS, severalNodes } from '../../stored/places.ts';
 import { BoltFile } from './bolt-file.ts';
 import type { GoStore } from './go-store.ts';
 import { asRaftBoltDB } from './raft-boltdb.ts';

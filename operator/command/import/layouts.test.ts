@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { ROOT } from '../../../dev/root.ts';
-import { NotADataDirectory } from '../places.ts';
+import { NotADataDirectory } from '../../stored/places.ts';
 import { importDirectory } from './import.ts';
 import { DamagedSource } from './source-file.ts';
 

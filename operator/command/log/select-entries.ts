@@ -4,10 +4,10 @@ import type { Log } from '../../../raft/ports/log.ts';
 import { decodeRecord, decodeUint64 } from '../../../store/entry-codec.ts';
 import { PageReader } from '../../../store/lmdb/page-reader.ts';
 import { type EntryExcerpt, excerptOf, type LogPage, READ_LOG } from '../../requests/read-log.ts';
+import { findPlaces, findStores, NotADataDirectory } from '../../stored/places.ts';
+import { entriesOnDisk } from '../../stored/read-log.ts';
 import type { Connection } from '../connection.ts';
 import { GO_DEPTH, GoDirectory } from '../import/go-directory.ts';
-import { findPlaces, findStores, NotADataDirectory } from '../places.ts';
-import { entriesOnDisk } from '../read-log.ts';
 
 /** `count` entries from an index on, or the last ones if `from` is `null`. */
 export interface Selection {

@@ -1,10 +1,10 @@
 import { statSync } from 'node:fs';
 import process from 'node:process';
+import { isAddress, refuseBareHost } from '../../stored/places.ts';
 import { download, reach } from '../backup/download.ts';
 import { backUp } from '../backup/from-disk.ts';
 import { expectPipe, PIPE } from '../backup/pipes.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
-import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { expectYes, type Terminal } from '../terminal/terminal.ts';
 import { addVerb, type Program } from './verb.ts';

@@ -1,10 +1,10 @@
+import { isAddress, refuseBareHost } from '../../stored/places.ts';
 import { failOnDamage } from '../backup/damage.ts';
 import { withFile } from '../backup/pipes.ts';
 import { restoreCluster } from '../backup/restore-cluster.ts';
 import { requestRestore } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { InvalidArgumentError } from '../libraries.ts';
-import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { addVerb, type Program } from './verb.ts';
 
