@@ -26,7 +26,7 @@ export interface NodeAccess extends StateSource {
   /** Replaces the reader that waits for a barrier. Throws `ErrRaftShutdown` for a new one. */
   readAtBarrier(reader: BarrierReader | null): void;
   /** On the leader: appends a barrier with a mark, and resolves with its index when it is applied. */
-  barrier(mark: Uint8Array): Promise<number>;
+  barrier(mark: Uint8Array | null): Promise<number>;
   /**
    * Resolves when an applied entry is on the disk of this node: a leader applies what a majority
    * has, even if its own disk is slower.

@@ -39,9 +39,9 @@ import { keepClusterName } from './peers/cluster-name.ts';
 import { greetedLayer } from './peers/greeted-layer.ts';
 import { Greetings } from './peers/greetings.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';
-import { type DamagedData, openData } from './repair/open-data.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
+import { withNextCommand } from './reset/damage.ts';
 import type { ReplicaRunner } from './runner.ts';
 import type { RunnerParts } from './runner-parts.ts';
 import { Secrets } from './secrets.ts';
@@ -54,8 +54,6 @@ export interface Platform {
   readonly config: (store: ReplicaStore) => Partial<Config>;
   /** Opens the store, if none is given. */
   openStore(options: PlatformOptions): Promise<ReplicaStore>;
-  /** Moves the data that `openStore` opens. Without it, damaged data fails the start. */
-  damagedData?(options: PlatformOptions): DamagedData | null;
   /** Opens the port at `address`, if no stream layer is given. */
   openStream(address: ServerAddress, options: PlatformOptions): Promise<StreamLayer>;
   /** The defaults of `address` and `listen` with `discover`. */
@@ -187,28 +185,6 @@ async function refuseRecovery(stable: StableStore): Promise<void> {
   );
 }
 
-/** Opens the store, unless one is given, and checks that it belongs to this cluster. */
-function openDataOf(options: AnyOptions, platform: Platform, config: Config, logger: PartLogger) {
-  const { store: given, cluster = '', peers = {}, join, discover } = options;
-  return openData({
-    damagedData: (given === undefined && platform.damagedData?.(options)) || null,
-    async open() {
-      const store = given ?? (await platform.openStore(options));
-      try {
-        await keepClusterName(store, cluster);
-        if (!isFounder(options)) await refuseRecovery(store);
-        return store;
-      } catch (error) {
-        if (store !== given) await store.close?.();
-        throw error;
-      }
-    },
-    isAlone: Object.keys(peers).length <= 1 && join === undefined && discover === undefined,
-    config,
-    logger,
-  });
-}
-
 /** What the runner gets from options and platform, without anything to open. */
 function givenParts(options: AnyOptions, { writeArchive }: Platform) {
   const { cluster = '', join = null, priority = 0, removal, on: listeners = {} } = options;
@@ -282,8 +258,9 @@ export async function assembleReplica<
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
     const log = loggerOf(options);
-    const opened = await openDataOf(options, platform, settings, log);
-    store = opened.store;
+    store ??= await platform.openStore(options);
+    await keepClusterName(store, cluster);
+    if (!isFounder(options)) await refuseRecovery(store);
     await maps.open(Object.values(machines));
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
@@ -304,7 +281,6 @@ export async function assembleReplica<
       logs: store,
       stable: store,
       closeStores,
-      ...maps.includeIn(opened.repair),
       ...givenParts(options, platform),
       backup: await platform.findBackup(options),
       layer,
@@ -318,6 +294,6 @@ export async function assembleReplica<
     await layer?.close();
     await stream?.close();
     await closeStores();
-    throw error;
+    throw withNextCommand(error, given.data);
   }
 }

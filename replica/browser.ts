@@ -13,8 +13,10 @@ import type { Replica } from './replica.ts';
 
 export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export { Replica } from './replica.ts';
+export { needsReset } from './reset/damage.ts';
 
 export const durableMap = needsNode('durableMap', 'replicatedMap()');
+export const resetReplica = needsNode('resetReplica', 'indexedDB.deleteDatabase()');
 
 const browser: Platform = {
   isVoter: false,

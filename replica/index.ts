@@ -76,4 +76,6 @@ export {
   type TransactionResultOf,
 } from './replica.ts';
 export type { ReplicaStatus } from './replica-status.ts';
+export { needsReset } from './reset/damage.ts';
+export { type ResetOptions, type ResetReport, resetReplica } from './reset/reset-replica.ts';
 export { startReplica } from './start-in-node.ts';

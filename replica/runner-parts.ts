@@ -14,7 +14,6 @@ import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { Greetings } from './peers/greetings.ts';
-import type { Repair } from './repair/open-data.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
 /** The backup from which a replica founds its cluster, if there is none yet. */
@@ -28,7 +27,7 @@ export interface RestoreRequest {
 }
 
 /** What a replica is made of. Tests and the simulator bring their own. */
-export interface RunnerParts extends Repair {
+export interface RunnerParts {
   readonly id: ServerID;
   /** The name of its cluster. Default: none. */
   readonly cluster?: string;

@@ -35,9 +35,9 @@ import { VoterWatch } from './membership/voter-watch.ts';
 import { bindIfEmpty, openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
-import { refuseFilledDatabases } from './repair/filled-databases.ts';
 import { repeat } from './repeat.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
+import { refuseFilledDatabases } from './reset/filled-databases.ts';
 import type { RunnerParts } from './runner-parts.ts';
 import { closed, removed } from './stop-reasons.ts';
 import { writeTicks } from './time/ticker.ts';
@@ -117,7 +117,7 @@ export class ReplicaRunner {
    */
   static async open(parts: RunnerParts, newAdmin: NewAdmin): Promise<ReplicaRunner> {
     const { logs, stable, snapshots } = parts;
-    const hasData = !parts.damage && (await hasExistingState(logs, stable, snapshots));
+    const hasData = await hasExistingState(logs, stable, snapshots);
     if (!hasData) await refuseFilledDatabases(parts);
     const node = new ReplicaRunner(parts, hasData, newAdmin);
     if (!hasData) return node;

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { invalidConfig } from '../internal/checks.ts';
 import { refuseGoFiles } from '../internal/files/go-stores.ts';
-import { nodeFileSystem } from '../internal/files/node-file-system.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { writeArchive } from '../operator/archive/archive.ts';
@@ -14,7 +13,6 @@ import { findRestoreRequest } from './backup/restore-request.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { addressesBeside, checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import type { ReplicaOptions } from './options.ts';
-import { DamagedDirectory } from './repair/damaged-directory.ts';
 import type { Replica } from './replica.ts';
 
 const RETAINED_SNAPSHOTS = 2;
@@ -37,8 +35,6 @@ const node: Platform = {
       throw error;
     }
   },
-  damagedData: ({ data }) =>
-    data === undefined ? null : new DamagedDirectory(nodeFileSystem, data),
   async openStream(address, options) {
     const { listen = address, tls, logger, config, peers = {}, join: members = [] } = options;
     // A malformed address of another replica would show only as one that never answers.
@@ -63,7 +59,7 @@ const node: Platform = {
 /**
  * Starts one replica of your state machine; start it in at least three processes. The first time,
  * they found a cluster once all of them are there. Later, each goes on with its data; one that has
- * lost its disk, or whose `data` is damaged, gets everything from the others.
+ * lost its disk gets everything from the others. Damaged data fails the start: see {@link needsReset}.
  *
  * Resolves before the others are there, so that your service can answer probes: see
  * {@link Replica.ready}. Until then, `apply()` and `sync()` wait.

@@ -11,7 +11,12 @@ import { checkTransaction, readWatermark, type Watermark } from './watermark.ts'
 
 /** The file in which LMDB keeps everything. */
 export const DATA_FILE = 'data.mdb';
-const LOCK_FILE = 'lock.mdb';
+/** LMDB's table of readers. */
+export const LOCK_FILE = 'lock.mdb';
+/** The file in which a `durableMap` keeps its entries. */
+export const MAP_FILE = 'map.mdb';
+/** Lies in the directory of a store while `quorate reset` moves the files of its server. */
+export const RESET_MARK = 'resetting';
 /** The format of a directory, by the function that opens it. */
 export const STORE_FORMATS = {
   newWALStore: 'quorate wal 3',
@@ -71,6 +76,10 @@ export async function checkNothingLost(path: string, { transaction }: Watermark)
  */
 export async function checkDirectory(path: string): Promise<Watermark> {
   await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
+  if ((await stat(join(path, RESET_MARK)).catch(nullIfMissing)) !== null) {
+    const text = 'a reset was interrupted: run "npx quorate reset" on the data directory again';
+    throw new RaftError('ERR_RESET_UNFINISHED', text);
+  }
   await usableSize(join(path, LOCK_FILE));
   // Read first: another process may still write, and raises it after the other files.
   const watermark = await readWatermark(path);

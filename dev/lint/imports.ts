@@ -59,7 +59,6 @@ const FACE = new Set([
   'raft/access.ts',
   'raft/read-configuration.ts',
   'raft/bootstrap.ts',
-  'raft/check-stores.ts',
   'raft/recover-cluster.ts',
 ]);
 

@@ -15,6 +15,7 @@ import { addLocks } from './verbs/locks.ts';
 import { addLog } from './verbs/log.ts';
 import { addMembers } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
+import { addReset } from './verbs/reset.ts';
 import { addRestore } from './verbs/restore.ts';
 import { addSnapshot } from './verbs/snapshot.ts';
 import { addStatus } from './verbs/status.ts';
@@ -42,6 +43,7 @@ const VERBS = [
 
   // For a stopped server.
   addVerify,
+  addReset,
   addRecover,
   addImport,
 ];

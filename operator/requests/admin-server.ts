@@ -5,6 +5,7 @@ import { Comparisons } from '../compare/comparisons.ts';
 import { backupHandlers } from './backup.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 import { compareHandlers } from './compare.ts';
+import { confirmResetHandler } from './confirm-reset.ts';
 import { membersHandlers } from './members.ts';
 import { logHandlers } from './read-log.ts';
 import { PROBE_KIND, RELAY_KIND, RELAYED_KIND, Relay, readRelay, readRelayed } from './relay.ts';
@@ -41,6 +42,7 @@ export class AdminServer {
       ...statusHandlers(target),
       ...membersHandlers(target),
       takeSnapshotHandler(target),
+      confirmResetHandler(target),
       ...backupHandlers(target, this.#slot),
       ...restoreHandlers(target, this.#slot),
       ...compareHandlers(target, this.#comparisons),

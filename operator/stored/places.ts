@@ -8,6 +8,8 @@ import { WATERMARK_FILE } from '../../store/watermark.ts';
 
 /** The directory in which a file snapshot store keeps its snapshots, here and in Go. */
 export const SNAPSHOTS = 'snapshots';
+/** Where `quorate reset` moves old files: each reset has a directory in it. */
+export const ASIDE = 'aside';
 /** At the top of a mounted disk; only root may read it. */
 export const LOST_AND_FOUND = 'lost+found';
 

@@ -6,13 +6,13 @@ import type { AdminParts } from './admin-parts.ts';
 const MAX_DISCOVERED = 16;
 
 /**
- * The replicas that the options, gossip or damaged data name, so that an operator needs only one
+ * The replicas that the options or gossip name, so that an operator needs only one
  * address. Those of which only the address is known have an empty id, and count for no majority.
  */
-function expectedMembers({ peers, discovery, join, damage }: AdminParts): Server[] {
+function expectedMembers({ peers, discovery, join }: AdminParts): Server[] {
   const discovered = [...(discovery?.others() ?? [])].slice(0, MAX_DISCOVERED);
   const known = new Map([...discovered, ...peers]);
-  const unnamed = new Set([...(join ?? []), ...(damage?.members ?? [])]);
+  const unnamed = new Set(join);
   for (const address of known.values()) unnamed.delete(address);
   return [
     ...Array.from(known, ([id, address]) => ({ id, address, suffrage: ServerSuffrage.Voter })),

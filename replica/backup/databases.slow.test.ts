@@ -1,12 +1,10 @@
-import { readdir, writeFile } from 'node:fs/promises';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, expectTypeOf, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { flipBit, recordsOf } from '../../dev/processes/faults/damage.ts';
 import { SimulatedDatabase } from '../../dev/sim/durable/simulated-database.ts';
 import { silentLogger as logger } from '../../internal/log/logger.ts';
-import { seededRandom } from '../../internal/random.ts';
 import { RECOVERY, writeRecord } from '../../raft/ports/stable.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { type Machine, startReplica } from '../index.ts';
@@ -100,14 +98,12 @@ it('a request for a recovery goes on from the position', async () => {
   expect(database.items).toEqual(['kept', 'cut', 'next']);
 });
 
-it('damaged data is not repaired while a database has commands', async () => {
+it('an empty replica neither founds nor joins while a database has commands', async () => {
   const database = await filled('a', ['x']);
-  const data = join(directory, 'a');
-  const terms = (await recordsOf(data)).filter(({ name }) => name.includes('CurrentTerm'));
-  for (const term of terms) await flipBit(term, seededRandom(1));
-  const starting = start('a', database.machine(), { join: [await freeAddress()] });
-  await expect(starting).rejects.toThrow(/the log of this replica is damaged/);
-  expect(await readdir(data)).not.toContain('damaged');
+  for (const options of [{}, { join: [await freeAddress()] }]) {
+    const starting = start('new', database.machine(), options);
+    await expect(starting).rejects.toThrow(/the log of this replica is missing.*empty it/);
+  }
 });
 
 it('a durable machine that lacks a method is refused by its name', async () => {

@@ -31,9 +31,6 @@ export abstract class MapMachine implements TimedMachine {
   /** Makes it ready for a replica. */
   abstract open(): MaybePromise<void>;
 
-  /** Removes all entries, because the replica gives up its log. */
-  abstract clear(): MaybePromise<void>;
-
   /** The replica has stopped. Does nothing unless it is open. */
   abstract close(): MaybePromise<void>;
 

@@ -23,10 +23,6 @@ export class MemoryMapMachine
   /** Makes it as new: the replica applies its log again. */
   open(): void {
     this.history.reopen();
-    this.clear();
-  }
-
-  clear(): void {
     if (this.#store.revision > 0) this.#replace(new MemoryStore(), '');
   }
 

@@ -1,4 +1,3 @@
-import type { Repair } from '../repair/open-data.ts';
 import { MapMachine } from './map-machine.ts';
 
 /** The maps that one replica has opened. */
@@ -12,16 +11,6 @@ export class OpenMaps {
       await machine.open();
       this.#maps.push(machine);
     }
-  }
-
-  /** Empties the maps first: after a crash, a start still finds the damage, and goes on. */
-  includeIn({ clear, ...repair }: Repair): Repair {
-    if (clear === undefined) return repair;
-    const clearAll = async (): Promise<void> => {
-      for (const map of this.#maps) await map.clear();
-      await clear();
-    };
-    return { ...repair, clear: clearAll };
   }
 
   /** Closes all, even if one fails. */

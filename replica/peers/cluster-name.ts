@@ -7,7 +7,8 @@ import {
   writeRecord,
 } from '../../raft/ports/stable.ts';
 
-const CLUSTER_NAME = stableRecord('ClusterName', readString, '');
+/** The option `cluster`. Only the store of a replica has it. */
+export const CLUSTER_NAME = stableRecord('ClusterName', readString, '');
 
 /** True for a text that the option `cluster` may have. */
 export function isClusterName(text: string): boolean {

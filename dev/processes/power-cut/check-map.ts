@@ -61,7 +61,6 @@ export async function checkMap(
   if (isFollower) await requestRecovery(directory);
   const { replica, map, said } = await startMap(directory, await freeAddress());
   try {
-    // A replica that finds damage starts without a node, and waits for the others.
     check(replica.raft !== null, `the replica does not start on its data: ${said.join('; ')}`);
     await replica.sync(START_LIMIT_MS);
     const count = Number(map.get(COUNT) ?? 0);

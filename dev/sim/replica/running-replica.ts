@@ -34,7 +34,7 @@ export interface ReplicaStart {
   /** Gets its transport before that is used. */
   readonly watchTransport?: (transport: WatchedTransport) => void;
   /** What its platform has beyond a disk and a network. Default: nothing. */
-  readonly platform?: Partial<Pick<Platform, 'damagedData' | 'findBackup' | 'writeArchive'>>;
+  readonly platform?: Partial<Pick<Platform, 'findBackup' | 'writeArchive'>>;
 }
 
 /** The program of a node that is a replica: the one of `startReplica`, on a simulated platform. */

@@ -181,6 +181,13 @@ export class SimulatedReplicas<M extends AnyMachine> {
     return this.#inProcess(process, () => act(ask));
   }
 
+  /** Calls `act` inside a program that has a port and a clock. */
+  asOperator<T>(act: (stream: StreamLayer, clock: SimProcess) => Promise<T>): Promise<T> {
+    const process = new SimProcess(this.scheduler, 'operator');
+    const stream = this.#openPort('sim:operator', process);
+    return this.#inProcess(process, () => act(stream, process).finally(() => stream.close()));
+  }
+
   /** Starts replicas that are down; by default, all. */
   start(replicas: readonly SimulatedReplica<M>[] = this.replicas): void {
     for (const { host, address } of replicas) {

@@ -26,7 +26,7 @@ export class DurableMapMachine
   extends MapMachine
   implements DurableMachine<ParsedCommand, unknown, MapItem>
 {
-  readonly #path: string;
+  readonly path: string;
   #opened: Opened | null = null;
   /** Those of the transaction that runs. */
   #changes: Change[] = [];
@@ -34,7 +34,7 @@ export class DurableMapMachine
   /** @param path an absolute one */
   constructor(path: string) {
     super();
-    this.#path = path;
+    this.path = path;
   }
 
   get store(): DiskStore {
@@ -47,26 +47,21 @@ export class DurableMapMachine
 
   override toString(): string {
     const state = this.#opened === null ? 'not open' : `size ${this.#opened.store.size}`;
-    return `durableMap(${JSON.stringify(this.#path)}): ${state}`;
+    return `durableMap(${JSON.stringify(this.path)}): ${state}`;
   }
 
   async open(): Promise<void> {
     let directory: MapDirectory | null = null;
     try {
-      directory = await MapDirectory.lock(this.#path);
+      directory = await MapDirectory.lock(this.path);
       const store = await directory.open((error) => this.onFailure(error));
       this.#opened = { directory, store, staged: null, idle: Promise.resolve() };
     } catch (thrown) {
       await directory?.close();
-      throw openError(thrown, this.#path);
+      throw openError(thrown, this.path);
     }
     this.history.reopen();
     this.history.reset(this.store.header.lastChange);
-  }
-
-  async clear(): Promise<void> {
-    await this.stage((async function* () {})());
-    await this.swap(null);
   }
 
   async close(): Promise<void> {
@@ -168,7 +163,7 @@ export class DurableMapMachine
   }
 
   #expectOpen(): Opened {
-    if (this.#opened === null) throw notOpen(this.#path);
+    if (this.#opened === null) throw notOpen(this.path);
     return this.#opened;
   }
 }

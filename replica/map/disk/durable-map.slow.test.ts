@@ -3,10 +3,11 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../../dev/processes/cluster/ports.ts';
+import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { flipBit, recordsOf } from '../../../dev/processes/faults/damage.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { seededRandom } from '../../../internal/random.ts';
-import { durableMap, replicatedMap, startReplica } from '../../index.ts';
+import { durableMap, replicatedMap, resetReplica, startReplica } from '../../index.ts';
 
 async function cluster(...ids: string[]) {
   const directory = await temporaryDirectory(onTestFinished);
@@ -19,7 +20,7 @@ async function cluster(...ids: string[]) {
     onTestFinished(() => replica.close());
     return { replica, map };
   };
-  return { start, dataOf };
+  return { start, dataOf, peers };
 }
 
 describe('a replica with a durableMap', () => {
@@ -52,8 +53,8 @@ describe('a replica with a durableMap', () => {
     expect(await replica.stopped).toMatchObject({ code: 'ERR_STORE_CORRUPT' });
   });
 
-  it('repairs its damaged log from replicas with either map', async () => {
-    const { start, dataOf } = await cluster('a', 'b', 'c');
+  it('is filled by replicas with either map after a reset', async () => {
+    const { start, dataOf, peers } = await cluster('a', 'b', 'c');
     const [a, b, c] = await Promise.all([start('a'), start('b', replicatedMap()), start('c')]);
     await until(() => [a, b, c].every(({ replica }) => replica.ready));
     for (const key of ['first', 'second']) await c.replica.apply({ set: [key, 'x'] }, GENEROUS_MS);
@@ -64,6 +65,7 @@ describe('a replica with a durableMap', () => {
     await a.replica.apply({ delete: 'first' }, GENEROUS_MS);
     await b.replica.sync(GENEROUS_MS);
     for (const { replica } of [a, b]) await replica.raft?.snapshot();
+    await waitFor('a leader', () => resetReplica({ data: dataOf('c'), peers }));
     const { replica, map } = await start('c');
     await until(() => replica.ready || !replica.live);
     expect(map.list()).toEqual(b.map.list());

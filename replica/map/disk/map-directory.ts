@@ -2,13 +2,18 @@ import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { WatchedFile } from '../../../internal/files/watched-file.ts';
-import { checkFile, checkRoom, nullIfMissing, syncDirectory } from '../../../store/data-files.ts';
+import {
+  checkFile,
+  checkRoom,
+  MAP_FILE,
+  nullIfMissing,
+  syncDirectory,
+} from '../../../store/data-files.ts';
 import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
 import { DiskStore } from './disk-store.ts';
 import { Records } from './records.ts';
 
-const IN_USE = 'map.mdb';
 const STAGED = 'staged.mdb';
 /** LMDB keeps a second file beside each, whose name has this ending. */
 const LOCK = '-lock';
@@ -24,7 +29,7 @@ export class MapDirectory {
 
   private constructor(lock: DirectoryLock) {
     this.#lock = lock;
-    this.#inUse = join(lock.path, IN_USE);
+    this.#inUse = join(lock.path, MAP_FILE);
     this.#stagedPath = join(lock.path, STAGED);
   }
 

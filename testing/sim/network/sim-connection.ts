@@ -159,6 +159,8 @@ class Wire {
 export class SimConnection implements StreamConnection {
   readonly localAddress: ServerAddress;
   readonly remoteAddress: ServerAddress;
+  /** A simulated operator has all rights. */
+  readonly origin = { kind: 'member' } as const;
   readonly #process: SimProcess;
   readonly #random: Random;
   readonly #wire: Wire;

@@ -4,7 +4,6 @@ import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts'
 import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
 import { randomName } from '../../../../replica/random-name.ts';
-import type { DamagedData } from '../../../../replica/repair/open-data.ts';
 import type { Replica } from '../../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../../replica/replica-limits.ts';
 import type { RestoreRequest } from '../../../../replica/runner-parts.ts';
@@ -49,7 +48,6 @@ export class Service {
   readonly wrongBackups = new Map<SimNode, RestoreRequest>();
   readonly #limits: ReplicaLimits;
   readonly #manifests = new Map<SimNode, Manifest>();
-  readonly #repaired = new Set<SimNode>();
   readonly #survivors = new Set<SimNode>();
   /** What the newest backup says of itself. */
   #written: BackupInfo | null = null;
@@ -126,7 +124,6 @@ export class Service {
       limits: this.#limits,
       discovery,
       platform: {
-        damagedData: () => this.#damagedData(node),
         findBackup: async () => restore,
         writeArchive: ({ state, ...info }) => {
           this.#written = info;
@@ -134,19 +131,6 @@ export class Service {
         },
       },
     });
-  }
-
-  /** Damaged data is moved aside in one step, which no crash interrupts. */
-  #damagedData(node: SimNode): DamagedData {
-    return {
-      finishMove: async () => this.#repaired.has(node),
-      moveAside: async () => {
-        this.#repaired.add(node);
-        node.emptyDisks();
-        node.world.checker.started(node);
-        return 'damaged';
-      },
-    };
   }
 
   #discover(node: SimNode, process: SimProcess, expect: number): OpenDiscovery {

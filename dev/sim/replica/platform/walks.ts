@@ -84,10 +84,8 @@ async function damageDisk(operator: Operator): Promise<void> {
   const host = operator.anyOf(operator.hosts);
   host.crash('kill');
   oneOf(operator.random, [damageEntry, damageSnapshot, cutSegment])?.(host.disk);
-  operator.start(host);
-  await operator.untilReady([host]);
-  // The damage may show only later, when another disk is lost, too.
   if (host.disk.isDamaged) await loseDisk(operator, host);
+  else operator.start(host);
 }
 
 /** Adds two replicas. */

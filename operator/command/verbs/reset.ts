@@ -1,0 +1,84 @@
+import { HeldReader } from '../../../internal/held-reader.ts';
+import { printable } from '../../../internal/log/printable.ts';
+import { readCheckpoint } from '../../../raft/durable/checkpoint-format.ts';
+import { asError, hasCode } from '../../../raft/errors.ts';
+import { DATABASES } from '../../../raft/ports/stable.ts';
+import { CLUSTER_NAME } from '../../../replica/peers/cluster-name.ts';
+import { isClosed } from '../../../replica/reset/closed-cluster.ts';
+import type { Ask } from '../../reset/allow-reset.ts';
+import { filledOf, resetDirectory } from '../../reset/reset-directory.ts';
+import type { StoredData } from '../../reset/stored-data.ts';
+import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
+import { Exit, Failure, refusal } from '../terminal/exit.ts';
+import type { Terminal } from '../terminal/terminal.ts';
+import { addVerb, type Program } from './verb.ts';
+
+interface ResetFlags extends ConnectionFlags {
+  readonly id?: string;
+  readonly address?: readonly string[];
+  readonly map?: readonly string[];
+  readonly giveUp?: string;
+}
+
+const START_REPLICA = 'do: start the replica: it joins, and gets everything from the others';
+const START_ANY =
+  'do: a replica (startReplica): start it, and it joins by itself. A plain node: start it only ' +
+  'when it is no member ("npx quorate members remove"), then "npx quorate members add"';
+
+/** The state machines that have a database, as far as the newest checkpoint names them. */
+async function durableMachines(data: StoredData): Promise<string[]> {
+  if (data.snapshot === null) return [];
+  const reader = new HeldReader(data.open(data.snapshot));
+  const checkpoint = await readCheckpoint(reader).catch(() => null);
+  await reader.release();
+  return [...(checkpoint?.positions?.keys() ?? [])].map((name) => name || 'the main one');
+}
+
+async function nextSteps(data: StoredData): Promise<string[]> {
+  const start = (await data.record(CLUSTER_NAME)) === '' ? START_ANY : START_REPLICA;
+  const names = await durableMachines(data);
+  if (names.length === 0 && (await data.record(DATABASES)) === 'none') return [start];
+  const which = names.length === 0 ? '' : ` (${names.join(', ')})`;
+  return [
+    `do: empty the database of each state machine on disk${which} that is no durableMap`,
+    start,
+  ];
+}
+
+async function reset(directory: string, flags: ResetFlags, terminal: Terminal): Promise<void> {
+  const { id = '', address: addresses = [], map: maps = [], giveUp = '' } = flags;
+  const noMap = maps.find((map) => filledOf([map]).length === 0);
+  if (noMap !== undefined) throw refusal(`expected the directory of a durableMap, got ${noMap}`);
+  let steps = [START_ANY];
+  const { reason, movedTo } = await Connection.use(flags, (connection) => {
+    const ask: Ask = (address, ...rest) => connection.call({ id: '', address }, ...rest);
+    return resetDirectory(
+      directory,
+      maps,
+      { id, addresses, giveUp, ask, isClosed },
+      async (data) => {
+        steps = await nextSteps(data);
+      },
+    );
+  }).catch((error: unknown) => {
+    const { message } = asError(error);
+    if (hasCode(error, 'ERR_STORE_LOCKED')) throw refusal(message, 'stop the server first');
+    throw hasCode(error, 'ERR_RESET_REFUSED')
+      ? new Failure(Exit.Problem, `refused: ${message}`)
+      : error;
+  });
+  const moved = movedTo.map((path) => `moved: to ${path}, which you may delete later`);
+  for (const line of [`ok: ${reason}`, ...moved, ...steps]) terminal.print(printable(line));
+}
+
+/** Adds `quorate reset`. */
+export function addReset({ command, terminal }: Program): void {
+  const description = 'move the data of a stopped server aside, if no write is lost by that';
+  const collect = (value: string, earlier: string[] = []) => [...earlier, value];
+  withConnectionFlags(addVerb(command, 'reset <dir>', description, 'reset /data'))
+    .option('--map <dir>', 'a durableMap outside of the directory; may be repeated', collect)
+    .option('--address <host:port>', 'a server to ask, beside those that the data name', collect)
+    .option('--id <id>', 'the name of this server, if damage hides it')
+    .option('--give-up <cluster-id>', 'ask no leader: the writes of that cluster may be lost')
+    .action((directory, flags) => reset(directory, flags, terminal));
+}
