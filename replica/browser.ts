@@ -13,9 +13,11 @@ import type { Replica } from './replica.ts';
 
 export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
 export { Replica } from './replica.ts';
+export { needsReset } from './reset/damage.ts';
 
 export const durableMap = needsNode('durableMap', 'replicatedMap()');
 export const restoreReplica = needsNode('restoreReplica', 'an empty store, and join');
+export const resetReplica = needsNode('resetReplica', 'indexedDB.deleteDatabase()');
 
 const browser: Platform = {
   isVoter: false,

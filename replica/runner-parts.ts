@@ -14,11 +14,10 @@ import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { Greetings } from './peers/greetings.ts';
-import type { Repair } from './repair/open-data.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
 /** What a replica is made of. Tests and the simulator bring their own. */
-export interface RunnerParts extends Repair {
+export interface RunnerParts {
   readonly id: ServerID;
   /** The name of its cluster. Default: none. */
   readonly cluster?: string;

@@ -1,9 +1,9 @@
 import { createRequire } from 'node:module';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError, codeOf } from '../../raft/errors.ts';
-import { isSystemError } from './findings.ts';
+import { isSystemError } from '../stored/findings.ts';
+import { NotADataDirectory } from '../stored/places.ts';
 import { Command, CommanderError } from './libraries.ts';
-import { NotADataDirectory } from './places.ts';
 import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup } from './verbs/backup.ts';
@@ -15,6 +15,7 @@ import { addLocks } from './verbs/locks.ts';
 import { addLog } from './verbs/log.ts';
 import { addMembers } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
+import { addReset } from './verbs/reset.ts';
 import { addRestore } from './verbs/restore.ts';
 import { addSnapshot } from './verbs/snapshot.ts';
 import { addStatus } from './verbs/status.ts';
@@ -42,6 +43,7 @@ const VERBS = [
 
   // For a stopped server.
   addVerify,
+  addReset,
   addRecover,
   addImport,
 ];

@@ -5,7 +5,6 @@ import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
 import { restoreStore } from '../../../../replica/backup/restore.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
 import { randomName } from '../../../../replica/random-name.ts';
-import type { DamagedData } from '../../../../replica/repair/open-data.ts';
 import type { Replica } from '../../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../../replica/replica-limits.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
@@ -45,7 +44,6 @@ export class Service {
   readonly random: Random;
   readonly #limits: ReplicaLimits;
   readonly #manifests = new Map<SimNode, Manifest>();
-  readonly #repaired = new Set<SimNode>();
   readonly #survivors = new Set<SimNode>();
   readonly #restored = new Map<SimNode, () => Backup>();
   /** What the newest backup says of itself. */
@@ -134,26 +132,12 @@ export class Service {
       limits: this.#limits,
       discovery,
       platform: {
-        damagedData: () => this.#damagedData(node),
         writeArchive: ({ state, ...info }) => {
           this.#written = info;
           return state;
         },
       },
     });
-  }
-
-  /** Damaged data is moved aside in one step, which no crash interrupts. */
-  #damagedData(node: SimNode): DamagedData {
-    return {
-      finishMove: async () => this.#repaired.has(node),
-      moveAside: async () => {
-        this.#repaired.add(node);
-        node.emptyDisks();
-        node.world.checker.started(node);
-        return 'damaged';
-      },
-    };
   }
 
   #discover(node: SimNode, process: SimProcess, expect: number): OpenDiscovery {
