@@ -189,7 +189,7 @@ async function refuseRecovery(stable: StableStore): Promise<void> {
 
 /** Opens the store, unless one is given, and checks that it belongs to this cluster. */
 function openDataOf(options: AnyOptions, platform: Platform, config: Config, logger: PartLogger) {
-  const { store: given, cluster = '', peers = {}, join, discover } = options;
+  const { store: given, cluster, peers = {}, join, discover } = options;
   return openData({
     damagedData: (given === undefined && platform.damagedData?.(options)) || null,
     async open() {
@@ -211,7 +211,7 @@ function openDataOf(options: AnyOptions, platform: Platform, config: Config, log
 
 /** What the runner gets from options and platform, without anything to open. */
 function givenParts(options: AnyOptions, { writeArchive }: Platform) {
-  const { cluster = '', join = null, priority = 0, removal, on: listeners = {} } = options;
+  const { cluster, join = null, priority = 0, removal, on: listeners = {} } = options;
   const { operator = true } = options;
   return {
     cluster,
@@ -278,7 +278,7 @@ export async function assembleReplica<
   };
   try {
     const options = withAddress(readReplicaOptions(given), platform);
-    const { cluster = '', discover } = options;
+    const { cluster, discover } = options;
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
     const log = loggerOf(options);

@@ -25,6 +25,7 @@ it('a replica outlives 300 calls of pbkdf2, and names the thread pool', async ()
   const data = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
   const log = new KeptLog();
   const replica = await startReplica({
+    cluster: 'test',
     id: 'a',
     peers: { a: await freeAddress() },
     data,

@@ -28,7 +28,7 @@ async function newParts() {
 async function startServer() {
   const map = node.replicatedMap<string, number>();
   const { stream, store, closed } = await newParts();
-  const options = { id: 'server', machine: map, logger: silentLogger };
+  const options = { cluster: 'test', id: 'server', machine: map, logger: silentLogger };
   const replica = await node.startReplica({ ...options, stream, store });
   return { replica, map, closed, address: stream.addr() };
 }
@@ -47,7 +47,7 @@ describe('a replica on given parts', () => {
   it('closes them, too, when it does not start', async () => {
     const { stream, store, closed } = await newParts();
     const machine = node.replicatedMap<string, number>();
-    const starting = node.startReplica({ id: '', machine, stream, store });
+    const starting = node.startReplica({ cluster: 'test', id: '', machine, stream, store });
     await expect(starting).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIG' });
     expect(closed).toEqual(['stream', 'store']);
   });
@@ -66,7 +66,7 @@ describe('a replica on given parts', () => {
       },
     };
     const accept = vi.spyOn(stream, 'accept');
-    const starting = node.startReplica({ id: 'a', machine, stream, store, logger });
+    const starting = node.startReplica({ cluster: 'test', id: 'a', machine, stream, store, logger });
     await expect(starting).rejects.toThrow('a bug');
     expect(new Set(closed)).toEqual(new Set(['stream', 'store']));
     const calls = accept.mock.calls.length;
@@ -82,7 +82,7 @@ describe('a replica on given parts', () => {
     const accept = vi.spyOn(stream, 'accept');
     const machine = node.replicatedMap<string, number>();
     for (const wrong of [{ machine: undefined }, { machine, machines: { other: {} } }]) {
-      const options = Object.assign({ id: 'a', machine, stream, store }, wrong);
+      const options = Object.assign({ cluster: 'test', id: 'a', machine, stream, store }, wrong);
       const message = /^machine(s\["other"\])? must be an object with apply\(\), got /;
       const starting = Reflect.apply(node.startReplica, undefined, [options]);
       await expect(starting).rejects.toThrow(message);
@@ -95,12 +95,12 @@ describe('a replica on given parts', () => {
     const machine = node.replicatedMap<string, number>();
     const peers = { a: '127.0.0.1:1' };
     const { stream, store } = await newParts();
-    const noData = node.startReplica({ id: 'a', peers, machine });
+    const noData = node.startReplica({ cluster: 'test', id: 'a', peers, machine });
     await expect(noData).rejects.toThrow('expected a directory as data, or a store');
-    const voter = { id: 'a', peers, machine, voter: true };
+    const voter = { cluster: 'test', id: 'a', peers, machine, voter: true };
     await expect(browser.startReplica(voter)).rejects.toThrow('expected a store');
     await expect(browser.startReplica({ ...voter, store })).rejects.toThrow('a stream layer');
-    const alone = browser.startReplica({ id: 'a', machine, stream, store });
+    const alone = browser.startReplica({ cluster: 'test', id: 'a', machine, stream, store });
     await expect(alone).rejects.toThrow('only voters can found a cluster');
   });
 });
@@ -112,7 +112,7 @@ describe('a replica in a browser', () => {
     const logger = pino({}, { write: (line) => void lines.push(line) });
     const { stream, store } = await newParts();
     const map = browser.replicatedMap<string, number>();
-    const options = { id: 'page', machine: map, logger, stream, store };
+    const options = { cluster: 'test', id: 'page', machine: map, logger, stream, store };
     const page = await browser.startReplica({ ...options, join: [server.address] });
     await page.apply({ set: ['a', 1] });
     expect(map.get('a')).toBe(1);

@@ -8,6 +8,7 @@
  *
  * let total = 0;
  * const replica = await startReplica({
+ *   cluster: 'total',
  *   id: 'a',
  *   peers: { a: '127.0.0.1:7402' },
  *   data: 'data/total',

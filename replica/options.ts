@@ -30,10 +30,9 @@ export interface ReplicaOptions<
   /**
    * The name of the cluster, the same on all its replicas: 1 to 128 letters, digits and `_.:/-`. A
    * replica talks only to replicas of this name. It is stored with the data, and a later start
-   * under another name, or without one, is refused. A cluster without a name gets one by a rolling
-   * update, which cannot be rolled back. Needed with `discover`. Default: no name.
+   * under another name is refused. Give each service a name of its own, also in each environment.
    */
-  readonly cluster?: string;
+  readonly cluster: string;
   /**
    * The addresses of all replicas by their names, `{ a: 'host:port', ... }`, with this one; the
    * same on all of them. Three replicas go on when one fails, five when two do. Not needed with
@@ -48,7 +47,7 @@ export interface ReplicaOptions<
   readonly address?: string;
   /**
    * Finds the other replicas by gossip: one address is enough, and there is no list of them. Needs
-   * `cluster`, and `secretKeys` or `tls`.
+   * `secretKeys` or `tls`.
    */
   readonly discover?: DiscoverOptions;
   /**

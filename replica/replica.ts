@@ -215,8 +215,8 @@ export class Replica<
    * import { replicatedMap, startReplica } from 'quorate/replica';
    *
    * const settings = replicatedMap<string, number>();
-   * const peers = { a: '127.0.0.1:7407' };
-   * const replica = await startReplica({ id: 'a', peers, data: 'events', machine: settings });
+   * const place = { cluster: 'settings', id: 'a', peers: { a: '127.0.0.1:7407' } };
+   * const replica = await startReplica({ ...place, data: 'events', machine: settings });
    * replica.on('apply', ({ command }) => console.log(command));
    * await replica.apply({ set: ['limit', 10] });
    * await replica.close();

@@ -30,8 +30,8 @@ export interface RestoreRequest {
 /** What a replica is made of. Tests and the simulator bring their own. */
 export interface RunnerParts extends Repair {
   readonly id: ServerID;
-  /** The name of its cluster. Default: none. */
-  readonly cluster?: string;
+  /** The name of its cluster. */
+  readonly cluster: string;
   /** False if it refuses an operator's requests. */
   readonly operator?: boolean;
   /** False if it must count for no majority. */

@@ -26,7 +26,7 @@ async function freePeers(...ids: string[]): Promise<Record<string, string>> {
 
 function start(id: string, peers: Record<string, string>, map: ReplicatedMap<string, number>) {
   const data = join(directory, id);
-  return startReplica({ id, peers, data, machine: map, logger: silentLogger });
+  return startReplica({ cluster: 'test', id, peers, data, machine: map, logger: silentLogger });
 }
 
 describe('three replicas on disks and sockets', () => {
@@ -66,6 +66,7 @@ describe('startReplica', () => {
     const replicas = await Promise.all(
       Object.keys(peers).map(async (id) =>
         startReplica({
+          cluster: 'test',
           id,
           peers,
           data: join(directory, id),
@@ -123,7 +124,7 @@ describe('startReplica', () => {
       snapshot: () => [],
       async restore() {},
     };
-    const replica = await startReplica({ id: 'a', peers, data: directory, machine, logger });
+    const replica = await startReplica({ cluster: 'test', id: 'a', peers, data: directory, machine, logger });
     const callerOfApply = async () => await replica.apply('x');
     const failed = callerOfApply();
     await expect(failed).rejects.toThrow('a bug in x');
@@ -142,6 +143,7 @@ describe('startReplica', () => {
     };
     const data = join(directory, 'a');
     await using replica = await startReplica({
+      cluster: 'test',
       id: 'a',
       peers,
       data,
@@ -163,6 +165,7 @@ it('logs a refused connection to logOutput before its cluster is founded', async
   const peers = await freePeers('a', 'b', 'c');
   const lines: string[] = [];
   const replica = await startReplica({
+    cluster: 'test',
     id: 'a',
     peers,
     data: directory,

@@ -53,7 +53,7 @@ const node: Platform = {
   findBackup: findRestoreRequest,
   writeArchive,
   addressesBeside,
-  openDiscovery(id, address, discover, { cluster: label = '', tls, logger, config }) {
+  openDiscovery(id, address, discover, { cluster: label, tls, logger, config }) {
     if (tls === undefined) checkKeys(discover);
     const log = logger ?? newLineLogger('memberlist', config?.logOutput);
     return GossipDiscovery.open(id, address, { ...discover, label, logger: log });
@@ -80,8 +80,8 @@ const node: Platform = {
  * import { replicatedMap, startReplica } from 'quorate/replica';
  *
  * const settings = replicatedMap<string, number>();
- * const peers = { a: '127.0.0.1:7401' }; // one replica, for a test
- * const replica = await startReplica({ id: 'a', peers, data: 'replica-a', machine: settings });
+ * const place = { cluster: 'settings', id: 'a', peers: { a: '127.0.0.1:7401' } }; // one replica
+ * const replica = await startReplica({ ...place, data: 'replica-a', machine: settings });
  * await replica.apply({ set: ['limit', 10] });
  * console.log(settings.get('limit'));
  * await replica.close();

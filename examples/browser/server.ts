@@ -18,6 +18,7 @@ const addressOf = (name: string) => `127.0.0.1:${replicaPort(name, firstPort)}`;
 // The servers call each other over TCP, and the pages over the WebSockets that these have opened.
 const stream = newMessageStreamLayer({ others: await newTCPStreamLayer(addressOf(id), null) });
 const replica = await startReplica({
+  cluster: 'list',
   id,
   peers: Object.fromEntries(SERVERS.map((name) => [name, addressOf(name)])),
   stream,

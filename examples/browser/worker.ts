@@ -50,7 +50,7 @@ async function start(id: string, port: number): Promise<void> {
   // Rejects if another tab has the store open.
   const store = await newIndexedDBStore({ name: `shopping list ${port}` });
   const join = SERVERS.map((server) => `127.0.0.1:${replicaPort(server, port)}`);
-  const own = await startReplica({ id, stream, store, join, machine: list });
+  const own = await startReplica({ cluster: 'list', id, stream, store, join, machine: list });
   replica = own;
   if (list.size > 0) say(`Read ${list.size} lines from this browser, before any server was asked.`);
   show();

@@ -14,6 +14,7 @@ const port = Number(firstPort);
 /** Who wrote which report. */
 const reports = replicatedMap<string, string>();
 const replica = await startReplica({
+  cluster: 'cron',
   id,
   peers: { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}`, c: `127.0.0.1:${port + 2}` },
   data: join(directory, id),

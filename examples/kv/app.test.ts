@@ -19,7 +19,7 @@ let app: ReturnType<typeof storeApp>;
 beforeAll(async () => {
   const data = await mkdtemp(join(tmpdir(), 'quorate-kv-'));
   const peers = { a: await freeAddress() };
-  const settings = { id: 'a', peers, data, machine: records, logger: silentLogger };
+  const settings = { cluster: 'kv', id: 'a', peers, data, machine: records, logger: silentLogger };
   const replica = await startReplica(settings);
   app = storeApp(replica, records);
   stop = async () => {

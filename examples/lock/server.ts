@@ -11,6 +11,7 @@ import { guardedApp } from '../guarded-app.ts';
 const [id = '', firstPort = '7001', directory = 'data'] = process.argv.slice(2);
 const port = Number(firstPort);
 const replica = await startReplica({
+  cluster: 'lock',
   id,
   peers: { a: `127.0.0.1:${port}`, b: `127.0.0.1:${port + 1}`, c: `127.0.0.1:${port + 2}` },
   data: join(directory, id),

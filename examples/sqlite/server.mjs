@@ -21,6 +21,7 @@ process.once('disconnect', () => process.exit(1));
 
 const machine = new SQLiteMachine(join(directory, id, 'sqlite'));
 const replica = await startReplica({
+  cluster: 'sqlite',
   id,
   ...(id in peers ? { peers } : { address: addressOf(id), join: Object.values(peers) }),
   data: join(directory, id, 'raft'),

@@ -51,7 +51,7 @@ it.each([
   const peers = { a: '127.0.0.1:7401' };
   for (const start of [
     () => newFileSnapshotStore(data, 1),
-    () => startReplica({ id: 'a', peers, data, machine: replicatedMap() }),
+    () => startReplica({ cluster: 'test', id: 'a', peers, data, machine: replicatedMap() }),
     () => verify(data),
     () => verify(join(data, 'snapshots')),
   ]) {

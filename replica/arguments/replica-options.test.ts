@@ -41,7 +41,7 @@ const newStore = () => Object.assign(newInmemStore(), { snapshots: newInmemSnaps
 
 /** A cluster of one, in memory, with whatever JavaScript can pass. */
 async function start(more: object = {}, starter = startReplica): Promise<Replica> {
-  const options = { id: 'a', peers: { a: '127.0.0.1:0' }, logger: silentLogger, config };
+  const options = { cluster: 'test', id: 'a', peers: { a: '127.0.0.1:0' }, logger: silentLogger, config };
   const all = { ...options, machine: new Words(), store: newStore(), ...more };
   const replica = await starter(all);
   onTestFinished(() => replica.close());
@@ -66,6 +66,8 @@ describe.each([
 
   it.each<[string, object]>([
     ['options has no key "peer", did you mean peers?', { peer: {} }],
+    ["cluster must be a name such as 'orders'", { cluster: undefined }],
+    ['digits and _.:/-, got ""', { cluster: '' }],
     ['id must be a string, got 1', { id: 1 }],
     ['peers must be a plain object, got an array', { peers: ['a:1'] }],
     ['peers["b"] must be a string, got undefined', { peers: { a: 'a:1', b: undefined } }],

@@ -40,7 +40,7 @@ export const readName: Reader<string> = (name, value) =>
 const readCluster: Reader<string> = (name, value) =>
   typeof value === 'string' && isClusterName(value)
     ? value
-    : throwInvalid(name, '1 to 128 letters, digits and _.:/-', value);
+    : throwInvalid(name, "a name such as 'orders', of 1 to 128 letters, digits and _.:/-", value);
 
 const readMachineName: Reader<string> = (name, value) => {
   const text = readName(name, value);
@@ -191,7 +191,7 @@ const readFields = fieldsOf<AnyOptions>(
     logger: readLogger,
     config: readConfig,
   },
-  ['machine'],
+  ['cluster', 'machine'],
 );
 
 /** Of each pair, the first would be ignored. */
@@ -225,11 +225,5 @@ export function readReplicaOptions(given: unknown): AnyOptions {
   if (count > MAX_MACHINES)
     throw invalidConfig(`expected at most ${MAX_MACHINES} machines, got ${count}`);
   checkPeers(options);
-  if (options.discover !== undefined && options.cluster === undefined) {
-    const why = 'without a name, a replica could join another service';
-    throw invalidConfig(
-      `expected cluster with discover, such as cluster: 'orders', got none: ${why}`,
-    );
-  }
   return options;
 }

@@ -20,7 +20,7 @@ beforeEach(async () => {
 /** Starts the only replica of a cluster, on the directory of this name. */
 async function start<M extends Machine>(name: string, machine: M, more: object = {}) {
   const [peers, data] = [{ a: await freeAddress() }, join(directory, name)];
-  const replica = await startReplica({ id: 'a', peers, data, machine, logger, config, ...more });
+  const replica = await startReplica({ cluster: 'test', id: 'a', peers, data, machine, logger, config, ...more });
   onTestFinished(() => replica.close(1));
   return replica;
 }
@@ -69,7 +69,7 @@ it('two machines do not start with their databases exchanged', async () => {
   const [peers, data] = [{ a: await freeAddress() }, join(directory, 'a')];
   const startWith = (first: SimulatedDatabase, second: SimulatedDatabase) => {
     const given = { machine: first.machine(), machines: { other: second.machine() } };
-    return startReplica({ id: 'a', peers, data, logger, config, ...given });
+    return startReplica({ cluster: 'test', id: 'a', peers, data, logger, config, ...given });
   };
   const replica = await startWith(main, other);
   await replica.apply('for the main one', GENEROUS_MS);

@@ -32,6 +32,7 @@ async function start(name: string, database: SimulatedDatabase | null, restore?:
   };
   const address = await freeAddress();
   const replica = await startReplica({
+    cluster: 'test',
     ...{ id: 'a', peers: { a: address }, data: join(directory, name), config },
     ...{ machine: database?.machine() ?? inMemory, logger: silentLogger },
     ...(restore !== undefined && { restore }),

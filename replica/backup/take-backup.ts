@@ -17,7 +17,7 @@ interface Source {
 /** See `Replica.backup`. */
 export async function takeBackup(
   replica: Source,
-  { cluster = '', config, snapshots, writeArchive }: RunnerParts,
+  { cluster, config, snapshots, writeArchive }: RunnerParts,
   timeout: Timeout,
 ): Promise<AsyncIterable<Uint8Array>> {
   if (writeArchive === null) {

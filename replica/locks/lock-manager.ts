@@ -47,8 +47,8 @@ export interface LockManager {
    * import { replicatedMap, startReplica } from 'quorate/replica';
    *
    * const counts = replicatedMap<string, number>();
-   * const peers = { a: '127.0.0.1:7411' };
-   * const replica = await startReplica({ id: 'a', peers, data: 'locks', machine: counts });
+   * const place = { cluster: 'invoices', id: 'a', peers: { a: '127.0.0.1:7411' } };
+   * const replica = await startReplica({ ...place, data: 'locks', machine: counts });
    * const nextInvoice = () =>
    *   replica.locks.request('invoices', async (lock) => {
    *     const number = (counts.get('invoices') ?? 0) + 1;

@@ -15,7 +15,7 @@ async function start<M extends Machine, Others extends Record<string, Machine>>(
   const store = Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
   const config = { heartbeatTimeout: 50, electionTimeout: 50, leaderLeaseTimeout: 50 };
   const parts = { stream, store, config, logger: silentLogger };
-  const replica = await startReplica({ id: 'a', machine, machines, ...parts });
+  const replica = await startReplica({ cluster: 'test', id: 'a', machine, machines, ...parts });
   onTestFinished(() => replica.close());
   await replica.sync(GENEROUS_MS);
   return replica;

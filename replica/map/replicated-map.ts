@@ -149,8 +149,8 @@ export class ReplicatedMap<K extends MapKey, V> {
  * import { replicatedMap, startReplica } from 'quorate/replica';
  *
  * const names = replicatedMap<string, number>();
- * const peers = { a: '127.0.0.1:7431' };
- * const replica = await startReplica({ id: 'a', peers, data: 'data/names', machine: names });
+ * const place = { cluster: 'names', id: 'a', peers: { a: '127.0.0.1:7431' } };
+ * const replica = await startReplica({ ...place, data: 'data/names', machine: names });
  * const { ok } = await replica.apply({
  *   checks: [{ key: 'anna', revision: 0 }],
  *   changes: [{ set: ['anna', 7] }],

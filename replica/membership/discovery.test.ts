@@ -16,17 +16,16 @@ it('needs keys or TLS, as strangers could have the data sent to them', async () 
   }
 });
 
-it('needs the name of its cluster, and keeps its gossip from those of other names', async () => {
-  const start = async (id: string, more: object, discover: DiscoverOptions) => {
+it('keeps its gossip from those of other names', async () => {
+  const start = async (id: string, discover: DiscoverOptions) => {
     const data = await temporaryDirectory(onTestFinished);
-    const place = { id, address: '127.0.0.1:0', data, logger: silentLogger };
-    return await startReplica({ ...place, ...more, discover, machine: replicatedMap() });
+    const place = { cluster: 'orders', id, address: '127.0.0.1:0', data, logger: silentLogger };
+    return await startReplica({ ...place, discover, machine: replicatedMap() });
   };
   const bind = '127.0.0.1:0';
-  await expect(start('a', {}, { bind })).rejects.toThrow('expected cluster with discover');
   const gossip = await createGossip({ name: 'x', bind, label: 'orders', logger: silentLogger });
   onTestFinished(() => gossip.close());
-  const replica = await start('a', { cluster: 'orders' }, { bind, seeds: [gossip.address] });
+  const replica = await start('a', { bind, seeds: [gossip.address] });
   onTestFinished(() => replica.close());
   await expect.poll(() => gossip.peer('a')?.status, { timeout: 30_000 }).toBe('alive');
 });

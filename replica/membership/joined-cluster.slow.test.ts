@@ -9,7 +9,7 @@ it('an empty replica has the ID of its cluster before it gets an entry', async (
   const start = async (id: string, how: { peers: Record<string, string>; join?: string[] }) => {
     const data = await temporaryDirectory(onTestFinished);
     const machine = replicatedMap();
-    const replica = await startReplica({ id, data, machine, logger: silentLogger, ...how });
+    const replica = await startReplica({ cluster: 'test', id, data, machine, logger: silentLogger, ...how });
     onTestFinished(() => replica.close());
     return replica;
   };

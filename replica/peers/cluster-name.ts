@@ -17,17 +17,14 @@ export function isClusterName(text: string): boolean {
 /**
  * Stores the name of the cluster, if the store has none. Rejects with `ERR_INVALID_CONFIG` if it
  * has another one.
- *
- * @param name '' for a replica that was started without a name
  */
 export async function keepClusterName(stable: StableStore, name: string): Promise<void> {
   const stored = await readRecord(stable, CLUSTER_NAME);
   if (stored === name) return;
   if (stored === '') return await writeRecord(stable, CLUSTER_NAME, name);
-  const got = name === '' ? 'none' : `"${name}"`;
   throw new RaftError(
     'ERR_INVALID_CONFIG',
-    `expected cluster "${stored}", to which the data of this replica belongs, got ${got}: ` +
+    `expected cluster "${stored}", to which the data of this replica belongs, got "${name}": ` +
       `start it with cluster: '${stored}', or with an empty directory`,
   );
 }

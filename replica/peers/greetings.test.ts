@@ -5,39 +5,29 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { Greetings } from './greetings.ts';
 
-async function running(ids: readonly string[], name: string | null) {
+async function running(ids: readonly string[], name: string) {
   const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });
-  for (const replica of replicas.replicas) replica.clusterName = name;
+  for (const replica of replicas.replicas) replica.clusterName = 'pay';
   replicas.start();
   await replicas.allReady();
   return replicas;
 }
 
 describe('the name of a cluster', () => {
-  it.each(['pay', null])('is stored, so a start under %s is refused', async (name) => {
+  it('is stored, so a start under another one is refused', async () => {
     const replicas = await running(['a'], 'orders');
     const a = replicas.get('a');
     replicas.crash(a);
-    a.clusterName = name;
+    a.clusterName = 'pay';
     replicas.start();
     await replicas.until('a refusal', () => a.failure !== null);
     expect(a.failure?.message).toContain("start it with cluster: 'orders'");
   });
 
-  it('can be given to a running cluster, one replica after the other', async () => {
-    const replicas = await running(['a', 'b', 'c'], null);
-    for (const replica of replicas.replicas) {
-      replicas.crash(replica);
-      replica.clusterName = 'orders';
-      replicas.start();
-      await replicas.allReady();
-    }
-  });
-
-  it.each(['pay', null])('keeps an empty replica of %s from joining', async (name) => {
+  it('keeps an empty replica of another name from joining', async () => {
     const replicas = await running(['a'], 'orders');
     const other = replicas.add('x', ['sim:a']);
-    other.clusterName = name;
+    other.clusterName = 'pay';
     replicas.start();
     await replicas.run(2000);
     expect(other.replica?.status().waitsFor).toContain('got a of cluster "orders"');

@@ -14,7 +14,7 @@ export const MAX_GREETING_BYTES = 1024;
 /** What a replica says of itself at the beginning of a connection. */
 export interface Greeting {
   readonly id: ServerID;
-  /** The name of its cluster; '' for none. */
+  /** The name of its cluster. */
   readonly cluster: string;
   /** The ID of its cluster; '' while it knows none. */
   readonly clusterID: string;
@@ -36,22 +36,8 @@ export function decodeGreeting(bytes: unknown): Greeting | null {
   if (!(bytes instanceof Uint8Array) || bytes.length > MAX_GREETING_BYTES) return null;
   const text = utf8ToString(bytes);
   const [, cluster = '', clusterID = '', id] = /^(\S*) (\w*) (.+)$/s.exec(text) ?? [];
-  if (id === undefined || (cluster !== '' && !isClusterName(cluster))) return null;
+  if (id === undefined || !isClusterName(cluster)) return null;
   return { cluster, clusterID, id };
-}
-
-/**
- * True if two replicas may talk by their names. A cluster without a name gets one by restarting its
- * replicas in turn. Meanwhile only some have it, and they know each other by the cluster ID.
- */
-function haveOneName(own: Greeting, other: Greeting): boolean {
-  if (own.cluster === other.cluster) return true;
-  const isBeingNamed = own.cluster === '' || other.cluster === '';
-  return isBeingNamed && own.clusterID !== '' && own.clusterID === other.clusterID;
-}
-
-function nameOf({ cluster }: Greeting): string {
-  return cluster === '' ? 'a cluster without a name' : `cluster "${cluster}"`;
 }
 
 /** Checks who is at the other end of a connection. Logs other clusters once a minute. */
@@ -90,10 +76,10 @@ export class Greetings implements Greeter {
   /** The error for a replica of another name, or `null`. */
   validateName(other: Greeting, address: ServerAddress): RaftError | null {
     const own = this.#own;
-    if (haveOneName(own, other)) return null;
+    if (own.cluster === other.cluster) return null;
     const text =
-      `expected a replica of ${nameOf(own)} at ${address}, got ${other.id} of ${nameOf(other)}: ` +
-      'correct the address, or the option cluster';
+      `expected a replica of cluster "${own.cluster}" at ${address}, got ${other.id} of cluster ` +
+      `"${other.cluster}": correct the address, or the option cluster`;
     return this.#report('refusing a replica of another cluster', text);
   }
 
@@ -113,8 +99,8 @@ export class Greetings implements Greeter {
     if (own.clusterID !== other.clusterID && own.clusterID !== '' && other.clusterID !== '') {
       const text =
         `${other.id} at ${address} has data of another cluster, ${other.clusterID}; ${own.id} ` +
-        `belongs to ${own.clusterID}, and both are ${nameOf(own)}: keep the one that has your ` +
-        'data, and start the replicas of the other with empty directories';
+        `belongs to ${own.clusterID}, and both are cluster "${own.cluster}": keep the one that ` +
+        'has your data, and start the replicas of the other with empty directories';
       return this.#report('there are two clusters of one name', text);
     }
     if (id === '' || id === other.id) return null;

@@ -43,7 +43,7 @@ function newCounter() {
 
 /** @param keys the start is over when the map has so many */
 async function start({ machine, ...given }: ProcessOptions, keys: number) {
-  const options = { ...given, logger: silentLogger };
+  const options = { ...given, cluster: 'bench', logger: silentLogger };
   if (machine === 'counter') {
     const replica = await startReplica({ ...options, machine: newCounter() });
     const write = (_key: string, value: Uint8Array) => replica.apply(value);

@@ -12,6 +12,7 @@ export async function startMember(id: string, ports: Ports) {
   const names = [id, ...ports.keys()].sort();
   const map = replicatedMap<string, number>();
   const replica = await startReplica({
+    cluster: 'test',
     id,
     peers: Object.fromEntries(names.map((name) => [name, name])),
     voter: true,

@@ -37,7 +37,7 @@ const map = durableMap<string, string>(join(data, 'map'));
 // A cluster with one founder gives no second vote.
 const place =
   member === undefined ? { peers: { [id]: address } } : { address, join: [member], voter: false };
-const replica = await startReplica({ id, data, machine: map, logger, ...place });
+const replica = await startReplica({ cluster: 'test', id, data, machine: map, logger, ...place });
 const startMs = performance.now() - beginMs;
 
 /** Every value begins with a stamp. Those of writes rise, also from one process to the next. */

@@ -12,7 +12,7 @@ const SLOW_APPLY_MS = 300;
 
 /** The object of `--replica`. */
 export interface ReplicaSettings
-  extends Pick<ReplicaOptions<never>, 'peers' | 'cluster' | 'discover' | 'priority' | 'tls'> {
+  extends Pick<ReplicaOptions<never>, 'peers' | 'discover' | 'priority' | 'tls'> {
   /** What is wrong with its `apply`: it is slow, reads the clock, or throws for "poison". */
   readonly bug?: 'slow' | 'clock' | 'throws';
   /** Makes it run jobs under locks. */
@@ -44,7 +44,7 @@ export async function serveReplica(options: PeerOptions, settings: string): Prom
   const { bug, jobs, ...given }: ReplicaSettings = JSON.parse(settings);
   const machine = newMachine(bug);
   const place = given.peers === undefined ? { address } : {};
-  const replica = await startReplica({ id, data, config, machine, ...place, ...given });
+  const replica = await startReplica({ cluster: 'test', id, data, config, machine, ...place, ...given });
   const work = jobs && new Jobs(replica, `${id}-${process.pid}`, jobs);
   const ended = replica.stopped.then((failure) => {
     work?.noteStopped();

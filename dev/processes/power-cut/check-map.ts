@@ -30,7 +30,7 @@ export async function startMap(data: string, address: string, leader?: string) {
   const map = durableMap<string, string>(join(data, 'map'));
   const place =
     leader === undefined ? { peers: { node: address } } : { address, join: [leader], voter: false };
-  const options = { id: 'node', data, machine: map, logger, config: CONFIG };
+  const options = { cluster: 'test', id: 'node', data, machine: map, logger, config: CONFIG };
   return { replica: await startReplica({ ...options, ...place }), map, said };
 }
 

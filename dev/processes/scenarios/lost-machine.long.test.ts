@@ -21,7 +21,7 @@ it('a fresh machine takes the place of a lost one, under writes', async () => {
     const [isSpare, bind] = [id === 'd', id === 'a' ? seed : await freeAddress()];
     const seeds = [seed.replace('127.0.0.1', 'localhost')];
     const discover = { bind, seeds, ...(!isSpare && { expect: 3 }) };
-    specs.push({ id, kind: 'ts', isSpare, replica: { cluster: 'keys', discover } });
+    specs.push({ id, kind: 'ts', isSpare, replica: { discover } });
   }
   await using cluster = await ProcessCluster.started(specs);
   await using writers = writeTo(cluster, WRITERS, PAUSE_MS);

@@ -94,7 +94,8 @@ class ReplicaRun {
     if (node.random.next() < ABSURD_SHARE) setAbsurdTime(process, node.random);
     const peers = Object.fromEntries(this.#cluster.nodes.map(({ id, address }) => [id, address]));
     const database = this.#databases.open(node, process);
-    const options = { peers, ...this.#workload.optionsFor(node.id, process, database) };
+    const application = this.#workload.optionsFor(node.id, process, database);
+    const options = { cluster: 'simulated', peers, ...application };
     process.watcher = (what) => this.#workload.happened(process, what);
     const start: ReplicaStart = {
       options,

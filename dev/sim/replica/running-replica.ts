@@ -77,7 +77,6 @@ export class RunningReplica implements Running, StartedReplica {
     const { localID: _, logger: __, ...tuned } = configOf(node.profile);
     const own = { clock: process, random: node.newRandom() };
     const all = {
-      ...(discovery && { cluster: 'simulated' }),
       ...options,
       id: node.id,
       logger: node.newLogger(process),

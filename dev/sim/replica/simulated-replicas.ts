@@ -59,8 +59,8 @@ export class SimulatedReplica<M extends AnyMachine> {
   readonly join: readonly ServerAddress[] | null;
   /** Called at each start: what gossip tells it; `null` for a replica that does not gossip. */
   discover: (() => OpenDiscovery) | null = null;
-  /** The option `cluster` at its next start; `null` for none. */
-  clusterName: string | null = null;
+  /** The option `cluster` at its next start. */
+  clusterName = 'simulated';
   isVoter = true;
   priority = 0;
   removal: Partial<RemovalPolicy> = {};
@@ -269,7 +269,7 @@ export class SimulatedReplicas<M extends AnyMachine> {
     const options = {
       ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
       ...(join !== null && { join }),
-      ...(replica.clusterName !== null && { cluster: replica.clusterName }),
+      cluster: replica.clusterName,
       voter: replica.isVoter,
       priority: replica.priority,
       removal: replica.removal,

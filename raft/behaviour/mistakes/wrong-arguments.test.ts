@@ -111,7 +111,7 @@ describe('wrong arguments', () => {
     ['options must be an object with path, got undefined', () => call(newWALStore)],
     ['options must be an object with name, got undefined', () => call(createGossip)],
     ['config must be an object with maxPool', () => call(newTLSTransport, '127.0.0.1:0', null, {})],
-    ['machine must be an object with apply()', () => call(startReplica, { id: 'a' })],
+    ['machine must be an object with apply()', () => call(startReplica, { cluster: 'a' })],
     ['stream must be an object with accept()', () => call(startReplica, { stream: {} })],
     [
       'app must be an object with autopilotConfig()',

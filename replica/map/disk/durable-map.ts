@@ -24,8 +24,8 @@ import { DurableMapMachine } from './durable-map-machine.ts';
  * import { durableMap, startReplica } from 'quorate/replica';
  *
  * const cities = durableMap<string, number>('data/cities/map');
- * const peers = { a: '127.0.0.1:7439' };
- * const replica = await startReplica({ id: 'a', peers, data: 'data/cities', machine: cities });
+ * const place = { cluster: 'cities', id: 'a', peers: { a: '127.0.0.1:7439' } };
+ * const replica = await startReplica({ ...place, data: 'data/cities', machine: cities });
  * await replica.apply({ set: ['Oslo', 717_710] });
  * console.log(cities.get('Oslo'), cities.size);
  * await replica.close();
