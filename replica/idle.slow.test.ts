@@ -50,7 +50,7 @@ async function withJob(): Promise<Replicas> {
   replicas.start();
   await replicas.allReady();
   for (const { process, replica } of replicas.replicas) {
-    process?.deliver(0, () => void replica?.whileLeader('job', () => new Promise(() => {})));
+    process?.deliver(0, () => void replica?.singleton('job', () => new Promise(() => {})));
   }
   await replicas.run(1000);
   return replicas;

@@ -185,8 +185,8 @@ export class Replica<
    *   starts it. `undefined` when the replica closes or stops. Rejects with `ERR_INVALID_ARGUMENT`
    *   or `ERR_TOO_MANY_LOCKS`
    */
-  whileLeader<T>(name: string, job: Job<T>, options: LeaseOptions = {}): Promise<T | undefined> {
-    return this.#jobs.whileLeader(name, job, options);
+  singleton<T>(name: string, job: Job<T>, options: LeaseOptions = {}): Promise<T | undefined> {
+    return this.#jobs.singleton(name, job, options);
   }
 
   /**
@@ -360,7 +360,7 @@ export class Replica<
    * Stops in order. Call it on SIGTERM. The replica stays a member, and goes on when it is started
    * again.
    *
-   * It rejects the requests that wait for a lock, aborts the signals of locks and of `whileLeader`,
+   * It rejects the requests that wait for a lock, aborts the signals of locks and of `singleton`,
    * and lets jobs of `once` finish. Until they have all ended, they can read and write. Then it
    * waits a moment for commands under way, lets another replica lead, and closes port and files.
    *

@@ -54,7 +54,7 @@ describe('docs/event-loop.md', () => {
     const signals: AbortSignal[] = [];
     for (const { process, replica } of [holder, leader]) {
       const job = (signal: AbortSignal) => new Promise(() => signals.push(signal));
-      process?.deliver(0, () => void replica?.whileLeader('job', job));
+      process?.deliver(0, () => void replica?.singleton('job', job));
       await all.run(100);
     }
     const block = async (ms: number) => {

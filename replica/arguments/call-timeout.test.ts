@@ -30,7 +30,7 @@ const CALLS: readonly (readonly [string, string, number | typeof WAITS, Call])[]
   ['ifAvailable', 'a', 10, (replica) => replica.locks.request('x', { ifAvailable: true }, String)],
   ['lock', 'a', WAITS, (replica, timeout) => replica.lock('x', timeout ? { signal } : {})],
   ['once', 'a', WAITS, (replica) => replica.once('x', String)],
-  ['whileLeader', 'a', WAITS, (replica) => replica.whileLeader('x', String)],
+  ['singleton', 'a', WAITS, (replica) => replica.singleton('x', String)],
   ['untilApplied', 'a', WAITS, (replica, timeout) => replica.raft?.untilApplied(1000, timeout)],
   ['close, while it holds a lock', 'b', 10, (replica, timeout) => replica.close(timeout)],
   ['leave', 'c', 10, (replica, timeout) => replica.leave(undefined, timeout)],

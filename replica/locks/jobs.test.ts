@@ -117,24 +117,24 @@ describe('once', () => {
   });
 });
 
-describe('whileLeader', () => {
+describe('singleton', () => {
   it('runs jobs of different names side by side, apart from other locks of that name', async () => {
     const { cluster, a, b, c, events, job } = watched();
     a.hold('mails');
     void a.jobs.once('mails', job(a, 500), {});
-    void b.jobs.whileLeader('mails', job(b, 500), {});
-    void c.jobs.whileLeader('clean-up', job(c, 500), {});
-    void a.jobs.whileLeader('clean-up', job(a, 500), { ttl });
+    void b.jobs.singleton('mails', job(b, 500), {});
+    void c.jobs.singleton('clean-up', job(c, 500), {});
+    void a.jobs.singleton('clean-up', job(a, 500), { ttl });
     await cluster.run();
     const { held, pending } = await a.locks.query();
-    const names = ['mails', '-once/mails', '-leader/clean-up', '-leader/mails'];
+    const names = ['mails', '-once/mails', '-singleton/clean-up', '-singleton/mails'];
     expect([held.map(({ name }) => name), pending.length]).toEqual([names, 1]);
     expect(events).toHaveLength(3);
   });
 
   it('starts a job again at once that a blocked process had to give up', async () => {
     const { cluster, a, events, job } = watched();
-    void a.jobs.whileLeader('mails', job(a, 60_000, true), { ttl });
+    void a.jobs.singleton('mails', job(a, 60_000, true), { ttl });
     await cluster.run();
     a.clock.pause();
     await cluster.run(2500);
@@ -161,8 +161,8 @@ it.each([
   ['lock', [['x'], {}], /^name must be/],
   ['lock', ['x', { ttl: '30000' }], /^ttl must be/],
   ['lock', ['x', { ifAvailable: true }], /^options has no key "ifAvailable"/],
-  ['whileLeader', [() => {}, undefined, {}], /^name must be .* got a function/],
-  ['whileLeader', ['x', Promise.resolve(), {}], /^job must be a function/],
+  ['singleton', [() => {}, undefined, {}], /^name must be .* got a function/],
+  ['singleton', ['x', Promise.resolve(), {}], /^job must be a function/],
   ['once', ['x', () => {}, { keep: -1 }], /^keep must be/],
   ['once', ['x', () => {}, { interrupted: 'never' }], /^interrupted must be/],
 ] as const)('%s refuses %j', async (method, given, message) => {
@@ -174,11 +174,11 @@ it.each([
 });
 
 describe('close', () => {
-  it('aborts a job of whileLeader, and frees its lock only when it has ended', async () => {
+  it('aborts a job of singleton, and frees its lock only when it has ended', async () => {
     const { cluster, a, b, events, job, note } = watched();
     const lock = a.hold('x');
-    const mails = a.jobs.whileLeader('mails', job(a, 5000), { ttl });
-    void b.jobs.whileLeader('mails', job(b, 5000), { ttl });
+    const mails = a.jobs.singleton('mails', job(a, 5000), { ttl });
+    void b.jobs.singleton('mails', job(b, 5000), { ttl });
     await cluster.run();
     note(a.runner.close(CLOSED, 10_000));
     expect(lock.lock?.signal.reason).toBe(CLOSED);

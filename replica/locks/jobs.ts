@@ -10,14 +10,14 @@ import { callOf, RESERVED, readOnceOptions } from './lock-options.ts';
 import { type HoldCall, type LockRunner, type LockRunnerOptions, lost } from './lock-runner.ts';
 
 /**
- * Work that `whileLeader` or `once` runs under a lock.
+ * Work that `singleton` or `once` runs under a lock.
  *
  * @param signal asks the job to stop, see {@link Lock.signal}
  * @param token for other systems, and for `replica.apply(command, { lock: token })`
  */
 export type Job<T> = (signal: AbortSignal, token: number) => MaybePromise<T>;
 
-/** `lock`, `whileLeader` and `once` of a `Replica`, each on top of {@link LockRunner.hold}. */
+/** `lock`, `singleton` and `once` of a `Replica`, each on top of {@link LockRunner.hold}. */
 export class Jobs {
   readonly #locks: LockRunner;
   readonly #clock: Clock;
@@ -51,8 +51,8 @@ export class Jobs {
     return await granted.promise;
   }
 
-  async whileLeader<T>(name: unknown, job: Job<T>, options: unknown): Promise<T | undefined> {
-    const call = callOf(`${RESERVED}leader/`, name, readOptions('options', options, ['ttl']));
+  async singleton<T>(name: unknown, job: Job<T>, options: unknown): Promise<T | undefined> {
+    const call = callOf(`${RESERVED}singleton/`, name, readOptions('options', options, ['ttl']));
     checkJob(job);
     const run = async ({ signal, token }: Lock): Promise<{ readonly result: T } | null> => {
       try {

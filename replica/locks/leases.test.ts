@@ -217,7 +217,7 @@ describe('the callbacks of a process start in the order of their grants', () => 
     for (let n = 0; n < 2; n += 1) void a.locks.request('x', { ttl, mode: 'shared' }, callback);
     void a.locks.request('y', { ttl: yTtl }, callback);
     void a.jobs.once('y', job, { ttl });
-    void a.jobs.whileLeader('y', job, { ttl });
+    void a.jobs.singleton('y', job, { ttl });
     first.release();
     await cluster.run();
     return { cluster, tokens };

@@ -4,7 +4,7 @@ import { parseTimeout } from '../../raft/timeout.ts';
 import { isBetween, isLockMode, type LockMode, MAX_TTL_MS, MIN_TTL_MS } from './lock-command.ts';
 import type { HoldCall } from './lock-runner.ts';
 
-/** Options of `replica.whileLeader`, which every other lock has, too. */
+/** Options of `replica.singleton`, which every other lock has, too. */
 export interface LeaseOptions {
   /**
    * How long the lock stays taken when its process has died or is blocked, in milliseconds, from

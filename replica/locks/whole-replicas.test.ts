@@ -41,7 +41,7 @@ it('a job reads and writes while close() waits for it, and only then the next on
   const { replicas, on } = await running();
   const work = (id: string) =>
     on(id, async (replica) => {
-      void replica.whileLeader('mails', async (signal, token) => {
+      void replica.singleton('mails', async (signal, token) => {
         await replica.apply(`${id} begins`);
         while (!signal.aborted) await replicas.get(id).process?.sleep(2000);
         await replica.sync();

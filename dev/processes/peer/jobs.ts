@@ -22,7 +22,7 @@ type Counter = Replica<
   Omit<StateMachine, 'apply'> & { apply(key: string): number | Promise<number> }
 >;
 
-/** Runs `whileLeader`, `once`, and exclusive and shared locks until the replica closes. */
+/** Runs `singleton`, `once`, and exclusive and shared locks until the replica closes. */
 export class Jobs {
   readonly #replica: Counter;
   readonly #name: string;
@@ -39,7 +39,7 @@ export class Jobs {
     this.#random = seededRandom(settings.seed);
     setInterval(() => this.#lookAtClock(), LOOK_EVERY_MS);
     const drawMode = () => (this.#random.next() < 1 / 3 ? 'exclusive' : 'shared');
-    void this.#repeat((ttl) => replica.whileLeader('leader', this.#jobOf('leader', ttl), { ttl }));
+    void this.#repeat((ttl) => replica.singleton('leader', this.#jobOf('leader', ttl), { ttl }));
     void this.#repeat((ttl) => this.#request('account', 'exclusive', ttl));
     void this.#repeat((ttl) => this.#request('table', drawMode(), ttl));
     void this.#repeat(this.#nextJobs('again'));

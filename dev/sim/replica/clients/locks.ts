@@ -104,11 +104,11 @@ export function requestForBurst(client: Client): void {
   void client.settle(turn, replica.locks.request(name, { ttl }, job));
 }
 
-export function whileLeader(client: Client): void {
+export function singleton(client: Client): void {
   const { run, replica } = client;
   const name = run.oneOf(run.names);
   const ttl = run.oneOf(run.ttls);
-  const wish = { kind: 'whileLeader', name: `-leader/${name}` } as const;
+  const wish = { kind: 'singleton', name: `-singleton/${name}` } as const;
   let turn = beginTurn(client, wish, ttl);
   const job = async (signal: AbortSignal, token: number): Promise<string> => {
     try {
@@ -122,7 +122,7 @@ export function whileLeader(client: Client): void {
       }
     }
   };
-  void client.settle(() => turn, replica.whileLeader(name, job, { ttl }).then(String));
+  void client.settle(() => turn, replica.singleton(name, job, { ttl }).then(String));
 }
 
 export function once(client: Client): void {

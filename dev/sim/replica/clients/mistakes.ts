@@ -22,7 +22,7 @@ const INVALID: readonly Mistake[] = [
   ['replica', 'lock', 5],
   ['replica', 'lock', 'x', { ttl: 999 }],
   ['replica', 'lock', 'x', { mode: 'read' }],
-  ['replica', 'whileLeader', 'x', 'no job'],
+  ['replica', 'singleton', 'x', 'no job'],
   ['replica', 'once', 'x', job, { keep: -1 }],
   ['replica', 'once', 'x', job, { interrupted: 'skip' }],
   ['locks', 'request', 'x'],

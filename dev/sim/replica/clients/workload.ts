@@ -12,7 +12,7 @@ import { type Application, Client, errorWith } from './client.ts';
 import { durableJournal } from './durable-journal.ts';
 import { Journal, type Troubles } from './journal.ts';
 import { Listeners } from './listeners.ts';
-import { handOver, once, request, requestForBurst, whileLeader } from './locks.ts';
+import { handOver, once, request, requestForBurst, singleton } from './locks.ts';
 import { makeMistake } from './mistakes.ts';
 import { isServing, type Key, type Life, NEVER, newLife } from './model/history.ts';
 import { IDLE_MS, mayHaveLongLease } from './model/lock-rules.ts';
@@ -277,7 +277,7 @@ function drawActions(run: RunState, othersOf: (client: Client) => Client[]): Act
     // After the death of such a holder the log is never idle, so a third of the runs have none.
     [run.oneOf([0, 4, 4]), (client) => run.isWindingDown || handOver(client, othersOf(client))],
     [2, query],
-    [2, whileLeader],
+    [2, singleton],
     [5, once],
     [1, makeMistake],
     [1, (client, { listeners }) => listeners.listen(client.replica)],

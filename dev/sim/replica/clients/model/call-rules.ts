@@ -14,7 +14,7 @@ const ERRORS: Readonly<Record<Exclude<Call['kind'], 'mistake'>, readonly string[
   watch: [],
   request: [...WAITER_ERRORS, 'ERR_TIMEOUT'],
   lock: WAITER_ERRORS,
-  whileLeader: WAITER_ERRORS,
+  singleton: WAITER_ERRORS,
   once: [...WAITER_ERRORS, 'ERR_LOCK_LOST', 'ERR_OUTCOME_UNKNOWN'],
 };
 

@@ -154,12 +154,12 @@ export interface Watch extends Call {
   readonly items: (Change | Reset)[];
 }
 
-export type TurnKind = 'request' | 'lock' | 'whileLeader' | 'once';
+export type TurnKind = 'request' | 'lock' | 'singleton' | 'once';
 
 /** A request for a lock, and the job that ran under it. For `lock()`, `release()` settles it. */
 export interface Turn extends Call {
   readonly kind: TurnKind;
-  /** With the prefix that `whileLeader` and `once` give it. */
+  /** With the prefix that `singleton` and `once` give it. */
   readonly name: string;
   readonly mode: string;
   readonly ttlMs: number;
@@ -167,7 +167,7 @@ export interface Turn extends Call {
   readonly keepMs: number;
   /** `interrupted: 'leave'` */
   readonly leaves: boolean;
-  /** `whileLeader` asks again by itself, once it has released the lock of its last turn. */
+  /** `singleton` asks again by itself, once it has released the lock of its last turn. */
   readonly isRepeat: boolean;
   startedAt: number;
   token: number;

@@ -12,7 +12,7 @@ export function* jobResult(history: History): Iterable<string> {
 function isRightResult(history: History, turn: Turn): boolean {
   const { id, kind, life, outcome, result, startedAt, endedAt, settledAt } = turn;
   const isStopping = settledAt > Math.min(life.closingAt, life.unreadyAt) || life.readyAt === NEVER;
-  if (kind === 'whileLeader' && outcome === 'ok' && result === 'undefined') return isStopping;
+  if (kind === 'singleton' && outcome === 'ok' && result === 'undefined') return isStopping;
   if (!hasStarted(turn)) {
     return outcome !== 'ok' || (result === 'undefined' && (turn.ifAvailable || kind === 'once'));
   }
