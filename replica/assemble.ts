@@ -34,7 +34,7 @@ import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
-import type { ReplicaOptions, ReplicaStore } from './options.ts';
+import type { AllReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
 import { greetedLayer } from './peers/greeted-layer.ts';
 import { Greetings } from './peers/greetings.ts';
@@ -78,7 +78,7 @@ export interface Platform {
 
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
-  ReplicaOptions<AnyMachine>,
+  AllReplicaOptions<AnyMachine>,
   'cluster' | 'data' | 'restore' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
 >;
 
@@ -92,34 +92,21 @@ interface Place {
   readonly peers: ReadonlyMap<ServerID, ServerAddress>;
 }
 
-function placeOf({
-  id,
-  peers = {},
-  discover,
-  stream,
-  address: given,
-}: Pick<ReplicaOptions<AnyMachine>, 'id' | 'peers' | 'address' | 'discover' | 'stream'>): Place {
-  const names = Object.keys(peers);
-  const address = given ?? (names.length === 0 ? stream?.addr() : undefined);
-  if (address === undefined && discover === undefined) {
-    const own = id === undefined ? undefined : peers[id];
-    if (id !== undefined && own !== undefined && names.includes(id)) {
-      return { id, address: own, peers: new Map(Object.entries(peers)) };
-    }
-    throw invalidConfig(`id must be one of the peers, ${names.join(', ')}; got ${id}`);
+function placeOf({ id = '', peers, stream, address = stream?.addr() }: AnyOptions): Place {
+  if (peers === undefined) {
+    if (id !== '' && address !== undefined) return { id, address, peers: new Map([[id, address]]) };
+    throw invalidConfig(`expected an id and an address, got "${id}" and ${address}`);
   }
-  if (id !== undefined && id !== '' && address !== undefined && names.length === 0) {
-    return { id, address, peers: new Map([[id, address]]) };
-  }
-  throw invalidConfig(
-    `expected an id with its address and no peers; got ${id}, ${address} and ${names}`,
-  );
+  const all = new Map(Object.entries(peers));
+  const own = all.get(id);
+  if (own !== undefined) return { id, address: own, peers: all };
+  throw invalidConfig(`id must be one of the peers, ${[...all.keys()].join(', ')}; got "${id}"`);
 }
 
 /** Gives a replica with `discover` an address, if nothing else does. */
 function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
-  const { discover, address, stream, peers, listen } = options;
-  if (discover === undefined || (address ?? stream ?? peers) !== undefined) return options;
+  const { discover, address, stream, listen } = options;
+  if (discover === undefined || (address ?? stream) !== undefined) return options;
   return { ...options, ...platform.addressesBeside?.(discover, listen) };
 }
 
@@ -256,7 +243,7 @@ async function openWithOperator(parts: RunnerParts): Promise<ReplicaRunner> {
 export async function assembleReplica<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
->(given: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
+>(given: AllReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
   checkObject('options', 'ReplicaOptions', given);
   const claim = new Claim();
   const maps = new OpenMaps();

@@ -28,13 +28,14 @@ async function newParts() {
 async function startServer() {
   const map = node.replicatedMap<string, number>();
   const { stream, store, closed } = await newParts();
+  const peers = { server: stream.addr() };
   const options = { cluster: 'test', id: 'server', machine: map, logger: silentLogger };
-  const replica = await node.startReplica({ ...options, stream, store });
+  const replica = await node.startReplica({ ...options, peers, stream, store });
   return { replica, map, closed, address: stream.addr() };
 }
 
 describe('a replica on given parts', () => {
-  it('needs neither files nor an address, and closes what it was given', async () => {
+  it('needs no files and opens no port, and closes what it was given', async () => {
     const { replica, map, closed, address } = await startServer();
     await replica.apply({ set: ['a', 1] });
     expect(map.get('a')).toBe(1);
@@ -47,7 +48,7 @@ describe('a replica on given parts', () => {
   it('closes them, too, when it does not start', async () => {
     const { stream, store, closed } = await newParts();
     const machine = node.replicatedMap<string, number>();
-    const starting = node.startReplica({ cluster: 'test', id: '', machine, stream, store });
+    const starting = node.startReplica({ cluster: 'test', id: '', join: [], machine, stream, store });
     await expect(starting).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIG' });
     expect(closed).toEqual(['stream', 'store']);
   });
@@ -66,7 +67,8 @@ describe('a replica on given parts', () => {
       },
     };
     const accept = vi.spyOn(stream, 'accept');
-    const starting = node.startReplica({ cluster: 'test', id: 'a', machine, stream, store, logger });
+    const place = { cluster: 'test', id: 'a', peers: { a: stream.addr() } };
+    const starting = node.startReplica({ ...place, machine, stream, store, logger });
     await expect(starting).rejects.toThrow('a bug');
     expect(new Set(closed)).toEqual(new Set(['stream', 'store']));
     const calls = accept.mock.calls.length;
@@ -95,12 +97,13 @@ describe('a replica on given parts', () => {
     const machine = node.replicatedMap<string, number>();
     const peers = { a: '127.0.0.1:1' };
     const { stream, store } = await newParts();
+    // @ts-expect-error: neither data nor store
     const noData = node.startReplica({ cluster: 'test', id: 'a', peers, machine });
     await expect(noData).rejects.toThrow('expected a directory as data, or a store');
     const voter = { cluster: 'test', id: 'a', peers, machine, voter: true };
-    await expect(browser.startReplica(voter)).rejects.toThrow('expected a store');
+    await expect(browser.startReplica({ ...voter, data: 'a' })).rejects.toThrow('expected a store');
     await expect(browser.startReplica({ ...voter, store })).rejects.toThrow('a stream layer');
-    const alone = browser.startReplica({ cluster: 'test', id: 'a', machine, stream, store });
+    const alone = browser.startReplica({ cluster: 'test', id: 'a', peers, machine, stream, store });
     await expect(alone).rejects.toThrow('only voters can found a cluster');
   });
 });

@@ -66,7 +66,7 @@ export {
 } from './map/replicated-map.ts';
 export type { MapChange, WatchOptions } from './map/watch.ts';
 export type { DiscoverOptions } from './membership/discovery.ts';
-export type { ReplicaOptions, ReplicaStore } from './options.ts';
+export type { AllReplicaOptions, ReplicaOptions, ReplicaStore } from './options.ts';
 export {
   type Applier,
   type ApplyOptions,

@@ -20,8 +20,36 @@ export interface ReplicaStore extends LogStore, StableStore {
   close?(): Promise<void>;
 }
 
-/** How to start a `Replica`. */
-export interface ReplicaOptions<
+/** These options are given. */
+type With<Key extends string> = { readonly [K in Key]: NonNullable<unknown> };
+/** These options are not given. */
+type Without<Key extends string> = { readonly [K in Key]?: undefined };
+
+/**
+ * How to start a replica: `cluster`, `id`, `machine`, and one choice of each row.
+ * {@link AllReplicaOptions} describes each option.
+ *
+ * | | choices |
+ * | --- | --- |
+ * | who the others are | `peers`; or `join`, with `address` or `stream`; or `discover` |
+ * | how it is connected | a port, with `listen` and `tls` if you need them; or `stream` |
+ * | where its data is | `data`; or `store` |
+ */
+export type ReplicaOptions<
+  M extends Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
+> = AllReplicaOptions<M, Others> &
+  (
+    | (With<'peers'> & Without<'join' | 'discover' | 'address'>)
+    | (With<'join' | 'address'> & Without<'peers' | 'discover'>)
+    | (With<'join' | 'stream'> & Without<'peers' | 'discover'>)
+    | (With<'discover'> & Without<'peers' | 'join'>)
+  ) &
+  (Without<'stream'> | Without<'listen' | 'tls'>) &
+  ((With<'data'> & Without<'store'>) | (With<'store'> & Without<'data'>));
+
+/** Each option of a replica. {@link ReplicaOptions} says which of them go together. */
+export interface AllReplicaOptions<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
 > {
@@ -35,14 +63,13 @@ export interface ReplicaOptions<
   readonly cluster: string;
   /**
    * The addresses of all replicas by their names, `{ a: 'host:port', ... }`, with this one; the
-   * same on all of them. Three replicas go on when one fails, five when two do. Not needed with
-   * `address`.
+   * same on all of them. Three replicas go on when one fails, five when two do.
    */
   readonly peers?: Readonly<Record<string, string>>;
   /**
-   * Where the others reach this replica, `host:port`, if it has no `peers`, but finds them by
-   * `discover` or `join`. Default: the address of `stream`; or with `discover`, the IP address that
-   * gossip advertises, with the port of `listen` or 7000.
+   * Where the others reach this replica, `host:port`, with `join` or `discover`. Default: the
+   * address of `stream`; or with `discover`, the IP address that gossip advertises, with the port of
+   * `listen` or 7000.
    */
   readonly address?: string;
   /**
@@ -52,11 +79,10 @@ export interface ReplicaOptions<
   readonly discover?: DiscoverOptions;
   /**
    * Addresses of replicas that run: this one becomes a member of their cluster, and never founds
-   * one. If the list is empty, it waits until a member calls {@link Replica.join}. Default: it may
-   * found a cluster.
+   * one. If the list is empty, it waits until a member calls {@link Replica.join}.
    */
   readonly join?: readonly string[];
-  /** A directory of this replica only, which outlives the process. Needed without `store`. */
+  /** A directory of this replica only, which outlives the process. */
   readonly data?: string;
   /**
    * The path of a file with the bytes of {@link Replica.backup}. It is read only if all founders are

@@ -5,10 +5,11 @@ import { freeAddress } from '../dev/processes/cluster/ports.ts';
 import { createGossip } from '../gossip/index.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
-import { type ReplicaOptions, replicatedMap, startReplica } from './index.ts';
+import { type AllReplicaOptions, type DiscoverOptions, replicatedMap, startReplica } from './index.ts';
 
 const [oldKey, newKey] = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
-type Options = Partial<Pick<ReplicaOptions<never>, 'tls' | 'discover' | 'logger' | 'join'>>;
+type Options = Pick<AllReplicaOptions<never>, 'tls' | 'logger'> &
+  ({ join: [] } | { discover: DiscoverOptions });
 
 async function start(address: string, options: Options) {
   const data = await temporaryDirectory(onTestFinished);

@@ -99,7 +99,7 @@ describe('startReplica', () => {
   it('says which ids there are', async () => {
     const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2' };
     await expect(start('c', peers, map)).rejects.toThrow(
-      'id must be one of the peers, a, b; got c',
+      'id must be one of the peers, a, b; got "c"',
     );
   });
 

@@ -75,7 +75,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Metrics: '*Meter METRICS Metric* Counter Recorder Instrument*',
   },
   'quorate/replica': {
-    Start: 'startReplica Replica ReplicaOptions DiscoverOptions ReplicaStore',
+    Start: 'startReplica Replica *ReplicaOptions DiscoverOptions ReplicaStore',
     'Write and read': 'ApplyOptions CommandOf ResponseOf Applier',
     'What you implement': 'StateMachine Machine',
     'The map': 'replicatedMap ReplicatedMap Map* Transaction* ListOptions WatchOptions',

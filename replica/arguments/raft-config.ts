@@ -3,7 +3,7 @@ import { newLineLogger } from '../../internal/log/line-logger.ts';
 import type { Reader } from '../../internal/readers.ts';
 import { CONFIG_KEYS, type Config, defaultConfig, validateConfig } from '../../raft/config.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import type { ReplicaOptions } from '../options.ts';
+import type { AllReplicaOptions } from '../options.ts';
 
 /** The entries of sessions and locks count as commands, and hold names of up to 512 bytes. */
 const MIN_COMMAND_BYTES = 4096;
@@ -48,7 +48,7 @@ function checkForReplica(config: Config): void {
 /** The settings of the Raft node of a replica. Throws `ERR_INVALID_CONFIG`. */
 export function configOf(
   id: ServerID,
-  { config = {}, logger }: Pick<ReplicaOptions<never>, 'config' | 'logger'>,
+  { config = {}, logger }: Pick<AllReplicaOptions<never>, 'config' | 'logger'>,
 ): Config {
   const { localID = '', logLevel = 'WARN', logOutput } = config;
   if (localID !== '' && localID !== id) refuse('localID', `the id, ${describe(id)}`, localID);

@@ -50,7 +50,8 @@ async function start(more: object = {}, starter = startReplica): Promise<Replica
 
 /** The same, on a port that is free. */
 async function startOnPort(more: object = {}): Promise<Replica> {
-  return start({ peers: undefined, stream: await newTCPStreamLayer('127.0.0.1:0', null), ...more });
+  const stream = await newTCPStreamLayer('127.0.0.1:0', null);
+  return start({ peers: { a: stream.addr() }, stream, ...more });
 }
 
 function refusal(code: string, text: string): object {
@@ -103,6 +104,12 @@ describe.each([
 
   it.each<[string, object]>([
     ['expected data or store, got both', { data: 'data' }],
+    ['expected peers, join or discover, got none', { peers: undefined, address: 'a:1' }],
+    ['expected peers or join, got both', { join: [] }],
+    ['expected peers or discover, got both', { discover: {} }],
+    ['expected peers or address, got both', { address: 'a:1' }],
+    ['expected join or discover, got both', { peers: undefined, join: [], discover: {} }],
+    ['expected an id and an address, got "a" and undefined', { peers: undefined, join: [] }],
     ['got a:1 twice', { peers: { a: 'a:1', b: 'a:1' } }],
     ['config has no key "timeout"', { config: { timeout: 1 } }],
     ['noSnapshotRestoreOnStart must be false', { config: { noSnapshotRestoreOnStart: true } }],
@@ -123,7 +130,6 @@ describe('the options of a replica', () => {
     const [list, key] = [['b:1'], Buffer.of(1)];
     const options = readReplicaOptions({
       machine: new Words(),
-      join: list,
       cluster: 'orders',
       discover: { seeds: list, secretKeys: [key] },
       config: { skipEntries: list },
@@ -131,13 +137,12 @@ describe('the options of a replica', () => {
     list.pop();
     key.fill(0);
     expect(options).toMatchObject({
-      join: ['b:1'],
       discover: { seeds: ['b:1'], secretKeys: [Buffer.of(1)] },
       config: { skipEntries: ['b:1'] },
     });
   });
 
-  it.each([{ peers: { a: '127.0.0.1:0', b: 'http://b:1' } }, { join: ['b'] }])(
+  it.each([{ peers: { a: '127.0.0.1:0', b: 'http://b:1' } }, { peers: undefined, address: '127.0.0.1:0', join: ['b'] }])(
     'have only addresses that can be dialled: %j',
     async (wrong) => {
       await expect(start(wrong)).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
@@ -181,7 +186,7 @@ describe('the objects of a caller', () => {
     const [machine, store] = [new Words(), newStore()];
     const stream = await newTCPStreamLayer('127.0.0.1:0', null);
     const close = vi.spyOn(stream, 'close');
-    const replica = await start({ peers: undefined, machine, store, stream });
+    const replica = await start({ peers: { a: stream.addr() }, machine, store, stream });
     for (const again of [{ machine }, { machines: { machine } }, { store }, { stream }]) {
       await expect(start(again)).rejects.toThrow('got one that a replica uses');
     }
@@ -223,7 +228,7 @@ describe('a call of a replica', () => {
     ['index must be a whole number', 'snapshot', ['1']],
   ])('rejects at once, and changes nothing: %s', async (text, method, values) => {
     // It has no leader, so a call that is not refused at once waits.
-    const replica = await startOnPort({ join: [] });
+    const replica = await startOnPort({ peers: undefined, join: [] });
     const call = Reflect.apply(Object(replica)[method], replica, values);
     await expect(call).rejects.toMatchObject(refusal('ERR_INVALID_ARGUMENT', text));
     expect(replica.live).toBe(true);

@@ -23,12 +23,12 @@ import type { AnyMachine } from '../commands/state-machine.ts';
 import { EVENT_TYPES, type ReplicaListeners } from '../events/listeners.ts';
 import { machineOf } from '../map/replicated-map.ts';
 import type { DiscoverOptions } from '../membership/discovery.ts';
-import type { ReplicaOptions, ReplicaStore } from '../options.ts';
+import type { AllReplicaOptions, ReplicaStore } from '../options.ts';
 import { isClusterName } from '../peers/cluster-name.ts';
 import { readConfig } from './raft-config.ts';
 
 /** The options of a replica, without the types of its state machines. */
-export type AnyOptions = ReplicaOptions<AnyMachine, Record<string, AnyMachine>>;
+export type AnyOptions = AllReplicaOptions<AnyMachine, Record<string, AnyMachine>>;
 
 /** The entry that opens a session lists the machines, and an entry has a limit for its parts. */
 const MAX_MACHINES = 256;
@@ -194,8 +194,12 @@ const readFields = fieldsOf<AnyOptions>(
   ['cluster', 'machine'],
 );
 
-/** Of each pair, the first would be ignored. */
+/** The pairs that `ReplicaOptions` excludes: one of the two would be ignored. */
 const ALTERNATIVES = [
+  ['peers', 'join'],
+  ['peers', 'discover'],
+  ['peers', 'address'],
+  ['join', 'discover'],
   ['data', 'store'],
   ['listen', 'stream'],
   ['tls', 'stream'],
@@ -220,6 +224,9 @@ export function readReplicaOptions(given: unknown): AnyOptions {
   for (const [one, other] of ALTERNATIVES) {
     if (options[one] === undefined || options[other] === undefined) continue;
     throw invalidConfig(`expected ${one} or ${other}, got both`);
+  }
+  if ((options.peers ?? options.join ?? options.discover) === undefined) {
+    throw invalidConfig('expected peers, join or discover, got none of them');
   }
   const count = Object.keys(options.machines ?? {}).length;
   if (count > MAX_MACHINES)

@@ -14,7 +14,7 @@ async function start<M extends Machine, Others extends Record<string, Machine>>(
   const stream = await newTCPStreamLayer('127.0.0.1:0', null);
   const store = Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
   const config = { heartbeatTimeout: 50, electionTimeout: 50, leaderLeaseTimeout: 50 };
-  const parts = { stream, store, config, logger: silentLogger };
+  const parts = { peers: { a: stream.addr() }, stream, store, config, logger: silentLogger };
   const replica = await startReplica({ cluster: 'test', id: 'a', machine, machines, ...parts });
   onTestFinished(() => replica.close());
   await replica.sync(GENEROUS_MS);

@@ -6,7 +6,7 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { replicatedMap, startReplica } from '../index.ts';
 
 it('an empty replica has the ID of its cluster before it gets an entry', async () => {
-  const start = async (id: string, how: { peers: Record<string, string>; join?: string[] }) => {
+  const start = async (id: string, how: { peers: { a: string } } | { address: string; join: string[] }) => {
     const data = await temporaryDirectory(onTestFinished);
     const machine = replicatedMap();
     const replica = await startReplica({ cluster: 'test', id, data, machine, logger: silentLogger, ...how });
@@ -17,7 +17,7 @@ it('an empty replica has the ID of its cluster before it gets an entry', async (
   const a = await start('a', { peers: { a: first } });
   await a.sync(GENEROUS_MS);
   // a may found a cluster alone, so it adds no voter, and sends b nothing.
-  const b = await start('b', { peers: { b: second }, join: [first] });
+  const b = await start('b', { address: second, join: [first] });
   await waitFor('the node of b', async () => b.raft !== null);
   expect([b.raft?.lastIndex(), b.raft?.clusterID()]).toEqual([0, a.raft?.clusterID()]);
 });

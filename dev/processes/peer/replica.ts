@@ -3,7 +3,7 @@ import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ServerSuffrage } from '../../../raft/configuration.ts';
 import { hasCode } from '../../../raft/errors.ts';
-import { type ReplicaOptions, startReplica } from '../../../replica/index.ts';
+import { type AllReplicaOptions, startReplica } from '../../../replica/index.ts';
 import { type JobSettings, Jobs } from './jobs.ts';
 import type { PeerOptions } from './options.ts';
 import type { Request, Service } from './request.ts';
@@ -12,7 +12,7 @@ const SLOW_APPLY_MS = 300;
 
 /** The object of `--replica`. */
 export interface ReplicaSettings
-  extends Pick<ReplicaOptions<never>, 'peers' | 'discover' | 'priority' | 'tls'> {
+  extends Pick<AllReplicaOptions<never>, 'peers' | 'discover' | 'priority' | 'tls'> {
   /** What is wrong with its `apply`: it is slow, reads the clock, or throws for "poison". */
   readonly bug?: 'slow' | 'clock' | 'throws';
   /** Makes it run jobs under locks. */
@@ -41,9 +41,9 @@ function newMachine(bug: ReplicaSettings['bug']) {
 export async function serveReplica(options: PeerOptions, settings: string): Promise<Service> {
   const { id, bind: address, data, config, store } = options;
   if (store !== 'wal') throw new Error(`--replica: expected --store wal, got "${store}"`);
-  const { bug, jobs, ...given }: ReplicaSettings = JSON.parse(settings);
+  const { bug, jobs, peers = {}, discover, ...given }: ReplicaSettings = JSON.parse(settings);
   const machine = newMachine(bug);
-  const place = given.peers === undefined ? { address } : {};
+  const place = discover === undefined ? { peers } : { address, discover };
   const replica = await startReplica({ cluster: 'test', id, data, config, machine, ...place, ...given });
   const work = jobs && new Jobs(replica, `${id}-${process.pid}`, jobs);
   const ended = replica.stopped.then((failure) => {

@@ -6,7 +6,7 @@ import { newReplicaAdmin } from '../../../replica/admin/admin-server.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
 import type { Discovery } from '../../../replica/membership/gossip-founders.ts';
-import type { ReplicaOptions } from '../../../replica/options.ts';
+import type { AllReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
 import { ReplicaRunner } from '../../../replica/runner.ts';
@@ -27,7 +27,7 @@ export type OpenDiscovery = Discovery & { close(): Promise<void> };
 /** How a process starts its replica. */
 export interface ReplicaStart {
   /** As for `startReplica`. The node gives the id, and its profile the rest of `config`. */
-  readonly options: Omit<ReplicaOptions<Machine, Record<string, Machine>>, 'id'>;
+  readonly options: Omit<AllReplicaOptions<Machine, Record<string, Machine>>, 'id'>;
   readonly limits: ReplicaLimits;
   /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
   readonly discovery: OpenDiscovery | null;

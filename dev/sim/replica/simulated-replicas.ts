@@ -266,9 +266,10 @@ export class SimulatedReplicas<M extends AnyMachine> {
     const { machine, machines, config = {}, limits = REPLICA_LIMITS, opened } = this.#options;
     const { address, peers, join } = replica;
     replica.newestMachine = machine(node.id);
+    const discovery = replica.discover?.() ?? null;
+    const members = join === null ? { peers: Object.fromEntries(peers) } : { address, join };
     const options = {
-      ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
-      ...(join !== null && { join }),
+      ...(discovery === null ? members : { address }),
       cluster: replica.clusterName,
       voter: replica.isVoter,
       priority: replica.priority,
@@ -278,7 +279,6 @@ export class SimulatedReplicas<M extends AnyMachine> {
       on: replica.listeners,
       config,
     };
-    const discovery = replica.discover?.() ?? null;
     const running = await RunningReplica.start(node, process, { options, limits, discovery });
     opened?.(running);
     return running;

@@ -2,7 +2,7 @@ import type { Random } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
-import type { ReplicaOptions } from '../../../replica/options.ts';
+import type { AllReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
 import type { Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
@@ -39,7 +39,7 @@ export interface StartedReplica {
 
 /** The options of `startReplica` that are the application's own. */
 export type ApplicationOptions = Pick<
-  ReplicaOptions<Machine, Record<string, Machine>>,
+  AllReplicaOptions<Machine, Record<string, Machine>>,
   'machine' | 'machines' | 'on'
 >;
 
