@@ -277,7 +277,7 @@ const READERS: Readonly<Record<keyof Config, Reader<unknown>>> = {
 };
 
 /** The keys that a config may have. */
-export const CONFIG_KEYS: readonly string[] = Object.keys(READERS);
+const CONFIG_KEYS: readonly string[] = Object.keys(READERS);
 
 /** JavaScript callers can pass anything; NaN and strings would pass every comparison. */
 const checkTypes = withCode('ERR_INVALID_CONFIG', (name, config) => {

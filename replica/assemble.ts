@@ -50,7 +50,7 @@ import { Secrets } from './secrets.ts';
 export interface Platform {
   /** The default for `voter`. */
   readonly isVoter: boolean;
-  /** Settings of Raft that are different there. */
+  /** Settings of Raft that are different there, also those that the option `config` lacks. */
   readonly config: (store: ReplicaStore) => Partial<Config>;
   /** Opens the store, if none is given. */
   openStore(options: PlatformOptions): Promise<ReplicaStore>;
@@ -156,9 +156,9 @@ function claimParts(claim: Claim, { store, stream }: Pick<AnyOptions, 'store' | 
   claim.take(parts);
 }
 
-function loggerOf({ logger, config }: AnyOptions): PartLogger {
+function loggerOf({ logger }: AnyOptions): PartLogger {
   const own = logger && named(logger, 'replica');
-  return new PartLogger('replica', own ?? newLineLogger('replica', config?.logOutput));
+  return new PartLogger('replica', own ?? newLineLogger('replica'));
 }
 
 /**
@@ -276,7 +276,7 @@ export async function assembleReplica<
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
-    const config = { ...platform.config(store), ...settings };
+    const config = { ...settings, ...platform.config(store) };
     const { clock = systemClock } = config;
     const greetings = new Greetings({ id, cluster, clock, logger: log });
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);

@@ -30,7 +30,8 @@ it('a replica outlives 300 calls of pbkdf2, and names the thread pool', async ()
     peers: { a: await freeAddress() },
     data,
     machine: replicatedMap<string, number>(),
-    config: { diskTimeout: DISK_TIMEOUT_MS, logger: log },
+    logger: log,
+    config: { diskTimeout: DISK_TIMEOUT_MS },
   });
   onTestFinished(async () => {
     await replica.close();

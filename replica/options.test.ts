@@ -34,6 +34,7 @@ it('the compiler refuses options that are missing, or exclude each other', () =>
     | Accepts<'peers' | 'data' | 'stream' | 'listen'>
     | Accepts<'peers' | 'data' | 'stream' | 'tls'>
   >().toEqualTypeOf<false>();
+  expectTypeOf<All['config']>().not.toHaveProperty('preVoteDisabled');
   expectTypeOf<Pick<All, 'id' | 'machine' | 'peers' | 'data'>>().not.toExtend<
     ReplicaOptions<Settings>
   >();

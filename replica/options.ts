@@ -20,6 +20,9 @@ export interface ReplicaStore extends LogStore, StableStore {
   close?(): Promise<void>;
 }
 
+/** The keys of the option `config`. */
+export const SETTINGS = ['heartbeatTimeout', 'electionTimeout', 'leaderLeaseTimeout', 'diskTimeout', 'snapshotInterval', 'snapshotThreshold', 'trailingLogs', 'maxCommandSize', 'maxAppendEntries', 'skipEntries', 'slowApplyThreshold', 'logLevel', 'meter'] as const;
+
 /** These options are given. */
 type With<Key extends string> = { readonly [K in Key]: NonNullable<unknown> };
 /** These options are not given. */
@@ -149,10 +152,13 @@ export interface AllReplicaOptions<
   /** A pino logger or one like it. Default: lines on standard error. */
   readonly logger?: Logger;
   /**
-   * Other settings of Raft. Default: those of `defaultConfig()`, with `logLevel` "WARN" and
-   * `eagerCommit`. A replica refuses `noSnapshotRestoreOnStart`, `preVoteDisabled`,
-   * `shutdownOnRemove: false`, an older `protocolVersion`, a `localID` other than `id`, and a
-   * `maxCommandSize` below 4,096.
+   * The settings of Raft that a replica leaves to you, as in {@link Config}. Default: those of
+   * `defaultConfig()`, with `logLevel` "WARN".
+   *
+   * - Timeouts: `heartbeatTimeout`, `electionTimeout`, `leaderLeaseTimeout`, `diskTimeout`
+   * - Snapshots: `snapshotInterval`, `snapshotThreshold`, `trailingLogs`
+   * - Commands: `maxCommandSize` (4,096 or more), `maxAppendEntries`, `skipEntries`
+   * - Logs and metrics: `logLevel`, `slowApplyThreshold`, `meter`
    */
-  readonly config?: Partial<Config>;
+  readonly config?: Partial<Pick<Config, (typeof SETTINGS)[number]>>;
 }

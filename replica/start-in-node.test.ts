@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { freeAddress } from '../dev/processes/cluster/ports.ts';
+import { newLineLogger } from '../internal/log/line-logger.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
@@ -161,7 +162,7 @@ describe('startReplica', () => {
   });
 });
 
-it('logs a refused connection to logOutput before its cluster is founded', async () => {
+it('logs a refused connection before its cluster is founded', async () => {
   const peers = await freePeers('a', 'b', 'c');
   const lines: string[] = [];
   const replica = await startReplica({
@@ -171,7 +172,7 @@ it('logs a refused connection to logOutput before its cluster is founded', async
     data: directory,
     machine: replicatedMap(),
     tls: await (await TestAuthority.create('replicas')).member(),
-    config: { logOutput: { write: (line) => lines.push(line) } },
+    logger: newLineLogger('test', { write: (line) => lines.push(line) }),
   });
   onTestFinished(() => replica.close(1));
   const stranger = net.connect(Number(peers['a']?.split(':')[1]), '127.0.0.1');

@@ -46,16 +46,16 @@ const node: Platform = {
     if (tls === undefined) return newTCPStreamLayer(listen, address);
     const log = logger
       ? named(logger, 'raft-net')
-      : newLineLogger('raft-net', config?.logOutput, config?.logLevel);
+      : newLineLogger('raft-net', undefined, config?.logLevel);
     const { newTLSStreamLayer } = await import('../transport/stream/tls-stream-layer.ts');
     return newTLSStreamLayer(listen, address, { logger: log, ...tls });
   },
   findBackup: findRestoreRequest,
   writeArchive,
   addressesBeside,
-  openDiscovery(id, address, discover, { cluster: label, tls, logger, config }) {
+  openDiscovery(id, address, discover, { cluster: label, tls, logger }) {
     if (tls === undefined) checkKeys(discover);
-    const log = logger ?? newLineLogger('memberlist', config?.logOutput);
+    const log = logger ?? newLineLogger('memberlist');
     return GossipDiscovery.open(id, address, { ...discover, label, logger: log });
   },
 };

@@ -1,6 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { defaultConfig } from '../../raft/config.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
@@ -112,13 +111,9 @@ describe.each([
     ['expected an id and an address, got "a" and undefined', { peers: undefined, join: [] }],
     ['got a:1 twice', { peers: { a: 'a:1', b: 'a:1' } }],
     ['config has no key "timeout"', { config: { timeout: 1 } }],
-    ['noSnapshotRestoreOnStart must be false', { config: { noSnapshotRestoreOnStart: true } }],
-    ['preVoteDisabled must be false', { config: { preVoteDisabled: true } }],
-    ['shutdownOnRemove must be true', { config: { shutdownOnRemove: false } }],
-    ['protocolVersion must be 3', { config: { protocolVersion: 2 } }],
-    ['localID must be the id, "a", got "b"', { config: { localID: 'b' } }],
+    ['config has no key "preVoteDisabled"', { config: { preVoteDisabled: true } }],
     ['maxCommandSize must be at least 4096', { config: { maxCommandSize: 10 } }],
-    ['preVoteDisabled must be true or false', { config: { preVoteDisabled: 'false' } }],
+    ['trailingLogs must be a whole number', { config: { trailingLogs: '1' } }],
   ])('refuses the configuration: %s', async (text, wrong) => {
     const starting = start({ voter: true, ...wrong }, starter);
     await expect(starting).rejects.toMatchObject(refusal('ERR_INVALID_CONFIG', text));
@@ -154,17 +149,11 @@ describe('the options of a replica', () => {
     await expect(startOnPort({ tls })).rejects.toThrow('expected tls or stream, got both');
   });
 
-  it('may be undefined, and may have all of defaultConfig() and a logOutput', async () => {
-    const write = vi.fn();
-    const settings = {
-      ...defaultConfig(),
-      ...config,
-      logOutput: { write },
-      trailingLogs: undefined,
-    };
-    const replica = await startOnPort({ logger: undefined, config: settings });
+  it('may be undefined', async () => {
+    const settings = { ...config, trailingLogs: undefined };
+    const replica = await startOnPort({ listen: undefined, config: settings });
     await replica.sync(0);
-    await expect.poll(() => write.mock.calls.join()).toContain('entering leader state');
+    expect(replica.raft?.reloadableConfig()).toMatchObject({ trailingLogs: 10_240 });
   });
 });
 

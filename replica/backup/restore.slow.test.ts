@@ -92,14 +92,16 @@ it('a new cluster has values, deadlines and finished jobs, no locks, and higher 
 
 it('numbers rise and deadlines keep their distance if the old clock was a day ahead', async () => {
   const wallTime = () => new Timestamp(Math.floor(Date.now() / 1000) + 86_400, 0);
-  const clock = { ...systemClock, wallTime };
-  const old = await start('old', replicatedMap(), { config: { ...config, clock } });
+  const ahead = vi.spyOn(systemClock, 'wallTime').mockImplementation(wallTime);
+  onTestFinished(() => ahead.mockRestore());
+  const old = await start('old', replicatedMap());
   await old.apply({ set: ['ends', 1], ttl: 1000 }, GENEROUS_MS);
   const last = await old.apply({ changes: [{ set: ['kept', 1] }] });
   const lock = await old.lock('any');
   await lock.release();
   await writeFile(restore, await old.backup(GENEROUS_MS));
   await old.close();
+  ahead.mockRestore();
 
   const map = replicatedMap<string, number>();
   const fresh = await start('new', map, { restore });

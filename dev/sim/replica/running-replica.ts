@@ -1,4 +1,5 @@
 import { randomInteger } from '../../../internal/random.ts';
+import type { Config } from '../../../raft/config.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
 import { Raft } from '../../../raft/raft.ts';
@@ -26,8 +27,10 @@ export type OpenDiscovery = Discovery & { close(): Promise<void> };
 
 /** How a process starts its replica. */
 export interface ReplicaStart {
-  /** As for `startReplica`. The node gives the id, and its profile the rest of `config`. */
-  readonly options: Omit<AllReplicaOptions<Machine, Record<string, Machine>>, 'id'>;
+  /** As for `startReplica`. The node gives the id. */
+  readonly options: Omit<AllReplicaOptions<Machine, Record<string, Machine>>, 'id' | 'config'>;
+  /** Any settings of Raft. Default: those of the node's profile. */
+  readonly config?: Partial<Config>;
   readonly limits: ReplicaLimits;
   /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
   readonly discovery: OpenDiscovery | null;
@@ -74,13 +77,10 @@ export class RunningReplica implements Running, StartedReplica {
   ): Promise<RunningReplica> {
     process.jump(randomInteger(node.random, -12 * HOUR_MS, 12 * HOUR_MS));
     const { options, discovery } = start;
-    const { localID: _, logger: __, ...tuned } = configOf(node.profile);
-    const own = { clock: process, random: node.newRandom() };
     const all = {
       ...options,
       id: node.id,
       logger: node.newLogger(process),
-      config: { ...tuned, eagerCommit: true, ...options.config, ...own },
       ...(discovery && { discover: discovery.expect > 0 ? { expect: discovery.expect } : {} }),
     };
     const platform = new SimulatedPlatform(node, process, start);
@@ -118,7 +118,11 @@ class SimulatedPlatform implements Platform {
     this.#start = start;
   }
 
-  config: Platform['config'] = () => ({});
+  config: Platform['config'] = () => {
+    const { localID: _, logger: __, ...tuned } = configOf(this.#node.profile);
+    const own = { clock: this.#process, random: this.#node.newRandom() };
+    return { ...tuned, ...this.#start.config, ...own };
+  };
 
   findBackup: Platform['findBackup'] = async () => null;
 

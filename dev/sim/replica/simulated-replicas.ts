@@ -277,9 +277,9 @@ export class SimulatedReplicas<M extends AnyMachine> {
       machine: replica.newestMachine,
       machines: machines?.(node.id) ?? {},
       on: replica.listeners,
-      config,
     };
-    const running = await RunningReplica.start(node, process, { options, limits, discovery });
+    const start = { options, config, limits, discovery };
+    const running = await RunningReplica.start(node, process, start);
     opened?.(running);
     return running;
   }
