@@ -25,6 +25,7 @@ import {
 } from './locks/lock-options.ts';
 import type { MapCommand, MapTransaction, TransactionResult } from './map/map-command.ts';
 import type { Machine, ReplicatedMap } from './map/replicated-map.ts';
+import { throwForUser } from './membership/membership-changes.ts';
 import type { ReplicaStatus } from './replica-status.ts';
 import type { ReplicaRunner } from './runner.ts';
 import type { Secrets } from './secrets.ts';
@@ -76,7 +77,8 @@ export interface Applier<M extends Machine> {
 
 /**
  * One copy of replicated state machines, in this process. Made by {@link startReplica}. Every
- * method works on every replica, whichever leads.
+ * method works on every replica, whichever leads. Calls reject with the few codes that each one
+ * names; the `cause` of an error has the details.
  */
 export class Replica<
   M extends Machine = Machine,
@@ -155,7 +157,7 @@ export class Replica<
    * process was paused for a minute.
    *
    * @param timeout as for {@link Replica.apply}
-   * @returns rejects with `ERR_TIMEOUT`, which says why, or `ERR_ABORTED`
+   * @returns rejects with `ERR_TIMEOUT`, which says why, `ERR_ABORTED` or `ERR_RAFT_SHUTDOWN`
    */
   async sync(timeout?: Timeout): Promise<void> {
     await this.#runner.sync(readTimeout(timeout));
@@ -183,7 +185,7 @@ export class Replica<
    * @param name jobs with different names run side by side
    * @returns what the job returned or threw while its signal was not aborted; then the next replica
    *   starts it. `undefined` when the replica closes or stops. Rejects with `ERR_INVALID_ARGUMENT`
-   *   or `ERR_TOO_MANY_LOCKS`
+   *   or `ERR_NOT_APPLIED`, as `locks.request` does
    */
   singleton<T>(name: string, job: Job<T>, options: LeaseOptions = {}): Promise<T | undefined> {
     return this.#jobs.singleton(name, job, options);
@@ -235,11 +237,12 @@ export class Replica<
    * empty.
    *
    * @param timeout as for {@link Replica.apply}
-   * @returns resolves when the other one is a member, and rejects with `ERR_INVALID_CONFIG` if it
-   *   cannot be
+   * @returns resolves when the other one is a member. Rejects with `ERR_NOT_APPLIED` if it cannot
+   *   be, and otherwise as {@link Replica.sync} does; it may then still join
    */
   async join(address: ServerAddress, timeout?: Timeout): Promise<void> {
-    await this.#runner.membership.join(readName('address', address), readTimeout(timeout));
+    const other = readName('address', address);
+    await this.#runner.membership.join(other, readTimeout(timeout)).catch(throwForUser);
   }
 
   /**
@@ -249,16 +252,16 @@ export class Replica<
    * @param address where the others reach it. Default: this replica, which is closed in any case
    * @param timeout as for {@link Replica.apply}, but for each step: the wait for this replica's
    *   jobs, and the removal, which is repeated for another replica once that has stopped
-   * @returns resolves when it is no member any more; rejects with `ERR_NOT_MEMBER` if there is none
-   *   at this address, with `ERR_INVALID_CONFIGURATION` for the last one that votes, and with
-   *   `ERR_NO_MAJORITY` if no majority of the remaining voters answers
+   * @returns resolves when it is no member any more. Rejects with `ERR_NOT_APPLIED` if no member has
+   *   this address, if it is the last voter, or if no quorum of the remaining voters answers; and
+   *   otherwise as {@link Replica.sync} does
    */
   async leave(address?: ServerAddress, timeout?: Timeout): Promise<void> {
     const limit = readTimeout(timeout);
     if (address !== undefined && address !== this.#runner.address) {
-      return this.#runner.membership.leave(readName('address', address), limit);
+      return this.#runner.membership.leave(readName('address', address), limit).catch(throwForUser);
     }
-    await this.#runner.leave(limit);
+    await this.#runner.leave(limit).catch(throwForUser);
   }
 
   /**

@@ -369,7 +369,7 @@ export class ReplicaRunner {
   async #shutDown(cause: Error | null): Promise<void> {
     this.#joining.tell({ kind: 'end' });
     if (cause !== null) this.#logger.error({ error: cause }, 'this replica stops');
-    const reason = cause ?? closed();
+    const reason = closed(cause);
     this.locks.stop(reason);
     if (cause === null) await this.#session.drain(reason, IDLE_LIMIT_MS);
     const limitMs = this.#parts.config.electionTimeout;

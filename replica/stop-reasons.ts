@@ -1,8 +1,10 @@
 import { RaftError } from '../internal/raft-error.ts';
 import type { ServerID } from '../raft/configuration.ts';
+import { wrapError } from '../raft/errors.ts';
 
-/** Ends the calls of a replica that is closed. */
-export function closed(): RaftError {
+/** Ends the calls of a replica that is closed, or has stopped by itself because of `cause`. */
+export function closed(cause: Error | null = null): RaftError {
+  if (cause !== null) return wrapError('ERR_RAFT_SHUTDOWN', 'this replica has stopped', cause);
   return new RaftError('ERR_RAFT_SHUTDOWN', 'this replica is closed');
 }
 

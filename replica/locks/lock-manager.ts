@@ -40,7 +40,7 @@ export interface LockManager {
    * @returns what the callback returned or threw, once the lock is released. Without a majority it
    *   waits for the release for `ttl` or 10 seconds, whichever is less. Rejects with a `TypeError`
    *   (code `ERR_INVALID_ARGUMENT`) or a `NotSupportedError` for wrong arguments,
-   *   `ERR_TOO_MANY_LOCKS`, or the reason for which the replica closes while the request waits
+   *   `ERR_NOT_APPLIED` if too many requests or commands wait, or `ERR_RAFT_SHUTDOWN`
    *
    * @example
    * ```ts

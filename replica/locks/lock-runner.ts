@@ -7,7 +7,7 @@ import type { Random } from '../../internal/random.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { CommandOutcome } from '../commands/client-session.ts';
@@ -175,7 +175,8 @@ export class LockRunner {
     if (this.#callers.size < maxRequests) return null;
     // Limit: requests for locks
     const text = `expected at most ${maxRequests} locks held or waited for at a time, got more`;
-    return new RaftError('ERR_TOO_MANY_LOCKS', text);
+    const cause = new RaftError('ERR_TOO_MANY_LOCKS', text);
+    return wrapError('ERR_NOT_APPLIED', 'the lock was not requested', cause);
   }
 
   #add(call: HoldCall): Caller {

@@ -77,6 +77,22 @@ describe('join', () => {
   });
 });
 
+it('users get a refusal as the cause of ERR_NOT_APPLIED, and a timeout as it is', async () => {
+  const { replicas, a } = await running(['a']);
+  const alone = replicas.add('alone', null);
+  replicas.start();
+  await replicas.allReady();
+  const codesOf = async (call: () => Promise<void> | undefined) => {
+    const error = await replicas.call(a, async () => await call()).catch((thrown) => thrown);
+    return [error.code, error.cause?.code];
+  };
+  const refused = (cause: string) => ['ERR_NOT_APPLIED', cause];
+  expect((await codesOf(() => a.replica?.join('sim:nobody')))[0]).toBe('ERR_TIMEOUT');
+  expect(await codesOf(() => a.replica?.join(alone.address))).toEqual(refused('ERR_INVALID_CONFIG'));
+  expect(await codesOf(() => a.replica?.leave('sim:nobody'))).toEqual(refused('ERR_NOT_MEMBER'));
+  expect(await codesOf(() => a.replica?.leave())).toEqual(refused('ERR_INVALID_CONFIGURATION'));
+});
+
 describe('leave', () => {
   it('on any member removes another one, which stops', async () => {
     const { replicas, a, members } = await running();

@@ -6,7 +6,7 @@ import {
   type ServerAddress,
   votersOf,
 } from '../../raft/configuration.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
@@ -23,6 +23,15 @@ const PERMANENT = new Set<RaftErrorCode>([
   'ERR_NO_MAJORITY',
   'ERR_NOT_MEMBER',
 ]);
+
+/** Errors that end the wait for a change, which may still happen. */
+const UNDECIDED: readonly RaftErrorCode[] = ['ERR_TIMEOUT', 'ERR_ABORTED', 'ERR_RAFT_SHUTDOWN'];
+
+/** Throws the error of a change as users get it: a refusal is the cause of `ERR_NOT_APPLIED`. */
+export function throwForUser(error: unknown): never {
+  if (UNDECIDED.some((code) => hasCode(error, code))) throw error;
+  throw wrapError('ERR_NOT_APPLIED', 'the change of the members was refused', error);
+}
 
 /** What {@link MembershipChanges} need. */
 export interface MembershipChangesOptions {
@@ -96,7 +105,7 @@ export class MembershipChanges {
     } catch (error) {
       const members = this.#options.raft()?.getConfiguration().configuration();
       const isRemoved = members !== undefined && !inConfiguration(members, server.id);
-      if (!isRemoved || !hasCode(error, 'ERR_MACHINE_VERSION')) throw error;
+      if (!isRemoved || !hasCode(asError(error).cause, 'ERR_MACHINE_VERSION')) throw error;
     }
   }
 

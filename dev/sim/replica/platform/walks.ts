@@ -125,7 +125,7 @@ async function dismiss(operator: Operator, host: Host, staying: readonly Host[])
     await replica.sync(CALL_MS);
     return replica.leave(host.address, CALL_MS).then(
       () => true,
-      (error: unknown) => codeOf(error) === 'ERR_NOT_MEMBER' || Promise.reject(error),
+      (error: unknown) => codeOf(Object(error).cause) === 'ERR_NOT_MEMBER' || Promise.reject(error),
     );
   });
 }

@@ -4,8 +4,7 @@ import { describe, hasStarted } from './turns.ts';
 /** Without faults, `close()` needs at most this long after its jobs. */
 const SHUTDOWN_MS = 2000;
 
-const FULL_QUEUES = ['ERR_NOT_APPLIED', 'ERR_TOO_MANY_LOCKS'];
-const WAITER_ERRORS = ['ERR_ABORTED', 'ERR_RAFT_SHUTDOWN', 'ERR_JOB', ...FULL_QUEUES];
+const WAITER_ERRORS = ['ERR_ABORTED', 'ERR_RAFT_SHUTDOWN', 'ERR_JOB', 'ERR_NOT_APPLIED'];
 const READ_ERRORS = ['ERR_TIMEOUT', 'ERR_ABORTED', 'ERR_RAFT_SHUTDOWN'];
 const ERRORS: Readonly<Record<Exclude<Call['kind'], 'mistake'>, readonly string[]>> = {
   apply: ['ERR_NOT_APPLIED', 'ERR_OUTCOME_UNKNOWN', 'ERR_JOURNAL', 'ERR_OTHER_VALUE'],
@@ -25,12 +24,11 @@ export function* knownErrors(history: History): Iterable<string> {
   for (const call of history.calls) {
     const { id, kind, life, outcome, cause, settledAt } = call;
     if (kind === 'mistake' || outcome === 'ok' || settledAt === NEVER) continue;
-    // A replica that stops by itself rejects its calls with the reason.
-    const mayHaveFailed = settledAt > life.unreadyAt || settledAt < life.readyAt;
-    if (mayHaveFailed && (life.failure !== null || life.closedAt === NEVER)) continue;
     if (outcome === 'ERR_INVALID_ARGUMENT' && mayBeRefused.has(call)) continue;
     const reason = kind === 'apply' ? cause : outcome;
-    if (!ERRORS[kind].includes(outcome) || !hasReason(call, reason)) {
+    const mayHaveFailed = settledAt > life.unreadyAt || settledAt < life.readyAt;
+    const hasStopped = mayHaveFailed && (life.failure !== null || life.closedAt === NEVER);
+    if (!ERRORS[kind].includes(outcome) || !(hasStopped || hasReason(call, reason))) {
       yield `${kind} ${id} was rejected at ${ms(settledAt)} with ${outcome} ${cause}`;
     }
   }
