@@ -28,6 +28,15 @@ describe('a replica', () => {
     expect(leader.node).toMatchObject({ isReady: false, isLive: false });
   });
 
+  it.each(['close', 'leave'] as const)('is not ready while %s() waits for a job', async (end) => {
+    const replicas = await running();
+    const a = replicas.get('a');
+    await replicas.call(a, async () => await a.replica?.lock('held'));
+    await replicas.call(a, async (node) => void node[end](5000));
+    await replicas.run(1000);
+    expect(a.node).toMatchObject({ isReady: false, isLive: true });
+  });
+
   it('tries only once to let another one lead', async () => {
     const replicas = await running();
     const leader = replicas.replicas.find(leads);

@@ -66,6 +66,7 @@ export class ReplicaRunner {
   readonly #end: Deferred<Error | null> = newDeferred();
   #raft: Raft | null = null;
   #voters: VoterWatch | null = null;
+  #isClosing = false;
   #isStopped = false;
   #stopping: Promise<void> | null = null;
 
@@ -153,7 +154,7 @@ export class ReplicaRunner {
   }
 
   get isReady(): boolean {
-    return this.#joining.isReady && this.locks.refusal === null;
+    return this.#joining.isReady && !this.#isClosing;
   }
 
   get isLive(): boolean {
@@ -211,6 +212,7 @@ export class ReplicaRunner {
 
   /** Ends the membership of this replica, and closes it in any case. */
   async leave(timeout: Timeout): Promise<void> {
+    this.#isClosing = true;
     await this.locks.close(closed(), timeout);
     this.#joining.tell({ kind: 'end' });
     try {
@@ -222,6 +224,7 @@ export class ReplicaRunner {
 
   /** Waits for jobs, transfers the leadership, and closes everything. */
   async close(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
+    this.#isClosing = true;
     if (!this.locks.isIdle) await this.locks.close(closed(), timeout);
     await this.#stop(null);
   }
