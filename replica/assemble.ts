@@ -110,16 +110,16 @@ function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
   return { ...options, ...platform.addressesBeside?.(discover, listen) };
 }
 
-/** True if its options let a replica found a cluster. */
+/** True if its options let a replica bootstrap a cluster. */
 function isFounder({ join, discover }: AnyOptions): boolean {
   return join === undefined && (discover === undefined || (discover.expect ?? 0) !== 0);
 }
 
-/** Whether a replica votes. Throws if one that does not would have to found a cluster. */
+/** Whether a replica votes. Throws if one that does not would have to bootstrap a cluster. */
 function isVoter(options: AnyOptions, platform: Platform): boolean {
   const votes = options.voter ?? platform.isVoter;
   if (votes || !isFounder(options)) return votes;
-  const why = 'only voters can found a cluster';
+  const why = 'only voters can bootstrap a cluster';
   throw invalidConfig(`expected join or voter: true, got neither: ${why}`);
 }
 

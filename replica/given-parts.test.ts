@@ -104,7 +104,7 @@ describe('a replica on given parts', () => {
     await expect(browser.startReplica({ ...voter, data: 'a' })).rejects.toThrow('expected a store');
     await expect(browser.startReplica({ ...voter, store })).rejects.toThrow('a stream layer');
     const alone = browser.startReplica({ cluster: 'test', id: 'a', peers, machine, stream, store });
-    await expect(alone).rejects.toThrow('only voters can found a cluster');
+    await expect(alone).rejects.toThrow('only voters can bootstrap a cluster');
   });
 });
 

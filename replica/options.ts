@@ -81,8 +81,8 @@ export interface AllReplicaOptions<
    */
   readonly discover?: DiscoverOptions;
   /**
-   * Addresses of replicas that run: this one becomes a member of their cluster, and never founds
-   * one. If the list is empty, it waits until a member calls {@link Replica.join}.
+   * Addresses of replicas that run: this one becomes a member of their cluster, and never
+   * bootstraps one. If the list is empty, it waits until a member calls {@link Replica.join}.
    */
   readonly join?: readonly string[];
   /** A directory of this replica only, which outlives the process. */
@@ -107,8 +107,8 @@ export interface AllReplicaOptions<
    */
   readonly machine: M;
   /**
-   * Listeners from the start on, see {@link Replica.on}. Give `apply` here: a replica may apply
-   * again what it has on its disk before `startReplica` resolves.
+   * Listeners from the start on, see {@link Replica.on}. Give `apply` here: a replica may replay
+   * what it has on its disk before `startReplica` resolves.
    */
   readonly on?: ReplicaListeners;
   /**
@@ -126,8 +126,8 @@ export interface AllReplicaOptions<
    */
   readonly stream?: StreamLayer;
   /**
-   * False for a replica that follows the others and takes writes, but counts for no majority. It
-   * cannot found a cluster, so it needs `join` or `discover`. Decides at each start, also after
+   * False for a replica that follows the others and takes writes, but is in no quorum. It cannot
+   * bootstrap a cluster, so it needs `join` or `discover`. Decides at each start, also after
    * `demoteVoter`. Default: true; in a browser false, as browsers may delete data.
    */
   readonly voter?: boolean;

@@ -18,7 +18,7 @@ export interface ReplicaStatus
   readonly ready: boolean;
   /** See {@link Replica.live}. */
   readonly live: boolean;
-  /** Whether it counts for a majority. False until it is a member, and for one without a vote. */
+  /** Whether it counts for the quorum. False until it is a member, and for one without a vote. */
   readonly voter: boolean;
   /**
    * How many more voters may fail before writes stop, as the leader counts each second; `null`

@@ -15,7 +15,7 @@ const byGossip = () => ({
     bind: `${POD_IP}:7946`,
     seeds: ['cfg'],
     secretKeys: [GOSSIP_KEY],
-    ...(/-[012]$/.test(id) && { expect: 3 }), // exactly three may found the cluster
+    ...(/-[012]$/.test(id) && { expect: 3 }), // exactly three may bootstrap the cluster
   },
 });
 const certificates = () => ({

@@ -1,5 +1,5 @@
 /**
- * One replica of the database: `node server.mjs NAME`. a, b and c found the cluster; d joins it.
+ * One replica of the database: `node server.mjs NAME`. a, b and c bootstrap; d joins them.
  * Two more arguments are the first of their ports, and the directory for their data.
  */
 import { once } from 'node:events';

@@ -81,7 +81,7 @@ function noLeader(cluster: ClusterView): Finding {
 
 function notFounded({ reference }: ClusterView): Finding {
   const found = reference?.isReplica
-    ? `if the cluster is new, start all of its servers (${reference.waitsFor ?? 'they found it'})`
+    ? `if the cluster is new, start all of its servers (${reference.waitsFor ?? 'they bootstrap'})`
     : `if it is new, call bootstrapCluster on one server, or use ${command('members', 'add')}`;
   return {
     code: 'no-cluster',

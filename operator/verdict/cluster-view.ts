@@ -26,7 +26,7 @@ export interface ServerView extends Pick<Asked, 'id' | 'address' | 'answer'> {
   readonly isMember: boolean;
   readonly isVoter: boolean;
   readonly condition: Condition;
-  /** It would count for a majority. */
+  /** It would count for the quorum. */
   readonly isWorking: boolean;
   /** What it says of itself; `null` if it says nothing, or another server answers. */
   readonly status: NodeStatus | null;

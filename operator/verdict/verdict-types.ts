@@ -10,7 +10,7 @@ export interface ServerRow {
   /** In capitals if something is wrong: "leader", "follower", "nonvoter", "DOWN", "EMPTY". */
   readonly role: string;
   readonly isVoter: boolean;
-  /** It runs with its data, and so would count for a majority. */
+  /** It runs with its data, and so would count for the quorum. */
   readonly isWorking: boolean;
   /** It gives no status: a Go server, or a node without `serveOperator`. */
   readonly isRaftOnly: boolean;

@@ -54,7 +54,7 @@ export function refuseUsedStream(stream: StreamLayer): void {
 
 /**
  * Rejects with `ERR_INVALID_ARGUMENT` for a machine that still has the state of an earlier replica.
- * The new replica applies the log again, so each command would count twice. Calling `restore()`
+ * The new replica replays the log, so each command would count twice. Calling `restore()`
  * without items would be no cure: a machine whose state is one item keeps it then. A durable
  * machine is meant to keep its state.
  */

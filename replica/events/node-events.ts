@@ -159,7 +159,7 @@ export class NodeEvents {
     try {
       await this.#raft?.access.untilDurable(index);
     } catch {
-      return; // The node stops, and applies the command again when it is started.
+      return; // The node stops, and replays the command when it is started.
     }
     if (this.#closing.aborted) return;
     await Promise.all(this.#hub.emitEach('apply', event).filter(isPromiseLike));

@@ -20,7 +20,7 @@ export class MemoryMapMachine
     return this.#store;
   }
 
-  /** Makes it as new: the replica applies its log again. */
+  /** Makes it as new: the replica replays its log. */
   open(): void {
     this.history.reopen();
     this.clear();

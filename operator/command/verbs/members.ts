@@ -18,7 +18,7 @@ export function addMembers({ command, terminal }: Program): void {
   const members = addVerb(command, 'members', description, ADD_EXAMPLE);
   const usage = 'add <address> <id> <new-address>';
   withChangeFlags(addVerb(members, usage, 'add a server that runs', ADD_EXAMPLE))
-    .option('--nonvoter', 'it gets all writes, but counts for no majority')
+    .option('--nonvoter', 'it gets all writes, but is in no quorum')
     .action((address, id, newAddress, flags) => {
       const action = flags.nonvoter ? 'addNonvoter' : 'add';
       return change(address, flags, { action, id, address: newAddress });
