@@ -48,7 +48,14 @@ describe('a replica on given parts', () => {
   it('closes them, too, when it does not start', async () => {
     const { stream, store, closed } = await newParts();
     const machine = node.replicatedMap<string, number>();
-    const starting = node.startReplica({ cluster: 'test', id: '', join: [], machine, stream, store });
+    const starting = node.startReplica({
+      cluster: 'test',
+      id: '',
+      join: [],
+      machine,
+      stream,
+      store,
+    });
     await expect(starting).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIG' });
     expect(closed).toEqual(['stream', 'store']);
   });

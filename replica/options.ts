@@ -21,7 +21,21 @@ export interface ReplicaStore extends LogStore, StableStore {
 }
 
 /** The keys of the option `config`. */
-export const SETTINGS = ['heartbeatTimeout', 'electionTimeout', 'leaderLeaseTimeout', 'diskTimeout', 'snapshotInterval', 'snapshotThreshold', 'trailingLogs', 'maxCommandSize', 'maxAppendEntries', 'skipEntries', 'slowApplyThreshold', 'logLevel', 'meter'] as const;
+export const SETTINGS = [
+  'heartbeatTimeout',
+  'electionTimeout',
+  'leaderLeaseTimeout',
+  'diskTimeout',
+  'snapshotInterval',
+  'snapshotThreshold',
+  'trailingLogs',
+  'maxCommandSize',
+  'maxAppendEntries',
+  'skipEntries',
+  'slowApplyThreshold',
+  'logLevel',
+  'meter',
+] as const;
 
 /** These options are given. */
 type With<Key extends string> = { readonly [K in Key]: NonNullable<unknown> };

@@ -5,7 +5,12 @@ import { freeAddress } from '../dev/processes/cluster/ports.ts';
 import { createGossip } from '../gossip/index.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { newTLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
-import { type AllReplicaOptions, type DiscoverOptions, replicatedMap, startReplica } from './index.ts';
+import {
+  type AllReplicaOptions,
+  type DiscoverOptions,
+  replicatedMap,
+  startReplica,
+} from './index.ts';
 
 const [oldKey, newKey] = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
 type Options = Pick<AllReplicaOptions<never>, 'tls' | 'logger'> &

@@ -125,7 +125,14 @@ describe('startReplica', () => {
       snapshot: () => [],
       async restore() {},
     };
-    const replica = await startReplica({ cluster: 'test', id: 'a', peers, data: directory, machine, logger });
+    const replica = await startReplica({
+      cluster: 'test',
+      id: 'a',
+      peers,
+      data: directory,
+      machine,
+      logger,
+    });
     const callerOfApply = async () => await replica.apply('x');
     const failed = callerOfApply();
     await expect(failed).rejects.toThrow('a bug in x');

@@ -24,7 +24,14 @@ async function startCluster() {
   const starts = Object.entries(peers).map(async ([id, address], i) => {
     const map = replicatedMap<string, number>();
     const data = join(root, String(i));
-    const replica = await startReplica({ cluster: 'test', id, peers, data, machine: map, logger: silentLogger });
+    const replica = await startReplica({
+      cluster: 'test',
+      id,
+      peers,
+      data,
+      machine: map,
+      logger: silentLogger,
+    });
     onTestFinished(() => replica.close());
     return { id, address, replica };
   });

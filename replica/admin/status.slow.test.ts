@@ -13,7 +13,13 @@ const DAY_MS = 86_400_000;
 
 async function options() {
   const data = await temporaryDirectory(onTestFinished);
-  return { cluster: 'test', id: 'a', data, logger: silentLogger, peers: { a: await freeAddress() } };
+  return {
+    cluster: 'test',
+    id: 'a',
+    data,
+    logger: silentLogger,
+    peers: { a: await freeAddress() },
+  };
 }
 
 it('a replica without a node names its peers, and its free disk', async () => {

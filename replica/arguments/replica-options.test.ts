@@ -40,7 +40,13 @@ const newStore = () => Object.assign(newInmemStore(), { snapshots: newInmemSnaps
 
 /** A cluster of one, in memory, with whatever JavaScript can pass. */
 async function start(more: object = {}, starter = startReplica): Promise<Replica> {
-  const options = { cluster: 'test', id: 'a', peers: { a: '127.0.0.1:0' }, logger: silentLogger, config };
+  const options = {
+    cluster: 'test',
+    id: 'a',
+    peers: { a: '127.0.0.1:0' },
+    logger: silentLogger,
+    config,
+  };
   const all = { ...options, machine: new Words(), store: newStore(), ...more };
   const replica = await starter(all);
   onTestFinished(() => replica.close());
@@ -137,12 +143,12 @@ describe('the options of a replica', () => {
     });
   });
 
-  it.each([{ peers: { a: '127.0.0.1:0', b: 'http://b:1' } }, { peers: undefined, address: '127.0.0.1:0', join: ['b'] }])(
-    'have only addresses that can be dialled: %j',
-    async (wrong) => {
-      await expect(start(wrong)).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
-    },
-  );
+  it.each([
+    { peers: { a: '127.0.0.1:0', b: 'http://b:1' } },
+    { peers: undefined, address: '127.0.0.1:0', join: ['b'] },
+  ])('have only addresses that can be dialled: %j', async (wrong) => {
+    await expect(start(wrong)).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
+  });
 
   it('cannot have tls beside a stream layer, which would not use it', async () => {
     const tls = { ca: 'ca', cert: 'cert', key: 'key' };

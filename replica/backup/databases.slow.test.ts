@@ -20,7 +20,16 @@ beforeEach(async () => {
 /** Starts the only replica of a cluster, on the directory of this name. */
 async function start<M extends Machine>(name: string, machine: M, more: object = {}) {
   const [peers, data] = [{ a: await freeAddress() }, join(directory, name)];
-  const replica = await startReplica({ cluster: 'test', id: 'a', peers, data, machine, logger, config, ...more });
+  const replica = await startReplica({
+    cluster: 'test',
+    id: 'a',
+    peers,
+    data,
+    machine,
+    logger,
+    config,
+    ...more,
+  });
   onTestFinished(() => replica.close(1));
   return replica;
 }

@@ -33,7 +33,16 @@ beforeEach(async () => {
 
 async function start<M extends Machine>(id: string, machine: M, more: object = {}) {
   const [peers, data] = [{ [id]: await freeAddress() }, join(directory, id)];
-  const replica = await startReplica({ cluster: 'test', id, peers, data, machine, logger, config, ...more });
+  const replica = await startReplica({
+    cluster: 'test',
+    id,
+    peers,
+    data,
+    machine,
+    logger,
+    config,
+    ...more,
+  });
   onTestFinished(() => replica.close(1));
   return replica;
 }

@@ -142,7 +142,10 @@ describe('locks.request', () => {
     await cluster.run();
     const fourth = a.hold('z');
     await cluster.run();
-    expect(third.ending).toMatchObject({ code: 'ERR_NOT_APPLIED', cause: { code: 'ERR_TOO_MANY_LOCKS' } });
+    expect(third.ending).toMatchObject({
+      code: 'ERR_NOT_APPLIED',
+      cause: { code: 'ERR_TOO_MANY_LOCKS' },
+    });
     expect(holding([fourth])).toEqual([0]);
   });
 });

@@ -6,10 +6,20 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { replicatedMap, startReplica } from '../index.ts';
 
 it('an empty replica has the ID of its cluster before it gets an entry', async () => {
-  const start = async (id: string, how: { peers: { a: string } } | { address: string; join: string[] }) => {
+  const start = async (
+    id: string,
+    how: { peers: { a: string } } | { address: string; join: string[] },
+  ) => {
     const data = await temporaryDirectory(onTestFinished);
     const machine = replicatedMap();
-    const replica = await startReplica({ cluster: 'test', id, data, machine, logger: silentLogger, ...how });
+    const replica = await startReplica({
+      cluster: 'test',
+      id,
+      data,
+      machine,
+      logger: silentLogger,
+      ...how,
+    });
     onTestFinished(() => replica.close());
     return replica;
   };

@@ -88,7 +88,9 @@ it('users get a refusal as the cause of ERR_NOT_APPLIED, and a timeout as it is'
   };
   const refused = (cause: string) => ['ERR_NOT_APPLIED', cause];
   expect((await codesOf(() => a.replica?.join('sim:nobody')))[0]).toBe('ERR_TIMEOUT');
-  expect(await codesOf(() => a.replica?.join(alone.address))).toEqual(refused('ERR_INVALID_CONFIG'));
+  expect(await codesOf(() => a.replica?.join(alone.address))).toEqual(
+    refused('ERR_INVALID_CONFIG'),
+  );
   expect(await codesOf(() => a.replica?.leave('sim:nobody'))).toEqual(refused('ERR_NOT_MEMBER'));
   expect(await codesOf(() => a.replica?.leave())).toEqual(refused('ERR_INVALID_CONFIGURATION'));
 });

@@ -7,7 +7,7 @@ import { Greetings } from './greetings.ts';
 
 async function running(ids: readonly string[], name: string) {
   const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });
-  for (const replica of replicas.replicas) replica.clusterName = 'pay';
+  for (const replica of replicas.replicas) replica.clusterName = name;
   replicas.start();
   await replicas.allReady();
   return replicas;

@@ -19,7 +19,12 @@ function newReplicas(): SimulatedReplicas<Register> {
 function clientOf({ scheduler, network, random }: SimulatedReplicas<Register>) {
   const process = new SimProcess(scheduler, 'x');
   const port = openPort(network, { process, address: 'sim:x', random, isSmooth: true });
-  const greeter = new Greetings({ id: 'x', cluster: 'simulated', clock: process, logger: silentLogger });
+  const greeter = new Greetings({
+    id: 'x',
+    cluster: 'simulated',
+    clock: process,
+    logger: silentLogger,
+  });
   const layer = newMux(port).layer(PROTOCOL_HEADER);
   return { process, client: new RequestClient({ layer, clock: process, greeter }) };
 }

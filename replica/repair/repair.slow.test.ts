@@ -16,7 +16,14 @@ async function stopped(ids: readonly string[], hasSnapshot = false) {
   for (const id of ids) peers[id] = await freeAddress();
   const start = async (id: string) => {
     const machine = replicatedMap<string, number>();
-    const options = { cluster: 'test', id, peers, machine, logger: silentLogger, config: { trailingLogs: 0 } };
+    const options = {
+      cluster: 'test',
+      id,
+      peers,
+      machine,
+      logger: silentLogger,
+      config: { trailingLogs: 0 },
+    };
     const replica = await startReplica({ ...options, data: join(directory, id) });
     onTestFinished(() => replica.close());
     return { replica, machine };

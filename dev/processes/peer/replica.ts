@@ -44,7 +44,15 @@ export async function serveReplica(options: PeerOptions, settings: string): Prom
   const { bug, jobs, peers = {}, discover, ...given }: ReplicaSettings = JSON.parse(settings);
   const machine = newMachine(bug);
   const place = discover === undefined ? { peers } : { address, discover };
-  const replica = await startReplica({ cluster: 'test', id, data, config, machine, ...place, ...given });
+  const replica = await startReplica({
+    cluster: 'test',
+    id,
+    data,
+    config,
+    machine,
+    ...place,
+    ...given,
+  });
   const work = jobs && new Jobs(replica, `${id}-${process.pid}`, jobs);
   const ended = replica.stopped.then((failure) => {
     work?.noteStopped();

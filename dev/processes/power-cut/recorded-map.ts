@@ -38,7 +38,15 @@ async function startLeader() {
   const store = Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
   const peers = { peer: await freeAddress() };
   const machine = replicatedMap<string, string>();
-  const options = { cluster: 'test', id: 'peer', peers, store, machine, logger: silentLogger, config: CONFIG };
+  const options = {
+    cluster: 'test',
+    id: 'peer',
+    peers,
+    store,
+    machine,
+    logger: silentLogger,
+    config: CONFIG,
+  };
   return { replica: await startReplica(options), address: peers.peer, store };
 }
 

@@ -14,7 +14,13 @@ async function cluster(...ids: string[]) {
   for (const id of ids) peers[id] = await freeAddress();
   const dataOf = (id: string) => join(directory, id);
   const start = async (id: string, map = durableMap<string, string>(join(dataOf(id), 'map'))) => {
-    const options = { cluster: 'test', id, peers, logger: silentLogger, config: { trailingLogs: 0 } };
+    const options = {
+      cluster: 'test',
+      id,
+      peers,
+      logger: silentLogger,
+      config: { trailingLogs: 0 },
+    };
     const replica = await startReplica({ ...options, data: dataOf(id), machine: map });
     onTestFinished(() => replica.close());
     return { replica, map };
