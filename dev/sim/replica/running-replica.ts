@@ -110,19 +110,18 @@ class SimulatedPlatform implements Platform {
   readonly #node: SimNode;
   readonly #process: SimProcess;
   readonly #start: ReplicaStart;
+  readonly #config: Partial<Config>;
   #transport: WatchedTransport | null = null;
 
   constructor(node: SimNode, process: SimProcess, start: ReplicaStart) {
     this.#node = node;
     this.#process = process;
     this.#start = start;
+    const { localID: _, logger: __, ...tuned } = configOf(node.profile);
+    this.#config = { ...tuned, ...start.config, clock: process, random: node.newRandom() };
   }
 
-  config: Platform['config'] = () => {
-    const { localID: _, logger: __, ...tuned } = configOf(this.#node.profile);
-    const own = { clock: this.#process, random: this.#node.newRandom() };
-    return { ...tuned, ...this.#start.config, ...own };
-  };
+  config: Platform['config'] = () => this.#config;
 
   findBackup: Platform['findBackup'] = async () => null;
 
