@@ -114,7 +114,8 @@ it('damaged data is not repaired while a database has commands', async () => {
   const data = join(directory, 'a');
   const terms = (await recordsOf(data)).filter(({ name }) => name.includes('CurrentTerm'));
   for (const term of terms) await flipBit(term, seededRandom(1));
-  const starting = start('a', database.machine(), { join: [await freeAddress()] });
+  const place = { peers: undefined, address: await freeAddress(), join: [await freeAddress()] };
+  const starting = start('a', database.machine(), place);
   await expect(starting).rejects.toThrow(/the log of this replica is damaged/);
   expect(await readdir(data)).not.toContain('damaged');
 });

@@ -63,7 +63,7 @@ it('a replica that stops by itself aborts its signals and rejects its waiters', 
   const waiter = await on('a', async (a) => [a.lock('x').catch((error: unknown) => error)]);
   await on('b', (b) => b.leave(replicas.addressOf('a')));
   await replicas.until('its end', () => lock.signal.aborted, 1000);
-  const removed = { code: 'ERR_REMOVED' };
+  const removed = { code: 'ERR_RAFT_SHUTDOWN', cause: { code: 'ERR_REMOVED' } };
   expect([lock.signal.reason, await waiter[0]]).toMatchObject([removed, removed]);
 });
 

@@ -146,7 +146,7 @@ it("another cluster's backup needs its ID, unless nothing was written", async ()
   await fresh.stop(other);
   const restore = (saveTo: string, ...flags: string[]) =>
     quorate('restore', file, fresh.addresses[leader], '-y', '--save-to', file + saveTo, ...flags);
-  expect((await restore('1')).out).toMatch(`${other} did not answer`);
+  expect((await restore('1')).out).toMatch(`${other} gave no status`);
   expect(fresh.server(leader).fsm.applied).toEqual(['old']);
   const refused = await restore('2');
   expect([refused.code, refused.err.split('add ')[1]]).toEqual([
