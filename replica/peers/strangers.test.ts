@@ -79,7 +79,9 @@ describe('a program that reaches the port of a replica', () => {
         cause: expect.objectContaining({ message: expect.stringMatching(/at most \d+ parts/) }),
       }),
     );
-    await expect(propose(objects)).rejects.toThrow(/the ID of a cluster must be a string, got a Uint8Array$/);
+    await expect(propose(objects)).rejects.toThrow(
+      /the ID of a cluster must be a string, got a Uint8Array$/,
+    );
     await expect(propose('', ...Array(60).fill(objects))).rejects.toThrow(
       'before the last command',
     );
