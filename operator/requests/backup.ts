@@ -5,7 +5,7 @@ import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
 import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { readNothing, readShown } from './bodies.ts';
 import { expectCluster } from './members.ts';
-import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+import { type AdminTarget, adminRequest, type Handler, handlerOf, nodeOf } from './request.ts';
 import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';
 
 /** How long a server may need to apply the leader's barrier. */
@@ -15,46 +15,32 @@ const CATCH_UP_MS = 30_000;
 export type OpenedBackup = Pick<SnapshotMeta, 'version' | 'id' | 'index' | 'term' | 'size'>;
 
 /** Asks the leader of the cluster with this ID to commit a barrier. Answers with its index. */
-export const BARRIER: AdminRequest<string, number> = {
-  kind: 50,
-  name: 'barrier',
-  right: 'admin',
-  question: readShown,
-  answer: readNumber,
-};
+export const BARRIER = adminRequest(50, 'barrier', readShown, readNumber);
 
 /** Takes a snapshot that has the entry `index`; for `null`, of whatever the server has. */
-export const OPEN_BACKUP: AdminRequest<{ stream: string; index: number | null }, OpenedBackup> = {
-  kind: 51,
-  name: 'backup',
-  right: 'admin',
-  question: objectOf({ stream: readText, index: orNull(readNumber) }),
-  answer: objectOf<OpenedBackup>({
+export const OPEN_BACKUP = adminRequest(
+  51,
+  'backup',
+  objectOf({ stream: readText, index: orNull(readNumber) }),
+  objectOf<OpenedBackup>({
     version: readNumber,
     id: readShown,
     index: readNumber,
     term: readNumber,
     size: readNumber,
   }),
-};
+);
 
 /** Asks for the next chunk of the state. An empty one is its end. */
-export const READ_BACKUP: AdminRequest<{ stream: string; offset: number }, Uint8Array> = {
-  kind: 52,
-  name: 'read backup',
-  right: 'admin',
-  question: objectOf({ stream: readText, offset: readNumber }),
-  answer: readBytes,
-};
+export const READ_BACKUP = adminRequest(
+  52,
+  'read backup',
+  objectOf({ stream: readText, offset: readNumber }),
+  readBytes,
+);
 
 /** Ends the download or upload of this name. */
-export const END_STREAM: AdminRequest<string, null> = {
-  kind: 53,
-  name: 'end stream',
-  right: 'admin',
-  question: readText,
-  answer: readNothing,
-};
+export const END_STREAM = adminRequest(53, 'end stream', readText, readNothing);
 
 class Download implements Stream {
   readonly meta: OpenedBackup;

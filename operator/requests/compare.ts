@@ -11,23 +11,11 @@ import {
 import { type ComparisonProgress, type Comparisons, markOf } from '../compare/comparisons.ts';
 import type { Digest, HashedItem, MachineDigest } from '../compare/digest.ts';
 import { readNothing, readShown } from './bodies.ts';
-import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+import { type AdminTarget, adminRequest, type Handler, handlerOf, nodeOf } from './request.ts';
 
 const MAX_FAILURE_LENGTH = 500;
 
-interface DigestQuestion {
-  readonly name: string;
-  /** The index of the barrier. */
-  readonly index: number;
-}
-
-interface BucketQuestion {
-  readonly name: string;
-  readonly machine: string;
-  readonly bucket: number;
-}
-
-/** The name is sent back in a {@link BucketQuestion}, so it is read unchanged. */
+/** The name is sent back in {@link BUCKET}, so it is read unchanged. */
 const readMachine = objectOf<MachineDigest>({
   name: readString,
   count: readNumber,
@@ -39,53 +27,33 @@ const readDigest = objectOf<Digest>({ bytes: orNull(readNumber), machines: listO
 const readItem = objectOf<HashedItem>({ hash: readNumber, text: readShown, count: readNumber });
 
 /** Tells a server the random name of a comparison. */
-export const OPEN_COMPARISON: AdminRequest<string, null> = {
-  kind: 61,
-  name: 'open a comparison',
-  right: 'admin',
-  question: readText,
-  answer: readNothing,
-};
+export const OPEN_COMPARISON = adminRequest(61, 'open a comparison', readText, readNothing);
 
 /** Lets the leader append the barrier of a comparison. The answer is its index. */
-export const MARK_COMPARISON: AdminRequest<string, number> = {
-  kind: 62,
-  name: 'mark a comparison',
-  right: 'admin',
-  question: readText,
-  answer: readNumber,
-};
+export const MARK_COMPARISON = adminRequest(62, 'mark a comparison', readText, readNumber);
 
-/** Asks for the hashes of the state at the barrier. It does not wait for them. */
-export const DIGEST: AdminRequest<DigestQuestion, ComparisonProgress> = {
-  kind: 63,
-  name: 'digest',
-  right: 'admin',
-  question: objectOf<DigestQuestion>({ name: readText, index: readNumber }),
-  answer: objectOf<ComparisonProgress>({
+/** Asks for the hashes of the state at the barrier with this index. It does not wait for them. */
+export const DIGEST = adminRequest(
+  63,
+  'digest',
+  objectOf({ name: readText, index: readNumber }),
+  objectOf<ComparisonProgress>({
     digest: orNull(readDigest),
     failure: orNull(readShown),
     isBusy: readFlag,
   }),
-};
+);
 
 /** Asks for the items of one bucket. The answer is `null` if the server cannot name them. */
-export const BUCKET: AdminRequest<BucketQuestion, HashedItem[] | null> = {
-  kind: 64,
-  name: 'bucket',
-  right: 'admin',
-  question: objectOf<BucketQuestion>({ name: readText, machine: readString, bucket: readNumber }),
-  answer: orNull(listOf(readItem)),
-};
+export const BUCKET = adminRequest(
+  64,
+  'bucket',
+  objectOf({ name: readText, machine: readString, bucket: readNumber }),
+  orNull(listOf(readItem)),
+);
 
 /** Lets a server release what it holds for a comparison. */
-export const CLOSE_COMPARISON: AdminRequest<string, null> = {
-  kind: 65,
-  name: 'close a comparison',
-  right: 'admin',
-  question: readText,
-  answer: readNothing,
-};
+export const CLOSE_COMPARISON = adminRequest(65, 'close a comparison', readText, readNothing);
 
 /** Answers the requests of a comparison. */
 export function compareHandlers(target: AdminTarget, comparisons: Comparisons): Handler[] {

@@ -3,6 +3,7 @@ import {
   listOf,
   objectOf,
   oneOf,
+  type Reader,
   readNumber,
   readString,
   readText,
@@ -13,7 +14,7 @@ import type { RaftNode } from '../../raft/node.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import { RaftState } from '../../raft/state.ts';
 import { readNothing } from './bodies.ts';
-import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+import { type AdminTarget, adminRequest, type Handler, handlerOf, nodeOf } from './request.ts';
 import { readServer } from './status.ts';
 
 /** How long a change may wait for the leader to begin it, in milliseconds. */
@@ -31,28 +32,20 @@ export interface MemberChange extends Shown {
 
 const shownReaders = { clusterID: readString, term: readNumber, configurationIndex: readNumber };
 
+const readChange = objectOf<MemberChange>({
+  ...shownReaders,
+  action: oneOf('add', 'addNonvoter', 'remove', 'promote', 'demote'),
+  id: readText,
+  address: readText,
+});
+const readTransfer = objectOf({ ...shownReaders, id: readString });
+const readServers: Reader<readonly Server[]> = listOf(readServer);
+
 /** Asks the leader to change a member. It answers with the members after the commit. */
-export const CHANGE_MEMBERS: AdminRequest<MemberChange, readonly Server[]> = {
-  kind: 40,
-  name: 'change members',
-  right: 'admin',
-  question: objectOf<MemberChange>({
-    ...shownReaders,
-    action: oneOf('add', 'addNonvoter', 'remove', 'promote', 'demote'),
-    id: readText,
-    address: readText,
-  }),
-  answer: listOf(readServer),
-};
+export const CHANGE_MEMBERS = adminRequest(40, 'change members', readChange, readServers);
 
 /** Asks the leader to transfer its leadership to a voter; to any, if the id is empty. */
-export const TRANSFER: AdminRequest<Shown & Pick<Server, 'id'>, null> = {
-  kind: 41,
-  name: 'transfer',
-  right: 'admin',
-  question: objectOf<Shown & Pick<Server, 'id'>>({ ...shownReaders, id: readString }),
-  answer: readNothing,
-};
+export const TRANSFER = adminRequest(41, 'transfer', readTransfer, readNothing);
 
 /** Throws for a request that was meant for another cluster, which had this address before. */
 export function expectCluster(status: NodeStatus, clusterID: string): void {

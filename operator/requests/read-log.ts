@@ -2,7 +2,7 @@ import { listOf, objectOf, orNull, readBytes, readNumber } from '../../internal/
 import { nameOfEntry } from '../../raft/apply-failure.ts';
 import type { Log, LogStore } from '../../raft/ports/log.ts';
 import { readShown } from './bodies.ts';
-import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
+import { type AdminTarget, adminRequest, type Handler, handlerOf } from './request.ts';
 
 /** Of a larger entry, only the beginning is sent. */
 const MAX_DATA_BYTES = 256 * 1024;
@@ -11,54 +11,35 @@ const PAGE_BYTES = 512 * 1024;
 const PAGE_ENTRIES = 200;
 
 /** An entry of the log, of bounded size. */
-export interface EntryExcerpt {
-  readonly index: number;
-  readonly term: number;
-  readonly type: number;
-  /** As a failed apply logs it, and as `skipEntries` takes it. */
-  readonly name: string;
-  /** When the leader appended it, in milliseconds since 1970; `null` if the entry does not say. */
-  readonly timeMs: number | null;
-  readonly sizeBytes: number;
-  /** The first 256 KiB. */
-  readonly data: Uint8Array;
-}
+export type EntryExcerpt = ReturnType<typeof readExcerpt>;
 
 /** Consecutive entries of a log. */
-export interface LogPage {
-  /** The ends of the whole log; 0 if it is empty. */
-  readonly firstIndex: number;
-  readonly lastIndex: number;
-  readonly entries: readonly EntryExcerpt[];
-}
+export type LogPage = ReturnType<typeof readLogPage>;
 
-interface LogQuestion {
-  readonly from: number;
-  readonly count: number;
-}
-
-const readExcerpt = objectOf<EntryExcerpt>({
+const readExcerpt = objectOf({
   index: readNumber,
   term: readNumber,
   type: readNumber,
+  /** As a failed apply logs it, and as `skipEntries` takes it. */
   name: readShown,
+  /** When the leader appended it, in milliseconds since 1970; `null` if the entry does not say. */
   timeMs: orNull(readNumber),
   sizeBytes: readNumber,
+  /** The first 256 KiB. */
   data: readBytes,
 });
 
+const readLogPage = objectOf({
+  /** The ends of the whole log; 0 if it is empty. */
+  firstIndex: readNumber,
+  lastIndex: readNumber,
+  entries: listOf(readExcerpt),
+});
+
+const readRange = objectOf({ from: readNumber, count: readNumber });
+
 /** Asks for entries from an index on, or from the first one if that is later. It may get fewer. */
-export const READ_LOG: AdminRequest<LogQuestion, LogPage> = {
-  kind: 66,
-  name: 'read the log',
-  right: 'admin',
-  question: objectOf<LogQuestion>({ from: readNumber, count: readNumber }),
-  answer: objectOf<LogPage>({
-    firstIndex: readNumber,
-    lastIndex: readNumber,
-    entries: listOf(readExcerpt),
-  }),
-};
+export const READ_LOG = adminRequest(66, 'read the log', readRange, readLogPage);
 
 /** Copies what an operator may see of an entry. */
 export function excerptOf(log: Log): EntryExcerpt {
@@ -74,7 +55,7 @@ export function excerptOf(log: Log): EntryExcerpt {
   };
 }
 
-async function readPage(logs: LogStore, { from, count }: LogQuestion): Promise<LogPage> {
+async function readPage(logs: LogStore, from: number, count: number): Promise<LogPage> {
   const [firstIndex, lastIndex] = [await logs.firstIndex(), await logs.lastIndex()];
   const first = Math.max(Math.ceil(from), firstIndex, 1);
   const last = Math.min(lastIndex, first + Math.min(count, PAGE_ENTRIES) - 1);
@@ -89,5 +70,5 @@ async function readPage(logs: LogStore, { from, count }: LogQuestion): Promise<L
 
 /** Answers {@link READ_LOG}. */
 export function logHandlers({ logs }: AdminTarget): Handler[] {
-  return [handlerOf(READ_LOG, (question) => readPage(logs, question))];
+  return [handlerOf(READ_LOG, ({ from, count }) => readPage(logs, from, count))];
 }

@@ -25,6 +25,16 @@ export interface AdminRequest<Question, Answer> {
   readonly answer: Reader<Answer>;
 }
 
+/** A request that needs the right `admin`, with the readers of its question and its answer. */
+export function adminRequest<Question, Answer>(
+  kind: number,
+  name: string,
+  question: Reader<Question>,
+  answer: Reader<Answer>,
+): AdminRequest<Question, Answer> {
+  return { kind, name, right: 'admin', question, answer };
+}
+
 /** The server on which an operator's requests act. */
 export interface AdminTarget {
   status(): NodeStatus;

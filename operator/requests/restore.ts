@@ -20,8 +20,8 @@ import { RaftState } from '../../raft/state.ts';
 import { readNothing, readShown } from './bodies.ts';
 import { expectCluster } from './members.ts';
 import {
-  type AdminRequest,
   type AdminTarget,
+  adminRequest,
   type Caller,
   type Handler,
   handlerOf,
@@ -47,64 +47,46 @@ const REFUSALS = new Set([
 ]);
 
 /** What was uploaded: the version, index and size of the snapshot, and its CRC-32. */
-interface Uploaded {
-  readonly stream: string;
-  readonly version: number;
-  readonly index: number;
-  readonly size: number;
-  readonly crc: number;
-}
+const readUploaded = objectOf({
+  stream: readText,
+  version: readNumber,
+  index: readNumber,
+  size: readNumber,
+  crc: readNumber,
+});
 
 /** The end of a restore whose outcome is known. */
-interface Restored {
+const readRestored = objectOf({
   /** A member that has finished this entry has the restored state. */
-  readonly index: number;
+  index: readNumber,
   /** Why nothing was changed; `null` if the state was replaced. */
-  readonly refusal: string | null;
-}
+  refusal: orNull(readShown),
+});
 
 /** Asks whether the cluster has never had a command. */
-export const IS_UNUSED: AdminRequest<null, boolean> = {
-  kind: 54,
-  name: 'is unused',
-  right: 'admin',
-  question: readNothing,
-  answer: readFlag,
-};
+export const IS_UNUSED = adminRequest(54, 'is unused', readNothing, readFlag);
 
 /** Begins an upload to a server of this cluster. */
-export const OPEN_UPLOAD: AdminRequest<{ stream: string; clusterID: string }, null> = {
-  kind: 55,
-  name: 'upload',
-  right: 'admin',
-  question: objectOf({ stream: readText, clusterID: readShown }),
-  answer: readNothing,
-};
+export const OPEN_UPLOAD = adminRequest(
+  55,
+  'upload',
+  objectOf({ stream: readText, clusterID: readShown }),
+  readNothing,
+);
 
 /** Sends the next chunk of the state. */
-export const WRITE_UPLOAD: AdminRequest<{ stream: string; bytes: Uint8Array }, null> = {
-  kind: 56,
-  name: 'write upload',
-  right: 'admin',
+export const WRITE_UPLOAD = {
+  ...adminRequest(
+    56,
+    'write upload',
+    objectOf({ stream: readText, bytes: readBytes }),
+    readNothing,
+  ),
   maxBytes: CHUNK_BYTES + 4096,
-  question: objectOf({ stream: readText, bytes: readBytes }),
-  answer: readNothing,
 };
 
 /** Replaces the state of the cluster by the upload. After an error the outcome is unknown. */
-export const RESTORE: AdminRequest<Uploaded, Restored> = {
-  kind: 57,
-  name: 'restore',
-  right: 'admin',
-  question: objectOf<Uploaded>({
-    stream: readText,
-    version: readNumber,
-    index: readNumber,
-    size: readNumber,
-    crc: readNumber,
-  }),
-  answer: objectOf<Restored>({ index: readNumber, refusal: orNull(readShown) }),
-};
+export const RESTORE = adminRequest(57, 'restore', readUploaded, readRestored);
 
 /** Waits in a snapshot that is never closed: the store does not list it, and a crash drops it. */
 class Upload implements Stream {
@@ -152,9 +134,9 @@ async function openUpload({ snapshots, transport, status }: AdminTarget): Promis
 async function restore(
   target: AdminTarget,
   upload: Upload,
-  { version, index, size, crc }: Uploaded,
+  { version, index, size, crc }: ReturnType<typeof readUploaded>,
   caller: Caller,
-): Promise<Restored> {
+): Promise<ReturnType<typeof readRestored>> {
   if (upload.isUsed) throw streamError('this upload was restored already');
   upload.isUsed = true;
   if (upload.size !== size || upload.crc !== crc) {

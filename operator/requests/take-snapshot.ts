@@ -1,20 +1,13 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import { objectOf, readFlag, readNumber, readString } from '../../internal/readers.ts';
-import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { RaftState } from '../../raft/state.ts';
 import { BEGIN_TIMEOUT_MS, expectCluster } from './members.ts';
-import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+import { type AdminTarget, adminRequest, type Handler, handlerOf, nodeOf } from './request.ts';
 
-type Taken = Pick<SnapshotMeta, 'index' | 'size'> & { readonly isCheckpoint: boolean };
+const readTaken = objectOf({ index: readNumber, size: readNumber, isCheckpoint: readFlag });
 
 /** Asks a server of the cluster with this ID to take a snapshot. It needs no leader. */
-export const TAKE_SNAPSHOT: AdminRequest<string, Taken> = {
-  kind: 42,
-  name: 'snapshot',
-  right: 'admin',
-  question: readString,
-  answer: objectOf<Taken>({ index: readNumber, size: readNumber, isCheckpoint: readFlag }),
-};
+export const TAKE_SNAPSHOT = adminRequest(42, 'snapshot', readString, readTaken);
 
 /** Answers {@link TAKE_SNAPSHOT}. */
 export function takeSnapshotHandler(target: AdminTarget): Handler {
