@@ -1,9 +1,19 @@
-import type { Decoder } from '../internal/msgpack/decode.ts';
-import { Decoder as MsgpackDecoder } from '../internal/msgpack/decode.ts';
-import { Encoder } from '../internal/msgpack/encode.ts';
+import { type Decoder, Decoder as MsgpackDecoder } from '../internal/msgpack/decode.ts';
+import type { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
 import { Scanner } from '../internal/msgpack/scan.ts';
-import { bool, bytes, type Field, name, Struct, uint } from '../internal/msgpack/struct.ts';
+import {
+  bool,
+  bytes,
+  type Draft,
+  encodeTyped,
+  field,
+  name,
+  readList,
+  Struct,
+  uint,
+  writeList,
+} from '../internal/msgpack/struct.ts';
 import {
   decodeRelay,
   QUERY_TYPES,
@@ -74,43 +84,14 @@ export type SerfMessage =
 /** What {@link decodeSerf} reads: queries are never written here, only passed on. */
 export type ReceivedSerfMessage = SerfMessage | Query | RelayedAnswer;
 
-type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 /** First bytes; serf numbers its messages from 0, and has none near the last one. */
 const TYPES = { leave: 0, join: 1, exchange: 2, userEvent: 3, query: 4, state: 113 } as const;
 /** More than serf has of anything in one message. */
 const MAX_ITEMS = 20_000;
 
-/** A field with a value that {@link Struct} has no type for. */
-function custom<T, K extends keyof T & string>(
-  key: string,
-  field: K,
-  write: (to: Encoder, value: T[K]) => void,
-  read: (from: Decoder) => T[K],
-): Field<T> {
-  return {
-    key,
-    write: (to, from) => write(to, from[field]),
-    read: (from, into) => {
-      into[field] = read(from);
-    },
-  };
-}
-
 function checkCount(count: number): number {
   if (count <= MAX_ITEMS) return count;
   throw new MsgpackError(`expected at most ${MAX_ITEMS} elements, got ${count}`);
-}
-
-function writeList<T>(to: Encoder, items: readonly T[], write: (item: T) => void): void {
-  to.arrayHeader(items.length);
-  for (const item of items) write(item);
-}
-
-function readList<T>(from: Decoder, read: () => T): T[] {
-  const count = from.arrayHeader(MAX_ITEMS);
-  const items: T[] = [];
-  for (let i = 0; i < count; i += 1) items.push(read());
-  return items;
 }
 
 /**
@@ -138,13 +119,13 @@ function readTimes(from: Decoder): Map<string, number> {
   return times;
 }
 
-const leaveStruct = new Struct<Mutable<LeaveIntent>>([
+const leaveStruct = new Struct<Draft<LeaveIntent>>([
   uint('LTime', 'time'),
   name('Node', 'node'),
   bool('Prune', 'prune'),
 ]);
 
-const joinStruct = new Struct<Mutable<JoinIntent>>([uint('LTime', 'time'), name('Node', 'node')]);
+const joinStruct = new Struct<Draft<JoinIntent>>([uint('LTime', 'time'), name('Node', 'node')]);
 
 interface EventOnWire {
   time: number;
@@ -173,12 +154,12 @@ interface EventsOfTime {
 
 const eventsStruct = new Struct<EventsOfTime>([
   uint('LTime', 'time'),
-  custom<EventsOfTime, 'events'>(
+  field(
     'Events',
     'events',
     (to, events) => writeList(to, events, (event) => pastEventStruct.write(to, event)),
     (from) =>
-      readList(from, () => {
+      readList(from, MAX_ITEMS, () => {
         const event = pastEventStruct.read(from, { name: '', payload: null });
         return eventOf({ ...event, time: 0, coalesce: false });
       }),
@@ -191,7 +172,7 @@ function eventOf({ time, name: event, payload, coalesce }: EventOnWire): UserEve
 
 function readEvents(from: Decoder): UserEventMessage[] {
   let count = 0;
-  return readList(from, () => {
+  return readList(from, MAX_ITEMS, () => {
     // An unused place in serf's buffer is nil.
     const { time, events } = eventsStruct.read(from, { time: 0, events: [] });
     // A list in each item of a list could unpack to millions.
@@ -207,7 +188,7 @@ interface StateOnWire {
 }
 
 const stateStruct = new Struct<StateOnWire>([
-  custom('Owner', 'owner', (to, owner) => to.string(owner), readMember),
+  name('Owner', 'owner', readMember),
   uint('Version', 'version'),
   bytes('Body', 'body'),
 ]);
@@ -217,20 +198,20 @@ function readState(from: Decoder): StateRecord {
   return { owner, version, body: body ?? new Uint8Array(0) };
 }
 
-const exchangeStruct = new Struct<Mutable<SerfExchange>>([
+const exchangeStruct = new Struct<Draft<SerfExchange>>([
   uint('LTime', 'time'),
-  custom('StatusLTimes', 'intentTimes', writeTimes, readTimes),
-  custom(
+  field('StatusLTimes', 'intentTimes', writeTimes, readTimes),
+  field(
     'LeftMembers',
     'left',
-    (to, left) => writeList(to, left, (member) => to.string(member)),
-    (from) => readList(from, () => readMember(from)),
+    (to, left: readonly string[]) => writeList(to, left, (member) => to.string(member)),
+    (from) => readList(from, MAX_ITEMS, () => readMember(from)),
   ),
   uint('EventLTime', 'eventTime'),
-  custom(
+  field(
     'Events',
     'events',
-    (to, events) =>
+    (to, events: readonly UserEventMessage[]) =>
       writeList(to, events, (event) =>
         eventsStruct.write(to, { time: event.time, events: [event] }),
       ),
@@ -238,11 +219,11 @@ const exchangeStruct = new Struct<Mutable<SerfExchange>>([
   ),
   uint('QueryLTime', 'queryTime'),
   {
-    ...custom<Mutable<SerfExchange>, 'states'>(
+    ...field<'states', SerfExchange['states']>(
       'QuorateStates',
       'states',
       (to, states) => writeList(to, states ?? [], (state) => stateStruct.write(to, state)),
-      (from) => readList(from, () => readState(from)),
+      (from) => readList(from, MAX_ITEMS, () => readState(from)),
     ),
     isAbsent: ({ states }) => states === null,
   },
@@ -250,14 +231,11 @@ const exchangeStruct = new Struct<Mutable<SerfExchange>>([
 
 /** The bytes of a message, for a `user` message or the user state of a push/pull. */
 export function encodeSerf(message: SerfMessage): Uint8Array {
-  const to = new Encoder();
-  to.byte(TYPES[message.kind]);
-  if (message.kind === 'leave') leaveStruct.write(to, message);
-  else if (message.kind === 'join') joinStruct.write(to, message);
-  else if (message.kind === 'userEvent') eventStruct.write(to, message);
-  else if (message.kind === 'state') stateStruct.write(to, message);
-  else exchangeStruct.write(to, message);
-  return to.finish();
+  if (message.kind === 'leave') return encodeTyped(TYPES.leave, leaveStruct, message);
+  if (message.kind === 'join') return encodeTyped(TYPES.join, joinStruct, message);
+  if (message.kind === 'userEvent') return encodeTyped(TYPES.userEvent, eventStruct, message);
+  if (message.kind === 'state') return encodeTyped(TYPES.state, stateStruct, message);
+  return encodeTyped(TYPES.exchange, exchangeStruct, message);
 }
 
 /** Reads a message; `null` for a type that is not used here. Throws `ERR_MSGPACK` for garbage. */

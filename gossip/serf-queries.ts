@@ -1,9 +1,19 @@
 import { concatBytes } from '../internal/bytes.ts';
 import { Decoder } from '../internal/msgpack/decode.ts';
-import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
 import { Scanner } from '../internal/msgpack/scan.ts';
-import { bool, bytes, type Draft, int, name, Struct, uint } from '../internal/msgpack/struct.ts';
+import {
+  bool,
+  bytes,
+  type Draft,
+  encodeTyped,
+  int,
+  name,
+  readList,
+  Struct,
+  uint,
+  writeList,
+} from '../internal/msgpack/struct.ts';
 import type { Endpoint } from './core/address.ts';
 
 /** A question of a serf agent to all members. They answer directly. */
@@ -57,17 +67,6 @@ const NOTHING = new Uint8Array(0);
 
 type Bytes = Uint8Array | null;
 
-function readList<T>(from: Decoder, read: () => T): T[] {
-  return Array.from({ length: from.arrayHeader(MAX_ITEMS) }, read);
-}
-
-function encode<T>(type: number, struct: Struct<T>, value: T): Uint8Array {
-  const to = new Encoder();
-  to.byte(type);
-  struct.write(to, value);
-  return to.finish();
-}
-
 /** Reads what follows the first byte; `null` for garbage. */
 function decode<T>(payload: Uint8Array, read: (from: Decoder) => T): T | null {
   try {
@@ -92,12 +91,9 @@ const queryStruct = new Struct<QueryOnWire>([
   name('SourceNode', 'source'),
   {
     key: 'Filters',
-    write: (to, { filters }) => {
-      to.arrayHeader(filters.length);
-      for (const filter of filters) to.bytes(filter);
-    },
+    write: (to, { filters }) => writeList(to, filters, (filter) => to.bytes(filter)),
     read: (from, into) => {
-      into.filters = readList(from, () => from.bytes() ?? NOTHING);
+      into.filters = readList(from, MAX_ITEMS, () => from.bytes() ?? NOTHING);
     },
   },
   uint('Flags', 'flags'),
@@ -134,7 +130,8 @@ const tagStruct = new Struct<{ tag: string; expression: string }>([
 /** One of the filters of a query; `null` if it cannot be read. */
 export function decodeFilter(filter: Uint8Array): Filter | null {
   return decode(filter, (from) => {
-    if (filter[0] === FILTER_TYPES.names) return { names: readList(from, () => from.text()) };
+    if (filter[0] === FILTER_TYPES.names)
+      return { names: readList(from, MAX_ITEMS, () => from.text()) };
     if (filter[0] === FILTER_TYPES.tag) return tagStruct.read(from, { tag: '', expression: '' });
     return null;
   });
@@ -157,7 +154,7 @@ const answerStruct = new Struct<{
 /** The answer of the member `from`; without a payload, its ack. */
 export function encodeAnswer({ time, id }: Query, from: string, payload: Bytes): Uint8Array {
   const flags = payload === null ? QUERY_FLAGS.ack : 0;
-  return encode(QUERY_TYPES.answer, answerStruct, { time, id, from, flags, payload });
+  return encodeTyped(QUERY_TYPES.answer, answerStruct, { time, id, from, flags, payload });
 }
 
 interface AddressOnWire {
@@ -170,7 +167,7 @@ const memberStruct = new Struct<AddressOnWire>([bytes('Addr', 'addr'), uint('Por
 
 /** The payload that says where the member with a contested name is. */
 export function encodeConflictVote(member: Endpoint | undefined): Uint8Array {
-  return encode(QUERY_TYPES.conflict, memberStruct, member ?? { addr: null, port: 0 });
+  return encodeTyped(QUERY_TYPES.conflict, memberStruct, member ?? { addr: null, port: 0 });
 }
 
 const keyStruct = new Struct<{ key: Bytes }>([bytes('Key', 'key')]);
@@ -185,10 +182,7 @@ const keyResultStruct = new Struct<Draft<KeyResult> & { primary: string }>([
   name('Message', 'message'),
   {
     key: 'Keys',
-    write: (to, { keys }) => {
-      to.arrayHeader(keys.length);
-      for (const key of keys) to.string(key);
-    },
+    write: (to, { keys }) => writeList(to, keys, (key) => to.string(key)),
     read: (from) => from.skip(),
   },
   name('PrimaryKey', 'primary'),
@@ -197,7 +191,7 @@ const keyResultStruct = new Struct<Draft<KeyResult> & { primary: string }>([
 /** The payload of the answer to a query about keys. */
 export function encodeKeyResult(result: KeyResult): Uint8Array {
   const primary = result.keys[0] ?? '';
-  return encode(QUERY_TYPES.keyResult, keyResultStruct, { ...result, primary });
+  return encodeTyped(QUERY_TYPES.keyResult, keyResultStruct, { ...result, primary });
 }
 
 /** Go: `net.UDPAddr`. */
@@ -214,7 +208,7 @@ const relayStruct = new Struct<AddressOnWire & { source: string }>([
 
 /** Asks another member to pass an answer on. */
 export function encodeRelay({ source, replyTo, answer }: Omit<RelayedAnswer, 'kind'>): Uint8Array {
-  return concatBytes([encode(QUERY_TYPES.relay, relayStruct, { source, ...replyTo }), answer]);
+  return concatBytes([encodeTyped(QUERY_TYPES.relay, relayStruct, { source, ...replyTo }), answer]);
 }
 
 /** Reads what {@link encodeRelay} writes. Throws `ERR_MSGPACK` for garbage. */

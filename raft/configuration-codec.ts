@@ -1,8 +1,14 @@
 import { Decoder } from '../internal/msgpack/decode.ts';
 import { Encoder } from '../internal/msgpack/encode.ts';
 import { MsgpackError } from '../internal/msgpack/error.ts';
-import { type Draft, type Field, name, Struct } from '../internal/msgpack/struct.ts';
-import { RaftError } from '../internal/raft-error.ts';
+import {
+  type Draft,
+  field,
+  name,
+  readList,
+  Struct,
+  writeList,
+} from '../internal/msgpack/struct.ts';
 import { readBytes } from '../internal/readers.ts';
 import { serversOf } from './arguments.ts';
 import {
@@ -12,57 +18,36 @@ import {
   type ServerID,
   ServerSuffrage,
 } from './configuration.ts';
+import { wrapError } from './errors.ts';
 
 /** A configuration with more servers counts as damaged. */
 const MAX_SERVERS = 65_536;
 
-function isSuffrage(value: number): value is ServerSuffrage {
-  return value >= ServerSuffrage.Voter && value <= ServerSuffrage.Staging;
+function readSuffrage(from: Decoder): ServerSuffrage {
+  const value = from.int();
+  const suffrage = Object.values(ServerSuffrage).find((known) => known === value);
+  if (suffrage !== undefined) return suffrage;
+  throw new MsgpackError(`expected a suffrage of 0 to 2, got ${value}`);
 }
 
-const suffrageField: Field<Draft<Server>> = {
-  key: 'Suffrage',
-  write: (to, from) => to.int(from.suffrage),
-  read: (from, into) => {
-    const value = from.int();
-    if (!isSuffrage(value)) throw new MsgpackError(`expected a suffrage of 0 to 2, got ${value}`);
-    into.suffrage = value;
-  },
-};
-
 const serverStruct = new Struct<Draft<Server>>([
-  suffrageField,
+  field('Suffrage', 'suffrage', (to, suffrage) => to.int(suffrage), readSuffrage),
   name('ID', 'id'),
   name('Address', 'address'),
 ]);
 
-interface ConfigurationDraft {
-  /** `null` is Go's nil slice, which a configuration without servers has. */
-  servers: readonly Server[] | null;
+function readServer(from: Decoder): Server {
+  return serverStruct.read(from, { suffrage: ServerSuffrage.Voter, id: '', address: '' });
 }
 
-const serversField: Field<ConfigurationDraft> = {
-  key: 'Servers',
-  write: (to, { servers }) => {
-    if (servers === null) {
-      to.nil();
-      return;
-    }
-    to.arrayHeader(servers.length);
-    for (const server of servers) serverStruct.write(to, server);
-  },
-  read: (from, into) => {
-    const count = from.arrayHeader(MAX_SERVERS);
-    const servers: Server[] = [];
-    for (let i = 0; i < count; i += 1) {
-      const draft: Draft<Server> = { suffrage: ServerSuffrage.Voter, id: '', address: '' };
-      servers.push(serverStruct.read(from, draft));
-    }
-    into.servers = servers;
-  },
-};
-
-const configurationStruct = new Struct<ConfigurationDraft>([serversField]);
+const configurationStruct = new Struct<{ servers: readonly Server[] | null }>([
+  field<'servers', readonly Server[] | null>(
+    'Servers',
+    'servers',
+    (to, servers) => writeList(to, servers, (server) => serverStruct.write(to, server)),
+    (from) => readList(from, MAX_SERVERS, () => readServer(from)),
+  ),
+]);
 
 /** Runs `decode` and converts errors of the codec. */
 function decoding<T>(what: string, decode: () => T): T {
@@ -70,11 +55,7 @@ function decoding<T>(what: string, decode: () => T): T {
     return decode();
   } catch (error) {
     if (!(error instanceof MsgpackError)) throw error;
-    throw new RaftError(
-      'ERR_MALFORMED_CONFIGURATION',
-      `failed to decode ${what}: ${error.message}`,
-      { cause: error },
-    );
+    throw wrapError('ERR_MALFORMED_CONFIGURATION', `failed to decode ${what}`, error);
   }
 }
 
@@ -128,12 +109,8 @@ export function encodePeers(configuration: Configuration, transport: PeerEncoder
 export function decodePeers(bytes: Uint8Array, transport: PeerDecoder): Configuration {
   return decoding('peers', () => {
     const decoder = Decoder.ofWhole(bytes);
-    const count = decoder.arrayHeader(MAX_SERVERS);
-    const servers: Server[] = [];
-    for (let i = 0; i < count; i += 1) {
-      const address = transport.decodePeer(decoder.bytes() ?? new Uint8Array(0));
-      servers.push({ suffrage: ServerSuffrage.Voter, id: address, address });
-    }
-    return new Configuration(servers);
+    const read = () => transport.decodePeer(decoder.bytes() ?? new Uint8Array(0));
+    const addresses = readList(decoder, MAX_SERVERS, read);
+    return new Configuration(addresses.map((address) => ({ id: address, address })));
   });
 }

@@ -1,9 +1,9 @@
 /** Messages without the layers around them: a byte for the type, then a msgpack map. */
+
 import { utf8 } from '../../internal/bytes.ts';
 import type { Decoder } from '../../internal/msgpack/decode.ts';
-import { Encoder } from '../../internal/msgpack/encode.ts';
 import { MsgpackError } from '../../internal/msgpack/error.ts';
-import type { Struct } from '../../internal/msgpack/struct.ts';
+import { encodeTyped, type Struct } from '../../internal/msgpack/struct.ts';
 import type { AliveMessage, GossipMessage, PingMessage } from '../messages.ts';
 import { malformed } from './errors.ts';
 import * as structs from './structs.ts';
@@ -47,17 +47,10 @@ export function decoding<T>(decode: () => T): T {
   }
 }
 
-/** The bytes of a type and one msgpack map. */
-export function encodeMap<T>(type: number, fields: Writer<T>, value: T): Uint8Array {
-  const to = new Encoder();
-  to.byte(type);
-  fields.write(to, value);
-  return to.finish();
-}
-
-/** What writes the fields of a message. */
-type Writer<T> = Pick<Struct<T>, 'write'>;
-type Layout<K> = readonly [type: number, fields: Writer<Extract<MapMessage, { kind: K }>>];
+type Layout<K> = readonly [
+  type: number,
+  fields: Pick<Struct<Extract<MapMessage, { kind: K }>>, 'write'>,
+];
 
 const layouts: { readonly [K in MapMessage['kind']]: Layout<K> } = {
   ping: [MessageType.Ping, structs.ping],
@@ -73,7 +66,7 @@ const layouts: { readonly [K in MapMessage['kind']]: Layout<K> } = {
 /** Encodes a message that is one msgpack map. */
 export function encodeMapMessage(message: MapMessage): Uint8Array {
   const [type, fields]: Layout<MapMessage['kind']> = layouts[message.kind];
-  return encodeMap(type, fields, message);
+  return encodeTyped(type, fields, message);
 }
 
 /** Decodes the map behind the type byte `type`. Throws for a type that is no such message. */

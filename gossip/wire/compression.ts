@@ -1,6 +1,7 @@
 import type { Decoder } from '../../internal/msgpack/decode.ts';
+import { encodeTyped } from '../../internal/msgpack/struct.ts';
 import type { Allowance } from './allowance.ts';
-import { encodeMap, MessageType } from './codec.ts';
+import { MessageType } from './codec.ts';
 import { malformed } from './errors.ts';
 import { compress, decompress } from './lzw.ts';
 import { compressed } from './structs.ts';
@@ -16,7 +17,7 @@ const LZW = 0;
 export function encodeCompressed(message: Uint8Array): Uint8Array | null {
   const bytes = compress(message);
   if (message.length > proportionalBytes(bytes.length)) return null;
-  return encodeMap(MessageType.Compressed, compressed, { algorithm: LZW, bytes });
+  return encodeTyped(MessageType.Compressed, compressed, { algorithm: LZW, bytes });
 }
 
 /**

@@ -1,11 +1,13 @@
 /** What a stranger sends is unpacked and decoded in proportion to its bytes. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
+import { encodeTyped } from '../../internal/msgpack/struct.ts';
 import type { WireOptions } from '../messages.ts';
 import { decodeSerf, encodeSerf } from '../serf-messages.ts';
 import { Allowance } from './allowance.ts';
-import { encodeMap, MessageType } from './codec.ts';
+import { MessageType } from './codec.ts';
 import { encrypt } from './encryption.ts';
 import { compress } from './lzw.ts';
 import { nodeCipher } from './node-cipher.ts';
@@ -27,7 +29,10 @@ const layered: WireOptions = { ...plain, keyring, label: 'blue' };
 
 /** Compresses as Go does, however small the result is. */
 function packed(message: Uint8Array): Uint8Array {
-  return encodeMap(MessageType.Compressed, compressed, { algorithm: 0, bytes: compress(message) });
+  return encodeTyped(MessageType.Compressed, compressed, {
+    algorithm: 0,
+    bytes: compress(message),
+  });
 }
 
 function zeros(count: number) {

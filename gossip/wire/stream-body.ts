@@ -1,8 +1,10 @@
 /** The message of a stream without layers: a type, a msgpack map, and for some more behind it. */
+
 import { concatBytes, copyBytes } from '../../internal/bytes.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
 import { Scanner } from '../../internal/msgpack/scan.ts';
+import { encodeTyped } from '../../internal/msgpack/struct.ts';
 import {
   type GossipMessage,
   MEMBER_STATUSES,
@@ -10,7 +12,7 @@ import {
   type PushPullNode,
 } from '../messages.ts';
 import type { Allowance } from './allowance.ts';
-import { decodeMapMessage, encodeMap, encodeMapMessage, isMember, MessageType } from './codec.ts';
+import { decodeMapMessage, encodeMapMessage, isMember, MessageType } from './codec.ts';
 import { decodeCompressed } from './compression.ts';
 import { malformed } from './errors.ts';
 import * as structs from './structs.ts';
@@ -34,7 +36,7 @@ export function encodeBody(message: StreamMessage): Uint8Array {
   if (message.kind === 'pushPull') return encodePushPull(message);
   if (message.kind !== 'user') return encodeMapMessage(message);
   const header = { length: message.payload.length };
-  return concatBytes([encodeMap(MessageType.User, structs.userHeader, header), message.payload]);
+  return concatBytes([encodeTyped(MessageType.User, structs.userHeader, header), message.payload]);
 }
 
 function encodePushPull({ join, nodes, userState }: PushPullMessage): Uint8Array {

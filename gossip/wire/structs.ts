@@ -1,6 +1,17 @@
 import { utf8ToString } from '../../internal/bytes.ts';
+import type { Decoder } from '../../internal/msgpack/decode.ts';
+import type { Encoder } from '../../internal/msgpack/encode.ts';
 import { MsgpackError } from '../../internal/msgpack/error.ts';
-import { bool, bytes, type Field, int, name, Struct } from '../../internal/msgpack/struct.ts';
+import {
+  bool,
+  bytes,
+  type Draft,
+  type Field,
+  field,
+  int,
+  name,
+  Struct,
+} from '../../internal/msgpack/struct.ts';
 import type {
   AckMessage,
   AliveMessage,
@@ -11,19 +22,13 @@ import type {
   PushPullNode,
 } from '../messages.ts';
 
-/** A message that is being decoded. */
-export type MessageDraft<T> = { -readonly [K in keyof T]: T[K] };
-
 function limited<N extends string>(key: string, name: N, max: number): Field<Record<N, number>> {
-  return {
-    key,
-    write: (to, from) => to.uint(from[name]),
-    read: (from, into) => {
-      const value = from.uint();
-      if (value > max) throw new MsgpackError(`expected a number of at most ${max}, got ${value}`);
-      into[name] = value;
-    },
+  const read = (from: Decoder): number => {
+    const value = from.uint();
+    if (value <= max) return value;
+    throw new MsgpackError(`expected a number of at most ${max}, got ${value}`);
   };
+  return field(key, name, (to, value) => to.uint(value), read);
 }
 
 function uint32<N extends string>(key: string, name: N): Field<Record<N, number>> {
@@ -36,27 +41,16 @@ function uint16<N extends string>(key: string, name: N): Field<Record<N, number>
 
 /** A byte slice of which nil and empty mean the same. */
 function slice<N extends string>(key: string, name: N): Field<Record<N, Uint8Array>> {
-  return {
-    key,
-    write: (to, from) => to.bytes(from[name].length === 0 ? null : from[name]),
-    read: (from, into) => {
-      into[name] = from.bytes() ?? new Uint8Array(0);
-    },
-  };
+  const write = (to: Encoder, value: Uint8Array) => to.bytes(value.length === 0 ? null : value);
+  return field(key, name, write, (from) => from.bytes() ?? new Uint8Array(0));
 }
 
 /**
  * The name of a member that others speak of. Ill-formed UTF-8 is replaced, not rejected: one such
  * name must not make a list of members unreadable.
  */
-function member<N extends string>(key: string, name: N): Field<Record<N, string>> {
-  return {
-    key,
-    write: (to, from) => to.string(from[name]),
-    read: (from, into) => {
-      into[name] = utf8ToString(from.bytes());
-    },
-  };
+function member<N extends string>(key: string, property: N): Field<Record<N, string>> {
+  return name(key, property, (from) => utf8ToString(from.bytes()));
 }
 
 interface PingSource {
@@ -72,13 +66,13 @@ const source: readonly Field<PingSource>[] = [
   { ...name('SourceNode', 'sourceNode'), isAbsent: ({ sourceNode }) => sourceNode === '' },
 ];
 
-export const ping = new Struct<MessageDraft<PingMessage>>([
+export const ping = new Struct<Draft<PingMessage>>([
   uint32('SeqNo', 'seqNo'),
   name('Node', 'node'),
   ...source,
 ]);
 
-export const indirectPing = new Struct<MessageDraft<IndirectPingMessage>>([
+export const indirectPing = new Struct<Draft<IndirectPingMessage>>([
   uint32('SeqNo', 'seqNo'),
   slice('Target', 'target'),
   uint16('Port', 'port'),
@@ -87,12 +81,12 @@ export const indirectPing = new Struct<MessageDraft<IndirectPingMessage>>([
   ...source,
 ]);
 
-export const ack = new Struct<MessageDraft<AckMessage>>([
+export const ack = new Struct<Draft<AckMessage>>([
   uint32('SeqNo', 'seqNo'),
   bytes('Payload', 'payload'),
 ]);
 
-export const nack = new Struct<MessageDraft<NackMessage>>([uint32('SeqNo', 'seqNo')]);
+export const nack = new Struct<Draft<NackMessage>>([uint32('SeqNo', 'seqNo')]);
 
 /** What `suspect` and `dead` say. */
 export interface Accusation {
@@ -107,7 +101,7 @@ export const accusation = new Struct<Accusation>([
   member('From', 'from'),
 ]);
 
-export const alive = new Struct<MessageDraft<AliveMessage>>([
+export const alive = new Struct<Draft<AliveMessage>>([
   uint32('Incarnation', 'incarnation'),
   member('Node', 'node'),
   slice('Addr', 'addr'),
@@ -116,7 +110,7 @@ export const alive = new Struct<MessageDraft<AliveMessage>>([
   slice('Vsn', 'vsn'),
 ]);
 
-export const error = new Struct<MessageDraft<ErrorMessage>>([member('Error', 'error')]);
+export const error = new Struct<Draft<ErrorMessage>>([member('Error', 'error')]);
 
 /** What stands before the members and the user state of a push/pull. */
 export interface PushPullHeader {
@@ -132,7 +126,7 @@ export const pushPullHeader = new Struct<PushPullHeader>([
 ]);
 
 /** A member as it is on the wire, where its status is a number. */
-export type WireNode = MessageDraft<Omit<PushPullNode, 'status'>> & { state: number };
+export type WireNode = Draft<Omit<PushPullNode, 'status'>> & { state: number };
 
 export const pushPullNode = new Struct<WireNode>([
   member('Name', 'name'),

@@ -55,15 +55,43 @@ export function bytes<N extends string>(key: string, name: N): Field<Record<N, U
   };
 }
 
-/** A string field that names something. */
-export function name<N extends string>(key: string, field: N): Field<Record<N, string>> {
+/** A field of any other type. Those above are written out, as each RPC uses them. */
+export function field<N extends string, V>(
+  key: string,
+  name: N,
+  write: (to: Encoder, value: V) => void,
+  read: (from: Decoder) => V,
+): Field<Record<N, V>> {
   return {
     key,
-    write: (to, from) => to.string(from[field]),
+    write: (to, from) => write(to, from[name]),
     read: (from, into) => {
-      into[field] = from.name();
+      into[name] = read(from);
     },
   };
+}
+
+/** A string field that names something. */
+export function name<N extends string>(
+  key: string,
+  name: N,
+  read = (from: Decoder) => from.name(),
+): Field<Record<N, string>> {
+  return field(key, name, (to, text) => to.string(text), read);
+}
+
+/** Writes an array; `null` is Go's nil. */
+export function writeList<T>(to: Encoder, items: readonly T[] | null, write: (item: T) => void) {
+  if (items === null) return to.nil();
+  to.arrayHeader(items.length);
+  for (const item of items) write(item);
+}
+
+/** Reads an array of at most `limit` items; nil has none. */
+export function readList<T>(from: Decoder, limit: number, read: () => T): T[] {
+  const items: T[] = [];
+  for (let left = from.arrayHeader(limit); left > 0; left -= 1) items.push(read());
+  return items;
 }
 
 /** A value while its fields are read. */
@@ -131,4 +159,16 @@ export class Struct<T> {
     }
     return into;
   }
+}
+
+/** A byte for the type of a message, and then its struct: so memberlist and serf send them. */
+export function encodeTyped<T>(
+  type: number,
+  struct: Pick<Struct<T>, 'write'>,
+  value: T,
+): Uint8Array {
+  const to = new Encoder();
+  to.byte(type);
+  struct.write(to, value);
+  return to.finish();
 }
