@@ -4,7 +4,6 @@ import { MsgpackError } from '../internal/msgpack/error.ts';
 import { Scanner } from '../internal/msgpack/scan.ts';
 import {
   bool,
-  bytes,
   type Draft,
   encodeTyped,
   field,
@@ -88,6 +87,7 @@ export type ReceivedSerfMessage = SerfMessage | Query | RelayedAnswer;
 const TYPES = { leave: 0, join: 1, exchange: 2, userEvent: 3, query: 4, state: 113 } as const;
 /** More than serf has of anything in one message. */
 const MAX_ITEMS = 20_000;
+const NOTHING = new Uint8Array(0);
 
 function checkCount(count: number): number {
   if (count <= MAX_ITEMS) return count;
@@ -119,6 +119,16 @@ function readTimes(from: Decoder): Map<string, number> {
   return times;
 }
 
+/** Bytes of which nil is read as empty. */
+function content<N extends string>(key: string, property: N): Field<Record<N, Uint8Array>> {
+  const read = (from: Decoder) => from.bytes() ?? NOTHING;
+  return field(key, property, (to, value) => to.bytes(value), read);
+}
+
+function newEvent(): Draft<UserEventMessage> {
+  return { kind: 'userEvent', time: 0, name: '', payload: NOTHING, coalesce: false };
+}
+
 const leaveStruct = new Struct<Draft<LeaveIntent>>([
   uint('LTime', 'time'),
   name('Node', 'node'),
@@ -127,24 +137,17 @@ const leaveStruct = new Struct<Draft<LeaveIntent>>([
 
 const joinStruct = new Struct<Draft<JoinIntent>>([uint('LTime', 'time'), name('Node', 'node')]);
 
-interface EventOnWire {
-  time: number;
-  name: string;
-  payload: Uint8Array | null;
-  coalesce: boolean;
-}
-
-const eventStruct = new Struct<EventOnWire>([
+const eventStruct = new Struct<Draft<UserEventMessage>>([
   uint('LTime', 'time'),
   name('Name', 'name'),
-  bytes('Payload', 'payload'),
+  content('Payload', 'payload'),
   bool('CC', 'coalesce'),
 ]);
 
 /** serf keeps the events of one Lamport time together, without their time. */
-const pastEventStruct = new Struct<Omit<EventOnWire, 'time' | 'coalesce'>>([
+const pastEventStruct = new Struct<Draft<UserEventMessage>>([
   name('Name', 'name'),
-  bytes('Payload', 'payload'),
+  content('Payload', 'payload'),
 ]);
 
 interface EventsOfTime {
@@ -158,17 +161,9 @@ const eventsStruct = new Struct<EventsOfTime>([
     'Events',
     'events',
     (to, events) => writeList(to, events, (event) => pastEventStruct.write(to, event)),
-    (from) =>
-      readList(from, MAX_ITEMS, () => {
-        const event = pastEventStruct.read(from, { name: '', payload: null });
-        return eventOf({ ...event, time: 0, coalesce: false });
-      }),
+    (from) => readList(from, MAX_ITEMS, () => pastEventStruct.read(from, newEvent())),
   ),
 ]);
-
-function eventOf({ time, name: event, payload, coalesce }: EventOnWire): UserEventMessage {
-  return { kind: 'userEvent', time, name: event, payload: payload ?? new Uint8Array(0), coalesce };
-}
 
 function readEvents(from: Decoder): UserEventMessage[] {
   let count = 0;
@@ -181,21 +176,14 @@ function readEvents(from: Decoder): UserEventMessage[] {
   }).flat();
 }
 
-interface StateOnWire {
-  owner: string;
-  version: number;
-  body: Uint8Array | null;
-}
-
-const stateStruct = new Struct<StateOnWire>([
+const stateStruct = new Struct<Draft<StateRecord>>([
   name('Owner', 'owner', readMember),
   uint('Version', 'version'),
-  bytes('Body', 'body'),
+  content('Body', 'body'),
 ]);
 
 function readState(from: Decoder): StateRecord {
-  const { owner, version, body } = stateStruct.read(from, { owner: '', version: 0, body: null });
-  return { owner, version, body: body ?? new Uint8Array(0) };
+  return stateStruct.read(from, { owner: '', version: 0, body: NOTHING });
 }
 
 const exchangeStruct = new Struct<Draft<SerfExchange>>([
@@ -248,9 +236,7 @@ export function decodeSerf(payload: Uint8Array): ReceivedSerfMessage | null {
     return leaveStruct.read(from, { kind: 'leave', time: 0, node: '', prune: false });
   }
   if (type === TYPES.join) return joinStruct.read(from, { kind: 'join', time: 0, node: '' });
-  if (type === TYPES.userEvent) {
-    return eventOf(eventStruct.read(from, { time: 0, name: '', payload: null, coalesce: false }));
-  }
+  if (type === TYPES.userEvent) return eventStruct.read(from, newEvent());
   if (type === TYPES.query) return readQuery(from);
   if (type === TYPES.state) return { kind: 'state', ...readState(from) };
   return exchangeStruct.read(from, {
