@@ -1,4 +1,4 @@
-import { RingBuffer } from '../internal/ring-buffer.ts';
+import { Channel, overrideNotify } from '../internal/channel.ts';
 import type { MemberChange } from './core/effect.ts';
 import type { Peer } from './peer.ts';
 
@@ -39,54 +39,12 @@ export type GossipEventOf<T extends GossipEvent['type']> = T extends 'user_event
 /** Most events that wait for a slow reader; then the oldest are dropped. */
 const MAX_UNREAD = 1024;
 
-/** The events of a node for one loop. */
-export class EventReader implements AsyncIterator<GossipEvent, undefined> {
-  readonly #unread = new RingBuffer<GossipEvent>();
-  readonly #waiting = new RingBuffer<(result: IteratorResult<GossipEvent, undefined>) => void>();
-  readonly #onEnd: (reader: EventReader) => void;
-  #isClosed = false;
-
-  constructor(onEnd: (reader: EventReader) => void) {
-    this.#onEnd = onEnd;
-  }
-
-  push(event: GossipEvent): void {
-    const reader = this.#waiting.shift();
-    if (reader !== undefined) {
-      reader({ done: false, value: event });
-      return;
-    }
-    if (this.#unread.length >= MAX_UNREAD) this.#unread.shift();
-    this.#unread.push(event);
-  }
-
-  next(): Promise<IteratorResult<GossipEvent, undefined>> {
-    const value = this.#unread.shift();
-    if (value !== undefined) return Promise.resolve({ done: false, value });
-    if (this.#isClosed) return Promise.resolve({ done: true, value: undefined });
-    return new Promise((resolve) => this.#waiting.push(resolve));
-  }
-
-  return(): Promise<IteratorResult<GossipEvent, undefined>> {
-    this.#unread.clear();
-    this.close();
-    return Promise.resolve({ done: true, value: undefined });
-  }
-
-  /** Ends the loop after the events that wait. */
-  close(): void {
-    this.#isClosed = true;
-    this.#onEnd(this);
-    for (const reader of this.#waiting.drain()) reader({ done: true, value: undefined });
-  }
-}
-
 /** A function that gets events of one type. */
 export type GossipListener<T extends GossipEvent['type']> = (event: GossipEventOf<T>) => void;
 
 /** Passes events to the loops and listeners of the application. */
 export class GossipEventHub {
-  readonly #readers = new Set<EventReader>();
+  readonly #readers = new Set<Channel<GossipEvent>>();
   readonly #listeners = new Set<(event: GossipEvent) => void>();
   readonly #onError: (error: unknown) => void;
   #isClosed = false;
@@ -97,7 +55,7 @@ export class GossipEventHub {
   }
 
   emit(event: GossipEvent): void {
-    for (const reader of this.#readers) reader.push(event);
+    for (const reader of this.#readers) overrideNotify(reader, event);
     for (const listener of this.#listeners) {
       try {
         listener(event);
@@ -113,11 +71,20 @@ export class GossipEventHub {
     return () => this.#listeners.delete(listener);
   }
 
-  read(): EventReader {
-    const reader = new EventReader((ended) => this.#readers.delete(ended));
+  /** The events from now on. After a close, the loop ends with those that wait. */
+  read(): AsyncIterator<GossipEvent, undefined> {
+    const reader = new Channel<GossipEvent>(MAX_UNREAD);
     if (this.#isClosed) reader.close();
     else this.#readers.add(reader);
-    return reader;
+    return {
+      next: () => reader.receive(),
+      return: async () => {
+        this.#readers.delete(reader);
+        reader.close();
+        while (reader.tryReceive() !== undefined);
+        return { done: true, value: undefined };
+      },
+    };
   }
 
   close(): void {

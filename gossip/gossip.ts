@@ -5,12 +5,7 @@ import { type Endpoint, isSameEndpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
 import type { GossipNode } from './core/node.ts';
-import {
-  type EventReader,
-  type GossipEvent,
-  GossipEventHub,
-  type GossipListener,
-} from './events.ts';
+import { type GossipEvent, GossipEventHub, type GossipListener } from './events.ts';
 import { type GossipKeys, performKeyAction } from './gossip-keys.ts';
 import type { GossipNetwork } from './network.ts';
 import { type Peer, peerOf } from './peer.ts';
@@ -246,8 +241,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
 
   /** All events from now on. A loop that falls 1024 events behind misses the oldest. */
   [Symbol.asyncIterator](): AsyncIterator<GossipEvent, undefined> {
-    const reader: EventReader = this.#events.read();
-    return reader;
+    return this.#events.read();
   }
 
   /** One of {@link Gossip.members}. @internal */

@@ -1,4 +1,5 @@
 import type { MessagePort, Transferable } from 'node:worker_threads';
+import { Channel } from '../../internal/channel.ts';
 
 /** Values in transfer: while one is handled, the next ones are sent. */
 const WINDOW = 4;
@@ -13,45 +14,26 @@ interface PipeMessage<T> {
   readonly error?: Error;
 }
 
-/** Waits for a change. */
-class ChangeWaiter {
-  #wake: (() => void) | null = null;
-
-  wake(): void {
-    this.#wake?.();
-  }
-
-  async changed(): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#wake = resolve;
-    });
-    this.#wake = null;
-  }
-}
-
 /** The writing end of a message port, which never sends more than the reader can take. */
 export class PipeWriter<T> {
   readonly #port: MessagePort;
-  readonly #waiting = new ChangeWaiter();
+  /** Wakes `room()`; closed with the port. */
+  readonly #answers = new Channel<null>();
   #unanswered = 0;
-  #closed = false;
 
   constructor(port: MessagePort) {
     this.#port = port;
     port.on('message', () => {
       this.#unanswered -= 1;
-      this.#waiting.wake();
+      this.#answers.trySend(null);
     });
-    port.on('close', () => {
-      this.#closed = true;
-      this.#waiting.wake();
-    });
+    port.on('close', () => this.#answers.close());
   }
 
   /** Resolves when a value may be posted; rejects with a {@link PipeClosedError}. One at a time. */
   async room(): Promise<void> {
-    while (this.#unanswered >= WINDOW && !this.#closed) await this.#waiting.changed();
-    if (this.#closed) throw new PipeClosedError('the reader has gone');
+    while (this.#unanswered >= WINDOW && !this.#answers.closed) await this.#answers.receive();
+    if (this.#answers.closed) throw new PipeClosedError('the reader has gone');
   }
 
   /** Sends a value; what is in `transfer` is moved. Throws for what cannot be cloned. */
@@ -74,39 +56,26 @@ export class PipeWriter<T> {
 /** The reading end. Iterate it once; it throws {@link PipeClosedError} if the writer disappears. */
 export class PipeReader<T> implements AsyncIterable<T> {
   readonly #port: MessagePort;
-  readonly #waiting = new ChangeWaiter();
-  readonly #messages: PipeMessage<T>[] = [];
-  #closed = false;
+  /** The writer's window bounds them. */
+  readonly #messages = new Channel<PipeMessage<T>>(Number.MAX_SAFE_INTEGER);
 
   constructor(port: MessagePort) {
     this.#port = port;
-    const receive = (message: PipeMessage<T>): void => {
-      this.#messages.push(message);
-      this.#waiting.wake();
-    };
-    port.on('message', receive);
+    port.on('message', (message) => this.#messages.trySend(message));
     // A worker has a larger stack, so it can send values that are too deep for the main thread.
-    port.on('messageerror', (error) => receive({ error }));
-    port.on('close', () => {
-      this.#closed = true;
-      this.#waiting.wake();
-    });
+    port.on('messageerror', (error) => this.#messages.trySend({ error }));
+    port.on('close', () => this.#messages.close());
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<T, undefined> {
     try {
-      for (;;) {
-        const message = this.#messages.shift();
-        if (message === undefined) {
-          if (this.#closed) throw new PipeClosedError('the writer has gone');
-          await this.#waiting.changed();
-          continue;
-        }
+      for await (const message of this.#messages) {
         if (message.error !== undefined) throw message.error;
         if (message.value === undefined) return;
         yield message.value;
         this.#port.postMessage(null);
       }
+      throw new PipeClosedError('the writer has gone');
     } finally {
       this.#port.close();
     }
