@@ -1,5 +1,6 @@
 import { onAbort } from '../internal/abort.ts';
 import type { Clock } from '../internal/time/clock.ts';
+import { sleep } from '../internal/time/wait.ts';
 import type { ServerID } from '../raft/configuration.ts';
 import type { ApplicationIntegration } from './application.ts';
 import type { AutopilotServer, ServerStats } from './servers.ts';
@@ -31,11 +32,8 @@ export async function fetchStats(
       // A server that does not answer is judged by its last answer.
     }
   };
-  const ended = new Promise<void>((resolve) => onAbort(request.signal, resolve));
-  const timer = clock.setTimer(limitMs, () => request.abort());
   const stopWaiting = onAbort(signal, () => request.abort());
-  await Promise.race([Promise.all(servers.map(ask)), ended]);
-  timer.cancel();
+  await Promise.race([Promise.all(servers.map(ask)), sleep(clock, limitMs, request.signal)]);
   stopWaiting();
   request.abort();
   return answers;

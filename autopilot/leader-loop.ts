@@ -1,5 +1,6 @@
 import type { Logger } from '../internal/log/logger.ts';
 import type { Clock } from '../internal/time/clock.ts';
+import { sleep } from '../internal/time/wait.ts';
 import type { IndexFuture } from '../raft/future.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { ApplicationIntegration } from './application.ts';
@@ -44,7 +45,7 @@ export class LeaderLoop {
   readonly #ending = new AbortController();
   #view: View | null = null;
   #removesNext = false;
-  #wake: () => void = () => {};
+  #pause = new AbortController();
 
   constructor(parts: AutopilotParts, reconciles: () => boolean) {
     this.#parts = parts;
@@ -59,13 +60,13 @@ export class LeaderLoop {
   /** Looks for dead servers at once. */
   removeDeadServers(): void {
     this.#removesNext = true;
-    this.#wake();
+    this.#pause.abort();
   }
 
   /** Makes `run` end soon. Nothing is changed after this call. */
   end(): void {
     this.#ending.abort();
-    this.#wake();
+    this.#pause.abort();
   }
 
   /** Runs until `end()` is called. Never rejects. */
@@ -85,7 +86,8 @@ export class LeaderLoop {
         // Removal needs the state after these changes.
         this.#removesNext = true;
       }
-      if (!this.#hasEnded) await this.#sleep(updateIntervalMs);
+      this.#pause = new AbortController();
+      if (!this.#hasEnded) await sleep(clock, updateIntervalMs, this.#pause.signal);
     }
     logger.debug({}, 'autopilot is now stopped');
   }
@@ -102,16 +104,6 @@ export class LeaderLoop {
     } catch (error) {
       if (!this.#hasEnded) this.#parts.logger.error({ error }, failure);
     }
-  }
-
-  #sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#parts.clock.setTimer(delayMs, resolve);
-      this.#wake = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
   }
 
   async #update(): Promise<void> {

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
-import { onAbort } from '../internal/abort.ts';
 import type { Clock } from '../internal/time/clock.ts';
+import { sleep } from '../internal/time/wait.ts';
 import { hostLookup } from '../transport/stream/host-lookup.ts';
 import { type Endpoint, formatEndpoint, parseAddress } from './core/address.ts';
 import { splitAddress } from './options.ts';
@@ -58,7 +58,7 @@ export async function tendSeeds(options: SeedOptions): Promise<void> {
     const failures = await Promise.all(seeds.map((seed) => joinSeed(seed, tried, options)));
     options.report(failures.flat());
     if (hasPeers()) pauseMs = intervalMs;
-    await pause(pauseMs, clock, signal);
+    await sleep(clock, pauseMs, signal);
     pauseMs = Math.min(2 * pauseMs, intervalMs);
   }
 }
@@ -86,18 +86,4 @@ async function joinSeed(
   });
   const ends = await Promise.all(missing.map(join));
   return ends.flatMap((failure) => (failure === null ? [] : [`${seed}: ${failure}`]));
-}
-
-/** Resolves after `pauseMs`, or at once when `signal` is aborted. */
-function pause(pauseMs: number, clock: Clock, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve();
-    const end = (): void => {
-      timer.cancel();
-      stopWaiting();
-      resolve();
-    };
-    const timer = clock.setTimer(pauseMs, end);
-    const stopWaiting = onAbort(signal, end);
-  });
 }

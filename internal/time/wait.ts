@@ -1,8 +1,18 @@
+import { onAbort } from '../abort.ts';
 import type { Clock } from './clock.ts';
 
-/** Resolves after `delayMs` on a clock. */
-export function sleep(clock: Clock, delayMs: number): Promise<void> {
-  return new Promise((resolve) => clock.setTimer(delayMs, resolve));
+/** Resolves after `delayMs` on a clock, or as soon as `signal` is aborted. */
+export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted) return resolve();
+    const end = (): void => {
+      timer.cancel();
+      stopWaiting?.();
+      resolve();
+    };
+    const timer = clock.setTimer(delayMs, end);
+    const stopWaiting = signal && onAbort(signal, end);
+  });
 }
 
 /** True if `promise` resolves within `limitMs`, false if the time is over first. */

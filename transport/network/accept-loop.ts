@@ -1,5 +1,6 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { sleep } from '../../internal/time/wait.ts';
 import { hasCode } from '../../raft/errors.ts';
 import {
   checkConnection,
@@ -28,8 +29,7 @@ export class AcceptLoop<Connection extends { destroy(): void }> {
   readonly #layer: StreamLayer;
   readonly #options: AcceptLoopOptions<Connection>;
   readonly #connections = new Map<StreamConnection, Connection>();
-  #isClosed = false;
-  #endWait: () => void = () => {};
+  readonly #closing = new AbortController();
 
   constructor(layer: StreamLayer, options: AcceptLoopOptions<Connection>) {
     this.#layer = layer;
@@ -44,8 +44,7 @@ export class AcceptLoop<Connection extends { destroy(): void }> {
 
   /** Stops listening and closes every connection; resolves when all are closed. */
   async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#endWait();
+    this.#closing.abort();
     await this.#layer.close();
     const closing = [...this.#connections];
     for (const [, connection] of closing) connection.destroy();
@@ -53,20 +52,21 @@ export class AcceptLoop<Connection extends { destroy(): void }> {
   }
 
   async #listen(): Promise<void> {
+    const { signal } = this.#closing;
     let retryMs = 0;
-    while (!this.#isClosed) {
+    while (!signal.aborted) {
       try {
         const stream = await this.#layer.accept(this.#options.withReaders ?? false);
         checkConnection('accept', stream);
-        if (this.#isClosed) stream.destroy();
+        if (signal.aborted) stream.destroy();
         else this.#serve(stream);
         retryMs = 0;
       } catch (error) {
         // A closed layer accepts no connection any more.
-        if (this.#isClosed || hasCode(error, 'ERR_LISTENER_CLOSED')) return;
+        if (signal.aborted || hasCode(error, 'ERR_LISTENER_CLOSED')) return;
         this.#options.logger.error({ error }, 'failed to accept connection');
         retryMs = retryMs === 0 ? FIRST_RETRY_MS : Math.min(retryMs * 2, LAST_RETRY_MS);
-        await this.#wait(retryMs);
+        await sleep(this.#options.clock, retryMs, signal);
       }
     }
   }
@@ -77,16 +77,6 @@ export class AcceptLoop<Connection extends { destroy(): void }> {
     void stream.closed.then(() => {
       this.#connections.delete(stream);
       this.#options.closed?.(connection);
-    });
-  }
-
-  #wait(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.setTimer(delayMs, resolve);
-      this.#endWait = () => {
-        timer.cancel();
-        resolve();
-      };
     });
   }
 }
