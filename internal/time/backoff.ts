@@ -18,10 +18,5 @@ export function cappedBackoffMs(
   limit: number,
   capMs: number,
 ): number {
-  let waitMs = baseMs;
-  for (let power = Math.min(round, limit); power > 2; power -= 1) {
-    waitMs *= 2;
-    if (waitMs > capMs) return capMs;
-  }
-  return Math.min(waitMs, capMs);
+  return Math.min(backoffMs(baseMs, round, limit), capMs);
 }
