@@ -1,4 +1,5 @@
 import dgram from 'node:dgram';
+import { once } from 'node:events';
 import { isIPv6 } from 'node:net';
 import { catchListeners } from '../transport/stream/catch-listeners.ts';
 import type { HostPort } from '../transport/stream/socket-address.ts';
@@ -33,13 +34,9 @@ export class PacketSocket {
       recvBufferSize: RECEIVE_BUFFER_BYTES,
     });
     try {
-      await new Promise<void>((resolve, reject) => {
-        socket.once('error', reject);
-        socket.bind({ address: at.host, port: at.port, exclusive: true }, () => {
-          socket.off('error', reject);
-          resolve();
-        });
-      });
+      // In one list: the socket may be bound, or fail, before `bind` returns.
+      const where = { address: at.host, port: at.port, exclusive: true };
+      await Promise.all([once(socket, 'listening'), socket.bind(where)]);
     } catch (error) {
       socket.close();
       throw error;

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import net from 'node:net';
 import { catchListeners } from '../transport/stream/catch-listeners.ts';
 import type { HostPort } from '../transport/stream/socket-address.ts';
@@ -55,13 +56,7 @@ export class StreamServer {
   static async listen(at: HostPort, options: StreamServerOptions): Promise<StreamServer> {
     const streams = new StreamServer(options);
     const server = streams.#server;
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', reject);
-      server.listen({ host: at.host, port: at.port, exclusive: true }, () => {
-        server.off('error', reject);
-        resolve();
-      });
-    });
+    await once(server.listen({ host: at.host, port: at.port, exclusive: true }), 'listening');
     server.on('error', (error) => options.onError(error));
     return streams;
   }

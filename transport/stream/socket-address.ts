@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import type net from 'node:net';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
@@ -72,15 +73,10 @@ export async function listenOn(
 ): Promise<ServerAddress> {
   const { host, port } = splitHostPort(bindAddr);
   checkOpenFiles();
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    // Otherwise workers of node:cluster would share one port and receive each other's requests.
-    const where = { port, exclusive: true };
-    server.listen(host === '' ? where : { ...where, host }, () => {
-      server.off('error', reject);
-      resolve();
-    });
-  });
+
+  // Otherwise workers of node:cluster would share one port and receive each other's requests.
+  const where = { port, exclusive: true };
+  await once(server.listen(host === '' ? where : { ...where, host }), 'listening');
   try {
     return advertisedAddress(server, advertise);
   } catch (error) {
