@@ -1,4 +1,4 @@
-import { checkMethods } from '../internal/checks.ts';
+import { checkMethods, invalidArgument } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
@@ -240,7 +240,7 @@ export function newAutopilot(
   } = options;
   if (!(updateIntervalMs > 0 && reconcileIntervalMs > 0)) {
     const text = `expected intervals above 0, got ${updateIntervalMs} and ${reconcileIntervalMs}`;
-    throw new RaftError('ERR_INVALID_ARGUMENT', text);
+    throw invalidArgument(text);
   }
   const intervals = { updateIntervalMs, reconcileIntervalMs };
   return new Autopilot({ raft, app, promoter, logger, clock, ...intervals });

@@ -1,4 +1,4 @@
-import { RaftError } from '../internal/raft-error.ts';
+import { invalidConfig } from '../internal/checks.ts';
 
 /** What autopilot may do, and when a server counts as healthy. Go: `Config`. */
 export interface AutopilotConfig {
@@ -37,7 +37,7 @@ export function withDefaults(given: Partial<AutopilotConfig>): AutopilotConfig {
   for (const name of NUMBERS) {
     if (config[name] >= 0) continue;
     const text = `${name} of autopilot must be a number of 0 or more, got ${config[name]}`;
-    throw new RaftError('ERR_INVALID_CONFIG', text);
+    throw invalidConfig(text);
   }
   return config;
 }

@@ -1,6 +1,5 @@
 import type { Channel } from '../internal/channel.ts';
-import { checkMethods, throwInvalid } from '../internal/checks.ts';
-import { RaftError } from '../internal/raft-error.ts';
+import { checkMethods, invalidArgument, throwInvalid } from '../internal/checks.ts';
 import { readFlag } from '../internal/readers.ts';
 import type { FilterFn, Observation, ObservationSink } from '../raft/observation.ts';
 
@@ -28,10 +27,7 @@ export class Observer implements ObservationSink {
     }
     // Its promise would count as true.
     if (filter?.constructor.name === 'AsyncFunction') {
-      throw new RaftError(
-        'ERR_INVALID_ARGUMENT',
-        'filter must be synchronous, got an async function',
-      );
+      throw invalidArgument('filter must be synchronous, got an async function');
     }
     this.#channel = channel;
     this.#blocking = blocking;

@@ -1,4 +1,5 @@
 import { RaftError } from '../internal/raft-error.ts';
+import { readArray } from '../internal/readers.ts';
 
 /** Maximum number of servers in a new configuration. */
 export const MAX_SERVERS = 1000;
@@ -47,12 +48,7 @@ export class Configuration {
 
   /** @param servers default: none; a server without a suffrage is a voter, as in Go */
   constructor(servers: readonly (Omit<Server, 'suffrage'> & Partial<Server>)[] = []) {
-    if (!Array.isArray(servers)) {
-      throw new RaftError(
-        'ERR_INVALID_ARGUMENT',
-        `servers must be an array, got ${String(servers)}`,
-      );
-    }
+    readArray('servers', servers);
     this.servers = servers.map((server) => ({ suffrage: ServerSuffrage.Voter, ...server }));
   }
 
@@ -120,38 +116,26 @@ export function votersOf(configuration: Configuration): Server[] {
   return configuration.servers.filter((server) => server.suffrage === ServerSuffrage.Voter);
 }
 
-function invalid(text: string, configuration: Configuration): RaftError {
-  return new RaftError(
-    'ERR_INVALID_CONFIGURATION',
-    `${text}: ${formatConfiguration(configuration)}`,
-  );
+function invalid(text: string, got: string): RaftError {
+  return new RaftError('ERR_INVALID_CONFIGURATION', `${text}: ${got}`);
 }
 
 /** Throws when a configuration is malformed. Go: `checkConfiguration`. */
 export function checkConfiguration(configuration: Configuration): void {
+  const all = (): string => formatConfiguration(configuration);
   const ids = new Set<ServerID>();
   const addresses = new Set<ServerAddress>();
   let voters = 0;
   for (const { id, address, suffrage } of configuration.servers) {
-    if (id === '') throw invalid('empty ID in configuration', configuration);
-    if (address === '') throw invalid('empty address in configuration', configuration);
-    if (ids.has(id)) {
-      throw new RaftError(
-        'ERR_INVALID_CONFIGURATION',
-        `found duplicate ID in configuration: ${id}`,
-      );
-    }
+    if (id === '') throw invalid('empty ID in configuration', all());
+    if (address === '') throw invalid('empty address in configuration', all());
+    if (ids.has(id)) throw invalid('found duplicate ID in configuration', id);
     ids.add(id);
-    if (addresses.has(address)) {
-      throw new RaftError(
-        'ERR_INVALID_CONFIGURATION',
-        `found duplicate address in configuration: ${address}`,
-      );
-    }
+    if (addresses.has(address)) throw invalid('found duplicate address in configuration', address);
     addresses.add(address);
     if (suffrage === ServerSuffrage.Voter) voters += 1;
   }
-  if (voters === 0) throw invalid('need at least one voter in configuration', configuration);
+  if (voters === 0) throw invalid('need at least one voter in configuration', all());
 }
 
 /** The servers after a change. */

@@ -1,5 +1,5 @@
 import { onAbort } from '../internal/abort.ts';
-import { describe, readOptions } from '../internal/checks.ts';
+import { readOptions, throwInvalid } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { checkTimeout } from './arguments.ts';
 
@@ -65,8 +65,7 @@ export function parseTimeout(timeout: Timeout, ...otherKeys: string[]): ParsedTi
   const { timeout: timeoutMs = 0, signal } = readOptions('options', timeout, keys);
   checkTimeout(timeoutMs);
   if (signal !== undefined && !isAbortSignal(signal)) {
-    const text = `signal must be an AbortSignal, got ${describe(signal)}`;
-    throw new RaftError('ERR_INVALID_ARGUMENT', text);
+    throwInvalid('signal', 'an AbortSignal', signal);
   }
   return { timeoutMs, signal };
 }

@@ -6,7 +6,7 @@ import {
   type Server,
   ServerSuffrage,
 } from '../raft/configuration.ts';
-import { wrapError } from '../raft/errors.ts';
+import { performStep, wrapError } from '../raft/errors.ts';
 
 /**
  * The end of the first array in a text; the length of the text if it does not end. As in Go, the
@@ -77,12 +77,8 @@ function parseConfigJSON(text: string): Configuration {
   });
 }
 
-async function readText(path: string): Promise<string> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    throw wrapError('ERR_PEERS_JSON', 'cannot read peers.json', error);
-  }
+function readText(path: string): Promise<string> {
+  return performStep('ERR_PEERS_JSON', 'cannot read peers.json', () => readFile(path, 'utf8'));
 }
 
 /**

@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { invalidArgument } from '../../internal/checks.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import { readArchive } from './archive.ts';
 import type { Backup } from './backup.ts';
 
@@ -10,7 +10,7 @@ async function* chunksOf(path: string): AsyncGenerator<Uint8Array, void> {
   if ((await stat(path)).isDirectory()) {
     const advice = `make one of a data directory with "npx quorate backup ${path} FILE"`;
     const text = `expected the file of a backup, got the directory ${path}: ${advice}`;
-    throw new RaftError('ERR_INVALID_ARGUMENT', text);
+    throw invalidArgument(text);
   }
   yield* createReadStream(path);
 }

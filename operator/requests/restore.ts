@@ -1,6 +1,6 @@
+import { invalidArgument, invalidConfig } from '../../internal/checks.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { HeldReader } from '../../internal/held-reader.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import {
   objectOf,
   orNull,
@@ -122,13 +122,13 @@ async function isUnused({ logs }: AdminTarget): Promise<boolean> {
 
 async function openUpload({ snapshots, transport, status }: AdminTarget): Promise<Upload> {
   if (transport === undefined || status().isReplica) {
-    throw new RaftError('ERR_INVALID_ARGUMENT', 'expected a newRaft() node, got a replica');
+    throw invalidArgument('expected a newRaft() node, got a replica');
   }
   const sink = await snapshots.create(SnapshotVersionMax, 0, 0, new Configuration(), 0, transport);
   if (isReadableSnapshotSink(sink)) return new Upload(sink);
   await sink.cancel();
   const text = 'expected a snapshot store whose sinks have read(): call raft.restore() instead';
-  throw new RaftError('ERR_INVALID_CONFIG', text);
+  throw invalidConfig(text);
 }
 
 async function restore(

@@ -1,7 +1,7 @@
+import { invalidArgument } from '../../internal/checks.ts';
 import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { shownDuration } from '../../internal/log/units.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isLateMeter } from '../../observer/late-meter.ts';
 import { openTelemetryMeter } from '../../observer/open-telemetry.ts';
@@ -65,7 +65,7 @@ export class Signals {
   watch(node: Raft): void {
     if (watched.has(node)) {
       const text = 'expected a node without an operator, got one that has it, as each replica does';
-      throw new RaftError('ERR_INVALID_ARGUMENT', text);
+      throw invalidArgument(text);
     }
     watched.add(node);
     const clock = this.#clock;

@@ -1,5 +1,5 @@
 import { utf8 } from '../../internal/bytes.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { invalidConfig } from '../../internal/checks.ts';
 import type { Config } from '../config.ts';
 import type { CoreConfig, Self } from '../core/node-state.ts';
 import type { FSM } from '../ports/fsm.ts';
@@ -30,8 +30,7 @@ export function selfOf(
 ): Self {
   const address = trans.localAddr();
   if (config.protocolVersion < 3 && config.localID !== address) {
-    throw new RaftError(
-      'ERR_INVALID_CONFIG',
+    throw invalidConfig(
       'when running with ProtocolVersion < 3, LocalID must be set to the network address',
     );
   }

@@ -1,4 +1,5 @@
 import { utf8 } from '../../internal/bytes.ts';
+import { invalidArgument } from '../../internal/checks.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
 import type { Logger } from '../../internal/log/logger.ts';
@@ -86,7 +87,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     if (this.#outcome !== null) return Promise.reject(this.#closedError());
     if (!(chunk instanceof Uint8Array)) {
       const text = `snapshots are written in Uint8Array chunks, got ${typeof chunk}`;
-      return Promise.reject(new RaftError('ERR_INVALID_ARGUMENT', text));
+      return Promise.reject(invalidArgument(text));
     }
     return this.#inOrder(() => this.#append(chunk));
   }

@@ -1,5 +1,4 @@
-import { checkObject, describe } from '../../internal/checks.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { checkObject, describe, invalidArgument } from '../../internal/checks.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { SnapshotWorkers } from './pool.ts';
 import type { SliceBudget, Source } from './slices.ts';
@@ -80,7 +79,7 @@ export function paceOf(options: WorkerOptions, usualShare: number): SliceBudget 
 function check(name: string, value: number, most: number): void {
   if (value > 0 && value <= most) return;
   const text = `expected ${name} to be a number above 0 and at most ${most}`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', `${text}, got ${describe(value)}`);
+  throw invalidArgument(`${text}, got ${describe(value)}`);
 }
 
 /** The module URL that a worker gets for a codec; null for msgpack. */

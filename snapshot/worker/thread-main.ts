@@ -4,6 +4,7 @@ import { platform } from 'node:process';
 import { pipeline, Readable } from 'node:stream';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { createGunzip, gzipSync } from 'node:zlib';
+import { invalidArgument } from '../../internal/checks.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError } from '../../raft/errors.ts';
@@ -27,8 +28,7 @@ async function codecOf(module: string | null): Promise<Codec> {
   if (module === null) return msgpackCodec;
   const { encode, decode }: Partial<Codec> = await import(module);
   if (typeof encode === 'function' && typeof decode === 'function') return { encode, decode };
-  const text = `expected ${module} to export encode() and decode()`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', text);
+  throw invalidArgument(`expected ${module} to export encode() and decode()`);
 }
 
 /** Computes the length and the checksum of a stream. */

@@ -1,6 +1,6 @@
 import { onAbort } from '../../internal/abort.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { checkObject } from '../../internal/checks.ts';
+import { checkObject, invalidConfig } from '../../internal/checks.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { supportsLogger } from '../../internal/log/part-logger.ts';
@@ -105,7 +105,7 @@ export class MessageStreamLayer implements StreamLayer {
     const { address: expected, maxPayloadBytes = DEFAULT_PAYLOAD_BYTES } = options;
     if (!Number.isInteger(maxPayloadBytes) || maxPayloadBytes < MIN_PAYLOAD_BYTES) {
       const text = `maxPayloadBytes must be ${MIN_PAYLOAD_BYTES} or more, got ${maxPayloadBytes}`;
-      throw new RaftError('ERR_INVALID_CONFIG', text);
+      throw invalidConfig(text);
     }
     const link: Link = new Link(
       channel,

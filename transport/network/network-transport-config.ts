@@ -1,5 +1,4 @@
 import type { Logger } from '../../internal/log/logger.ts';
-import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { RPC, ServerAddressProvider } from '../../raft/ports/transport.ts';
 import type { StreamLayer } from '../stream/stream-layer.ts';
@@ -54,13 +53,4 @@ export interface NetworkTransportConfig {
    * of the consumer.
    */
   snapshotHandler?: () => ((rpc: RPC) => void) | null;
-}
-
-/** `value`, or a `RaftError` that names the field when it is no whole number of 0 or more. */
-export function wholeNumber(name: string, value: number): number {
-  if (Number.isSafeInteger(value) && value >= 0) return value;
-  throw new RaftError(
-    'ERR_INVALID_CONFIG',
-    `${name} must be a whole number of 0 or more, got ${value}`,
-  );
 }

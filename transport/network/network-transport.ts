@@ -1,12 +1,13 @@
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import type { Channel } from '../../internal/channel.ts';
-import { checkObject } from '../../internal/checks.ts';
+import { checkObject, invalidConfig } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { limitLines } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { type PartLogger, supportsLogger } from '../../internal/log/part-logger.ts';
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { readIndex, withCode } from '../../internal/readers.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { checkParts } from '../../raft/arguments.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
@@ -56,7 +57,6 @@ import {
   DEFAULT_RPCS_IN_FLIGHT,
   DefaultTimeoutScale,
   type NetworkTransportConfig,
-  wholeNumber,
 } from './network-transport-config.ts';
 import { BoundedPipeline } from './pipeline.ts';
 import { endsUnanswered } from './probe.ts';
@@ -73,6 +73,8 @@ import {
   readRequestVoteResponse,
   readTimeoutNowResponse,
 } from './wire.ts';
+
+const readSetting = withCode('ERR_INVALID_CONFIG', readIndex);
 
 /**
  * Carries requests and replies over byte streams, in the format of hashicorp/raft's transport of
@@ -124,13 +126,13 @@ export class NetworkTransport
     this.#logger = newNetLogger(config.logger);
     this.#timeoutMs = config.timeout;
     if (!(config.timeout >= 0)) {
-      throw new RaftError('ERR_INVALID_CONFIG', `timeout must be 0 or more, got ${config.timeout}`);
+      throw invalidConfig(`timeout must be 0 or more, got ${config.timeout}`);
     }
-    const inFlight = wholeNumber('maxRPCsInFlight', config.maxRPCsInFlight ?? 0);
+    const inFlight = readSetting('maxRPCsInFlight', config.maxRPCsInFlight ?? 0);
     this.#maxInFlight = inFlight === 0 ? DEFAULT_RPCS_IN_FLIGHT : inFlight;
     this.#timeFormat = config.msgpackUseNewTimeFormat === true ? 'compact' : 'binary';
     this.#addresses = new ProvidedAddresses(config.serverAddressProvider, this.#logger);
-    this.#pool = new ConnectionPool(wholeNumber('maxPool', config.maxPool));
+    this.#pool = new ConnectionPool(readSetting('maxPool', config.maxPool));
     this.#inbox = new Inbox(own.maxWaiting);
     const { maxConnections = own.maxConnections } = this.#stream;
     const limits = {
