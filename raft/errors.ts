@@ -151,8 +151,10 @@ export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): 
   return codeOf(error) === code;
 }
 
-/** True if an error, or one of its causes, has one of these codes. */
+/** True if an error or one of its causes has one of the codes; of several errors, each must. */
 export function hasCause(error: unknown, codes: readonly string[]): boolean {
+  const parts: unknown[] = error instanceof AggregateError ? error.errors : [];
+  if (parts.length > 0) return parts.every((part) => hasCause(part, codes));
   return error instanceof Error && (codes.includes(codeOf(error)) || hasCause(error.cause, codes));
 }
 

@@ -4,7 +4,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { readBytes } from '../../internal/readers.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCause, hasCode } from '../../raft/errors.ts';
 import { probeRequest } from '../../raft/ports/messages.ts';
 import { ClientConnection } from '../../transport/network/client-connection.ts';
 import { encodeParts, readAppendEntriesResponse } from '../../transport/network/wire.ts';
@@ -21,7 +21,7 @@ type Dial = StreamLayer['dial'];
 const MAX_PROOFS = 3;
 
 /** The system's codes for an address at which nothing runs. */
-const NOBODY_THERE = new Set<unknown>([
+const NOBODY_THERE = [
   'ECONNREFUSED',
   'EHOSTUNREACH',
   'EHOSTDOWN',
@@ -29,13 +29,7 @@ const NOBODY_THERE = new Set<unknown>([
   'ETIMEDOUT',
   'ENOTFOUND',
   'EAI_AGAIN',
-]);
-
-function isNobodyThere(error: unknown): boolean {
-  if (error instanceof AggregateError) return error.errors.every(isNobodyThere);
-  if (!(error instanceof Error)) return false;
-  return NOBODY_THERE.has(Object(error).code) || isNobodyThere(error.cause);
-}
+];
 
 /** No connection was opened, so nothing was sent. A server's own `ERR_DIAL` is never one. */
 export class NotDialled extends RaftError {
@@ -44,7 +38,7 @@ export class NotDialled extends RaftError {
 
   constructor(cause: Error) {
     super('ERR_DIAL', cause.message, { cause });
-    this.isNobodyThere = isNobodyThere(cause);
+    this.isNobodyThere = hasCause(cause, NOBODY_THERE);
   }
 }
 

@@ -1,6 +1,6 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCause } from '../../raft/errors.ts';
 
 /**
  * Receives the events of a {@link StreamConnection}. If a method throws, the connections of this
@@ -147,9 +147,7 @@ const REFUSALS = ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'] as const;
  * there, at any address of the host.
  */
 export function isRefusal(error: unknown): boolean {
-  if (error instanceof AggregateError) return error.errors.every(isRefusal);
-  if (!(error instanceof Error)) return false;
-  return REFUSALS.some((code) => hasCode(error, code)) || isRefusal(error.cause);
+  return hasCause(error, REFUSALS);
 }
 
 /** Sends chunks, which must not change any more; false asks to wait for `drained`. */
