@@ -3,8 +3,7 @@ import { compareMembers } from '../compare/collect.ts';
 import { type Comparison, reportComparison } from '../compare/report.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { survey } from '../survey.ts';
-import { countUpTo } from '../terminal/count.ts';
-import { addVerb, type Program } from './verb.ts';
+import { addVerb, type Program, wholeFlag } from './verb.ts';
 
 const FIRST_PAUSE_MS = 250;
 
@@ -25,7 +24,7 @@ async function compareWhenFree(
 export function addCompare({ command, terminal, exit }: Program): void {
   const description = 'check that all servers have the same state, while writes go on';
   withConnectionFlags(addVerb(command, 'compare <address>', description, 'compare 10.0.0.1:7000'))
-    .option('--wait <seconds>', 'how long to wait for a slow server', countUpTo(3600), 60)
+    .option('--wait <seconds>', 'how long to wait for a slow server', wholeFlag(1, 3600), 60)
     .action(async (address, flags) => {
       const comparison = await Connection.use(flags, (connection) =>
         compareWhenFree(connection, address, flags.wait * 1000),

@@ -1,22 +1,14 @@
 import process from 'node:process';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { runDashboard } from '../dashboard/dashboard.ts';
-import { InvalidArgumentError } from '../libraries.ts';
-import { addVerb, type Program } from './verb.ts';
-
-const MAX_PORT = 65_535;
-
-function readPort(text: string): number {
-  if (/^\d+$/.test(text) && Number(text) <= MAX_PORT) return Number(text);
-  throw new InvalidArgumentError(`Expected a number from 0 to ${MAX_PORT}.`);
-}
+import { addVerb, type Program, wholeFlag } from './verb.ts';
 
 /** Adds `quorate dashboard`. */
 export function addDashboard({ command, terminal }: Program): void {
   const description = 'show the cluster in a web page on this machine';
   const example = 'dashboard 10.0.0.1:7000';
   withConnectionFlags(addVerb(command, 'dashboard <address>', description, example))
-    .option('--port <number>', 'the port of the page (default: a free one)', readPort)
+    .option('--port <number>', 'the port of the page (default: a free one)', wholeFlag(0, 65_535))
     .option('--allow-changes', 'add buttons to change the leader, take a snapshot, remove a server')
     .action(async (address, flags) => {
       const { port = 0, allowChanges: allowsChanges = false } = flags;

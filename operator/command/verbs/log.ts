@@ -8,11 +8,10 @@ import { DamagedSource } from '../import/source-file.ts';
 import { InvalidArgumentError, Option } from '../libraries.ts';
 import { describeEntry } from '../log/describe-entry.ts';
 import { type Selection, selectFromDirectory, selectFromServer } from '../log/select-entries.ts';
-import { countUpTo } from '../terminal/count.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { tableOf } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
-import { addVerb, type Program } from './verb.ts';
+import { addVerb, type Program, wholeFlag } from './verb.ts';
 
 const DEFAULT_ENTRIES = 20;
 const MAX_ENTRIES = 1000;
@@ -92,8 +91,8 @@ export function addLog({ command, terminal, exit }: Program): void {
   const from = new Option('--from <index>', `up to ${MAX_ENTRIES} entries from this one on`);
   const last = new Option('--last <count>', `the newest entries (default: ${DEFAULT_ENTRIES})`);
   withConnectionFlags(addVerb(command, 'log <address|dir>', description, ...examples))
-    .addOption(from.argParser(countUpTo(Number.MAX_SAFE_INTEGER)).conflicts(['last', 'entry']))
-    .addOption(last.argParser(countUpTo(MAX_ENTRIES)).conflicts('entry'))
+    .addOption(from.argParser(wholeFlag(1, Number.MAX_SAFE_INTEGER)).conflicts(['last', 'entry']))
+    .addOption(last.argParser(wholeFlag(1, MAX_ENTRIES)).conflicts('entry'))
     .option('--entry <name>', 'the entry that a failed apply names with entry=', parseName)
     .option('--json', 'print JSON')
     .action(async (source: string, flags: LogFlags) => {

@@ -3,18 +3,12 @@ import { withFile } from '../backup/pipes.ts';
 import { restoreCluster } from '../backup/restore-cluster.ts';
 import { requestRestore } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
-import { InvalidArgumentError } from '../libraries.ts';
 import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
-import { addVerb, type Program } from './verb.ts';
+import { addVerb, type Program, wholeFlag } from './verb.ts';
 
 /** Leaves as many safe integers for later tokens. */
 const MAX_TOKEN = 2 ** 52;
-
-function tokenOf(text: string): number {
-  if (/^\d+$/.test(text) && Number(text) <= MAX_TOKEN) return Number(text);
-  throw new InvalidArgumentError(`expected a whole number up to ${MAX_TOKEN}`);
-}
 
 /** Adds `quorate restore`. */
 export function addRestore({ command, terminal }: Program): void {
@@ -35,7 +29,7 @@ export function addRestore({ command, terminal }: Program): void {
     .option(
       '--tokens-above <n>',
       'for replicas with wrong clocks: the highest token in use',
-      tokenOf,
+      wholeFlag(0, MAX_TOKEN),
     )
     .option('-y, --yes', 'do not ask')
     .action(async (file, target, flags) => {

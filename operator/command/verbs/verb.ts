@@ -1,4 +1,4 @@
-import type { Command } from '../libraries.ts';
+import { type Command, InvalidArgumentError } from '../libraries.ts';
 import type { Exit } from '../terminal/exit.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
@@ -20,4 +20,13 @@ export function addVerb(
   const lines = examples.map((example) => `  npx quorate ${example}`);
   const help = `\nExample:\n${lines.join('\n')}`;
   return parent.command(usage).description(description).addHelpText('after', help);
+}
+
+/** Reads a flag that is a whole number in a range. It may have commas, as the command prints it. */
+export function wholeFlag(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const count = /^\d[\d,]*$/.test(text) ? Number(text.replaceAll(',', '')) : Number.NaN;
+    if (count >= min && count <= max) return count;
+    throw new InvalidArgumentError(`Expected a whole number from ${min} to ${max}.`);
+  };
 }
