@@ -1,10 +1,9 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { shownDuration } from '../../internal/log/units.ts';
-import type { ServerID } from '../../raft/configuration.ts';
+import { type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import { toleranceOf } from '../verdict/summary.ts';
-import { votersOf } from './voters.ts';
 
 /** Servers never start at the same moment, so for this long one that is missing is no problem. */
 const START_MS = 10_000;
@@ -120,4 +119,9 @@ export class Changes {
       }
     }
   }
+}
+
+/** The members that have a vote. */
+export function votersOf({ members }: NodeStatus): ServerID[] {
+  return members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter).map(({ id }) => id);
 }

@@ -3,7 +3,7 @@ import type { ServerID } from '../../raft/configuration.ts';
 import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
 import type { Meter, MetricLabels } from '../../raft/ports/metrics.ts';
 import { toleranceOf } from '../verdict/summary.ts';
-import { votersOf } from './voters.ts';
+import { votersOf } from './changes.ts';
 
 /** What the gauges of one server are computed from. */
 export interface Reading {

@@ -1,7 +1,7 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import { type FollowerStatus, type NodeStatus, WAITING } from '../../raft/node-status.ts';
 import { type Counts, toleranceOf } from './summary.ts';
-import type { Answer, Asked, Survey } from './survey.ts';
+import { type Answer, type Asked, type Survey, statusesOf } from './survey.ts';
 
 /** A leader that has heard nothing for this long, and has an error, has lost the follower. */
 const SILENCE_LIMIT_MS = 3000;
@@ -149,7 +149,7 @@ function serversOf(survey: Survey, clusterID: string, reference: NodeStatus | nu
 
 /** Decides which cluster is meant, who leads it, and who works. It trusts no single answer. */
 export function viewOf(survey: Survey): ClusterView {
-  const all = survey.servers.flatMap(({ answer }) => statusIn(answer) ?? []);
+  const all = statusesOf(survey);
   const clusterID = commonClusterID(all);
   const own = all.filter((status) => [clusterID, ''].includes(status.clusterID));
   const claim = leaderClaim(survey, own);

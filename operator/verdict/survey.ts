@@ -30,3 +30,8 @@ export interface Survey {
   readonly timeMs: number;
   readonly servers: readonly Asked[];
 }
+
+/** The statuses of all servers that gave one. */
+export function statusesOf({ servers }: Survey): NodeStatus[] {
+  return servers.flatMap(({ answer }) => (answer.kind === 'status' ? [answer.status] : []));
+}

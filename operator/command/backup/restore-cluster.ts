@@ -7,6 +7,7 @@ import { nullIfMissing } from '../../../store/data-files.ts';
 import { readArchiveFile } from '../../archive/archive-file.ts';
 import { IS_UNUSED, OPEN_UPLOAD, RESTORE, WRITE_UPLOAD } from '../../requests/restore.ts';
 import { inChunks, STREAM_EXPIRY_MS } from '../../requests/stream-slot.ts';
+import { statusesOf } from '../../verdict/survey.ts';
 import type { Connection } from '../connection.ts';
 import { survey } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
@@ -119,11 +120,8 @@ async function awaitMembers(
 ): Promise<void> {
   const endMs = Date.now() + WHOLE_STATE_MS;
   for (let round = 0; ; round += 1) {
-    const { servers } = await survey(connection, address);
-    const finished = new Map<string, number>();
-    for (const { answer } of servers) {
-      if (answer.kind === 'status') finished.set(answer.status.id, answer.status.finishedIndex);
-    }
+    const statuses = statusesOf(await survey(connection, address));
+    const finished = new Map(statuses.map(({ id, finishedIndex }) => [id, finishedIndex]));
     const ids = members.map(({ id }) => id);
     const behind = ids.filter((id) => (finished.get(id) ?? index) < index).join(', ');
     if (behind === '') {

@@ -1,7 +1,7 @@
 import { failureTolerance } from '../../../autopilot/failure-tolerance.ts';
 import { type Server, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
-import type { Asked, Survey } from '../../verdict/survey.ts';
+import { type Asked, type Survey, statusesOf } from '../../verdict/survey.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 
 /** A follower that has answered its leader within so many milliseconds runs. */
@@ -16,11 +16,6 @@ export interface View {
   readonly running: ReadonlySet<ServerID>;
   /** Those of them that give no status, and so would take no request as the leader. */
   readonly mute: ReadonlySet<ServerID>;
-}
-
-/** What the servers of a survey say of themselves. */
-export function statusesOf({ servers }: Survey): NodeStatus[] {
-  return servers.flatMap(({ answer }) => (answer.kind === 'status' ? [answer.status] : []));
 }
 
 /** The status of a server that was asked. Throws if it has given none. */
