@@ -1,18 +1,16 @@
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
+import { bytesEqual } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { CHECKPOINT_MARK, isCheckpoint } from '../../raft/durable/checkpoint-format.ts';
 import { asError } from '../../raft/errors.ts';
 import { type SnapshotMeta, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
-import { checksumOf, readSmallFile } from '../../snapshot/file/file-snapshot-reader.ts';
-import { decodeMetaOf, type StoredSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
+import { checksumOf, readMetaFile } from '../../snapshot/file/file-snapshot-reader.ts';
+import type { StoredSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
 import { newestFirst } from '../../snapshot/snapshot-name.ts';
 import { throwUnlessDamage } from './findings.ts';
 import { LOST_AND_FOUND } from './places.ts';
-
-const META_LIMIT_BYTES = 16 * 1024 * 1024;
 
 /** A snapshot that cannot be used. */
 export interface BadSnapshot {
@@ -36,17 +34,10 @@ export interface StoredSnapshots {
 
 /** Reads the description of a snapshot called `name`. */
 export async function readMeta(path: string, name: string): Promise<StoredSnapshotMeta> {
-  const file = await nodeFileSystem.open(path);
-  try {
-    const stored = decodeMetaOf(name, utf8ToString(await readSmallFile(file, META_LIMIT_BYTES)));
-    const { version } = stored.meta;
-    if (version > SnapshotVersionMax) {
-      throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${version}`);
-    }
-    return stored;
-  } finally {
-    await file.close();
-  }
+  const stored = await readMetaFile(nodeFileSystem, path, name);
+  const { version } = stored.meta;
+  if (version <= SnapshotVersionMax) return stored;
+  throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${version}`);
 }
 
 /** Throws unless length and checksum of a file match its metadata. Returns the checksum. */

@@ -1,12 +1,15 @@
-import { bytesEqual } from '../../internal/bytes.ts';
+import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
-import type { ReadableFile } from '../../internal/files/file-system.ts';
+import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { fillYoungHeap } from '../../internal/young-heap.ts';
+import { decodeMetaOf, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { StateFile } from './state-file.ts';
 
 /** Small enough that checksumming a chunk (about 4 GB/s) does not hold the event loop up. */
 export const CHUNK_BYTES = 256 * 1024;
+/** A configuration of a hundred thousand servers fits. */
+const META_LIMIT_BYTES = 16 * 1024 * 1024;
 
 /** The CRC-64 of a whole file. Yields to the event loop between chunks. */
 export async function checksumOf(
@@ -26,13 +29,12 @@ export async function checksumOf(
   }
 }
 
-/** All of a file, or a `RaftError` (`ERR_MALFORMED_SNAPSHOT_META`) when it is absurdly large. */
-export async function readSmallFile(file: ReadableFile, limitBytes: number): Promise<Uint8Array> {
+async function readSmallFile(file: ReadableFile): Promise<Uint8Array> {
   const sizeBytes = await file.size();
-  if (sizeBytes > limitBytes) {
+  if (sizeBytes > META_LIMIT_BYTES) {
     throw new RaftError(
       'ERR_MALFORMED_SNAPSHOT_META',
-      `malformed meta.json: expected at most ${limitBytes} bytes, got ${sizeBytes}`,
+      `malformed meta.json: expected at most ${META_LIMIT_BYTES} bytes, got ${sizeBytes}`,
     );
   }
   const bytes = new Uint8Array(sizeBytes);
@@ -43,6 +45,16 @@ export async function readSmallFile(file: ReadableFile, limitBytes: number): Pro
     filled += read;
   }
   return bytes.subarray(0, filled);
+}
+
+/** Reads and checks the meta.json at `path`, of the snapshot `name`. */
+export async function readMetaFile(
+  files: FileSystem,
+  path: string,
+  name: string,
+): Promise<StoredSnapshotMeta> {
+  const file = await files.open(path);
+  return decodeMetaOf(name, utf8ToString(await readSmallFile(file).finally(() => file.close())));
 }
 
 /**

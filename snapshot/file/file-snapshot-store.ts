@@ -1,4 +1,4 @@
-import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
+import { bytesEqual } from '../../internal/bytes.ts';
 import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { PartLogger, type WithLogger } from '../../internal/log/part-logger.ts';
@@ -22,16 +22,14 @@ import {
   CHUNK_BYTES,
   checksumOf,
   FileSnapshotReader,
-  readSmallFile,
+  readMetaFile,
 } from './file-snapshot-reader.ts';
 import { FileSnapshotSink } from './file-snapshot-sink.ts';
-import { decodeMetaOf, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
+import type { StoredSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { FileWorkers } from './state-file.ts';
 
 const TEMPORARY_SUFFIX = '.tmp';
 const OUR_TEMPORARY_NAME = /^\d+-\d+-\d+\.tmp$/;
-/** A configuration of a hundred thousand servers fits. */
-const META_LIMIT_BYTES = 16 * 1024 * 1024;
 /** Files of this size are verified in a worker; smaller ones are not worth starting a thread. */
 const LARGE_BYTES = 8 * 1024 * 1024;
 
@@ -321,12 +319,7 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
       throw new RaftError('ERR_SNAPSHOT_NOT_FOUND', text);
     }
     const path = this.#fileSystem.join(this.#pathOf(name), 'meta.json');
-    const file = await this.#fileSystem.open(path);
-    try {
-      return decodeMetaOf(name, utf8ToString(await readSmallFile(file, META_LIMIT_BYTES)));
-    } finally {
-      await file.close();
-    }
+    return readMetaFile(this.#fileSystem, path, name);
   }
 
   async #verify(file: ReadableFile, path: string, { meta, crc }: StoredSnapshotMeta) {
