@@ -10,12 +10,16 @@ const MAX_SHORT_BYTES = 16;
 /** Node's version; the simulator also runs without Node. */
 const native = globalThis.process?.getBuiltinModule?.('node:zlib')?.crc32;
 
-/** The effect of each value of a byte. */
-const table = Int32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit += 1) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
-  return crc;
-});
+/** The remainder of each byte, for a polynomial with its bits reversed. */
+export function crcTable(polynomial: number): Int32Array {
+  return Int32Array.from({ length: 256 }, (_, byte) => {
+    let crc = byte;
+    for (let bit = 0; bit < 8; bit += 1) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
+    return crc;
+  });
+}
+
+const IEEE = crcTable(POLYNOMIAL);
 
 /**
  * CRC-32 of a part of `bytes`, as zlib, gzip and IEEE 802.3 define it.
@@ -38,6 +42,7 @@ export function crc32InJavaScript(
   start: number,
   end: number,
   seed: number,
+  table = IEEE,
 ): number {
   let crc = ~seed;
   for (let at = start; at < end; at += 1) {

@@ -2,6 +2,7 @@
  * Reads a file of raft-wal's log: a header, then frames. A write is a batch of frames that ends
  * with a commit frame, which has the CRC-32C of all bytes since the commit frame before.
  */
+import { crc32InJavaScript, crcTable } from '../../../internal/checksum/crc32.ts';
 import { decodeTime } from '../../../internal/msgpack/timestamp.ts';
 import { isLogType, type Log } from '../../../raft/ports/log.ts';
 import type { SourceFile } from './source-file.ts';
@@ -14,19 +15,7 @@ const INDEX = 2;
 const COMMIT = 3;
 const WINDOW_BYTES = 1 << 16;
 
-const CASTAGNOLI = Int32Array.from({ length: 256 }, (_, byte) => {
-  let crc = byte;
-  for (let bit = 0; bit < 8; bit += 1) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1;
-  return crc;
-});
-
-function crc32c(bytes: Buffer): number {
-  let crc = -1;
-  for (let at = 0; at < bytes.length; at += 1) {
-    crc = (crc >>> 8) ^ (CASTAGNOLI[(crc ^ (bytes[at] ?? 0)) & 0xff] ?? 0);
-  }
-  return ~crc >>> 0;
-}
+const CASTAGNOLI = crcTable(0x82f63b78);
 
 /** Decodes index, term and type as varints, data and extensions with their lengths, and a time. */
 function decodeEntry(bytes: Buffer): Log {
@@ -60,7 +49,7 @@ function readBatch(file: SourceFile, start: number): { entries: Buffer[]; end: n
     const [type, value] = [frame.readUInt32LE(0), frame.readUInt32LE(4)];
     if (type === COMMIT) {
       const bytes = file.read(start, at - start);
-      if (crc32c(bytes) !== value) return null;
+      if (crc32InJavaScript(bytes, 0, bytes.length, 0, CASTAGNOLI) !== value) return null;
       const entries = places.map(([offset, length]) => bytes.subarray(offset, offset + length));
       return { entries, end: at + FRAME_BYTES };
     }
