@@ -57,19 +57,14 @@ const rules: { readonly [K in GossipInput['kind']]: Rule<K> } = {
  * One step of a node: passes the input to its rule. It is synchronous; `out` gets the effects in
  * the order in which they must be performed.
  */
-export function step(node: GossipNode, input: GossipInput, now: Now, out: Effects): void {
-  followRule(input.kind, node, input, now, out);
-}
-
-/** Lets the compiler see that a rule gets the input that it is for. */
-function followRule<K extends GossipInput['kind']>(
-  kind: K,
+export function step<K extends GossipInput['kind']>(
   node: GossipNode,
-  input: InputOf<K>,
+  input: InputOf<K> & { readonly kind: K },
   now: Now,
   out: Effects,
 ): void {
-  rules[kind](node, input, now, out);
+  const rule: Rule<K> = rules[input.kind];
+  rule(node, input, now, out);
 }
 
 /** When the next `timer` input is due. */

@@ -1,5 +1,4 @@
 import type { PushPullMessage } from '../../messages.ts';
-import type { SerfExchange } from '../../serf-messages.ts';
 import type { StreamMessage } from '../../wire/stream-body.ts';
 import { type Endpoint, formatEndpoint, isSameEndpoint } from '../address.ts';
 import type { Effects } from '../effect.ts';
@@ -88,7 +87,9 @@ function adopt(
   if (answer.kind !== 'pushPull') return `expected a push/pull, got ${answer.kind}`;
   const problem = findVersionMismatch(node, answer);
   if (problem !== null) return problem;
-  merge(node, answer, readExchange(answer.userState, out), isFirst, now, out);
+  const theirs = readExchange(answer.userState, out);
+  mergeMembers(node, answer.nodes, now, out);
+  if (theirs !== null) onExchange(node, theirs, isFirst, now, out);
   return null;
 }
 
@@ -104,18 +105,6 @@ function findVersionMismatch({ self }: GossipNode, { nodes }: PushPullMessage): 
   if (mismatch === undefined) return null;
   const [theirs, ours] = [formatVersions(mismatch.vsn), formatVersions(self.vsn)];
   return `incompatible versions: ${mismatch.name} has ${theirs}; ${self.name} has ${ours}`;
-}
-
-function merge(
-  node: GossipNode,
-  { nodes }: PushPullMessage,
-  theirs: SerfExchange | null,
-  isFirst: boolean,
-  now: Now,
-  out: Effects,
-): void {
-  mergeMembers(node, nodes, now, out);
-  if (theirs !== null) onExchange(node, theirs, isFirst, now, out);
 }
 
 /** Answers a push/pull in the form in which it came. */
@@ -135,7 +124,9 @@ export function onPushPull(
   const userState =
     theirs === null ? new Uint8Array(0) : exchangeBytes(node, theirs.states !== null);
   out.push({ kind: 'respond', requestID, message: exchangeMessage(node, false, userState) });
-  if (node.leaving === 'no') merge(node, message, theirs, false, now, out);
+  if (node.leaving !== 'no') return;
+  mergeMembers(node, message.nodes, now, out);
+  if (theirs !== null) onExchange(node, theirs, false, now, out);
 }
 
 /** Joins the cluster of the node at an address. */
