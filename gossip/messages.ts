@@ -17,18 +17,13 @@ export interface PingMessage {
 }
 
 /** Asks a member to ping another one, which does not answer the sender. */
-export interface IndirectPingMessage {
+export interface IndirectPingMessage extends Omit<PingMessage, 'kind'> {
   readonly kind: 'indirectPing';
-  readonly seqNo: number;
+  /** The member to ping. */
   readonly target: AddressBytes;
   readonly port: number;
-  /** The member to ping. */
-  readonly node: string;
   /** True if the sender wants a nack when no ack arrives in time. */
   readonly nack: boolean;
-  readonly sourceAddr: AddressBytes | null;
-  readonly sourcePort: number;
-  readonly sourceNode: string;
 }
 
 /** The answer to a ping. */
