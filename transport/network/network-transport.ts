@@ -61,7 +61,7 @@ import {
 import { BoundedPipeline } from './pipeline.ts';
 import { endsUnanswered } from './probe.ts';
 import { ProvidedAddresses } from './provided-addresses.ts';
-import { RPCServer } from './rpc-server.ts';
+import { serveRPCs } from './rpc-server.ts';
 import { type Protocol, SharedPort } from './shared-port.ts';
 import { sendSnapshot } from './snapshot-stream.ts';
 import {
@@ -107,7 +107,7 @@ export class NetworkTransport
   readonly #connections = new Set<ClientConnection>();
   readonly #dialling = new Set<AbortController>();
   readonly #inbox: Inbox;
-  readonly #server: RPCServer;
+  readonly #server: ReturnType<typeof serveRPCs>;
   #heartbeatHandler: ((rpc: RPC) => void) | null = null;
   #disconnectHandler: (peer: PeerName) => void = () => {};
   /** The last encoded address. */
@@ -140,7 +140,7 @@ export class NetworkTransport
       maxConnections: Math.min(own.maxConnections, maxConnections),
       silenceMs: this.#timeoutMs === 0 ? DEFAULT_SILENCE_MS : this.#timeoutMs,
     };
-    this.#server = new RPCServer(this.#stream, {
+    this.#server = serveRPCs(this.#stream, {
       limits: new ConnectionLimiter(limits, this.#clock, this.#logger),
       own,
       inbox: this.#inbox,
@@ -235,7 +235,7 @@ export class NetworkTransport
   /** Closes idle connections, and those of peers once they are answered. Go: `CloseStreams`. */
   closeStreams(): void {
     for (const connection of this.#pool.takeAll()) connection.destroy(ErrTransportShutdown);
-    this.#server.drainConnections();
+    for (const connection of this.#server.connections) connection.drain();
     this.#port.closeConnections();
   }
 
