@@ -1,6 +1,5 @@
 import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import {
-  type Instruments,
   instrumentsOf,
   type Meter,
   type MetricLabels,
@@ -26,12 +25,10 @@ export function labelsOf(request: RPCRequest): MetricLabels {
 }
 
 /** The metrics of the server side of a transport. */
-export type NetInstruments = Instruments<
-  'raft.net.getRPCType' | 'raft.net.rpcDecode' | 'raft.net.rpcEnqueue' | 'raft.net.rpcRespond'
->;
+export type NetInstruments = ReturnType<typeof netInstruments>;
 
 /** The instruments of the server side. */
-export function netInstruments(meter: Meter): NetInstruments {
+export function netInstruments(meter: Meter) {
   return instrumentsOf(meter, [
     'raft.net.getRPCType',
     'raft.net.rpcDecode',
