@@ -11,8 +11,7 @@ import type { GossipNetwork } from './network.ts';
 import { type Peer, peerOf } from './peer.ts';
 import { GossipRunner } from './runner.ts';
 import { type FindAddresses, resolveAddress, tendSeeds } from './seeds.ts';
-import { StateAccess } from './state-access.ts';
-import type { StateValue } from './state-codec.ts';
+import { encodeState, type StateValue } from './state-codec.ts';
 import { encodeTags, type Tags } from './tags.ts';
 import { GossipError } from './wire/errors.ts';
 
@@ -47,7 +46,6 @@ export class Gossip implements AsyncIterable<GossipEvent> {
   readonly #lookup: FindAddresses;
   readonly #logger: Logger;
   readonly #events: GossipEventHub;
-  readonly #state: StateAccess;
   readonly #closing = new AbortController();
   readonly #joins = new Map<number, Deferred<string | null>>();
   readonly #left = newDeferred<void>();
@@ -62,7 +60,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     this.#logger = logger;
     this.keys = keys;
     this.#events = new GossipEventHub((error) => logger.error({ error }, 'a listener has thrown'));
-    this.#state = new StateAccess(this.#runner, clock);
+
     this.input({ kind: 'start' });
     void tendSeeds({
       seeds,
@@ -186,12 +184,19 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     options: { readonly expiresAt?: Date } = {},
   ): void {
     this.#checkOpen();
-    this.#state.set(key, value, options.expiresAt ?? null);
+    const entries = this.#runner.stateOf(this.name);
+    const json = JSON.stringify(value);
+    if (json === undefined) entries.delete(key);
+    else entries.set(key, { json, expiresAtMs: options.expiresAt?.getTime() ?? null });
+    // Throws before anything has changed.
+    encodeState(entries);
+    this.#runner.input({ kind: 'setState', entries });
   }
 
   /** The whole state of a member; empty if nothing is known. */
   peerState(name: string): Record<string, StateValue> {
-    return this.#state.read(name);
+    const entries = [...this.#runner.stateOf(name)];
+    return Object.fromEntries(entries.map(([key, { json }]) => [key, JSON.parse(json)]));
   }
 
   /** The keys in the state of a member. */

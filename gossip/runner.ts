@@ -5,6 +5,7 @@ import type { Effects, GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
 import type { GossipNode } from './core/node.ts';
 import { nextTimerMs, step } from './core/step.ts';
+import { isCurrent, type StateEntry } from './state-codec.ts';
 
 /**
  * Runs the rules on a clock: one step at a time, whose effects are all performed before those of
@@ -29,6 +30,13 @@ export class GossipRunner {
   /** Milliseconds from the monotonic clock of the rules to that of the wall. */
   get wallOffsetMs(): number {
     return this.#clock.wallTime().getTime() - this.#clock.monotonicMs();
+  }
+
+  /** A copy of the state of a member, without the entries that have expired. */
+  stateOf(name: string): Map<string, StateEntry> {
+    const wallMs = this.#clock.wallTime().getTime();
+    const entries = this.node.states.get(name)?.entries ?? [];
+    return new Map([...entries].filter(([, entry]) => isCurrent(entry, wallMs)));
   }
 
   input(input: GossipInput): void {
