@@ -2,7 +2,8 @@
  * LZW as Go's `compress/lzw` has it with its lowest bit first and literals of 8 bits, which is also
  * that of GIF: codes of 9 to 12 bits, each of which adds one entry to the table.
  */
-import { GossipError, malformed } from './errors.ts';
+import { BoundedBytes } from './bounded-bytes.ts';
+import { malformed } from './errors.ts';
 
 const CLEAR = 256;
 const END = 257;
@@ -91,52 +92,9 @@ export function compress(input: Uint8Array): Uint8Array {
 const starts = new Uint32Array(MAX_CODES);
 const lengths = new Uint16Array(MAX_CODES);
 
-/** Grows with what is written, up to a limit. */
-class BoundedOutput {
-  #bytes: Uint8Array;
-  readonly #limit: number;
-  length = 0;
-
-  constructor(sizeHint: number, limit: number) {
-    this.#bytes = new Uint8Array(Math.min(sizeHint, limit));
-    this.#limit = limit;
-  }
-
-  byte(value: number): void {
-    this.#reserve(1);
-    this.#bytes[this.length] = value;
-    this.length += 1;
-  }
-
-  /** Repeats what is at `start`; the last byte may be the first one that this call writes. */
-  repeat(start: number, length: number): void {
-    this.#reserve(length);
-    const bytes = this.#bytes;
-    const at = this.length;
-    for (let i = 0; i < length; i += 1) bytes[at + i] = bytes[start + i] ?? 0;
-    this.length = at + length;
-  }
-
-  finish(): Uint8Array {
-    return this.#bytes.subarray(0, this.length);
-  }
-
-  #reserve(count: number): void {
-    const needed = this.length + count;
-    if (needed <= this.#bytes.length) return;
-    if (needed > this.#limit) {
-      const text = `expected at most ${this.#limit} bytes once unpacked, got more`;
-      throw new GossipError('ERR_GOSSIP_TOO_LARGE', text);
-    }
-    const grown = new Uint8Array(Math.min(Math.max(needed, 2 * this.#bytes.length), this.#limit));
-    grown.set(this.finish());
-    this.#bytes = grown;
-  }
-}
-
 /** Reverses {@link compress}. Throws when the result would have more than `limit` bytes. */
 export function decompress(input: Uint8Array, limit: number): Uint8Array {
-  const output = new BoundedOutput(4 * input.length, limit);
+  const output = new BoundedBytes(4 * input.length, limit, 'once unpacked');
   let [width, newest, bits, count, at] = [MIN_WIDTH, END, 0, 0, 0];
   let lastStart = 0;
   for (;;) {

@@ -1,7 +1,9 @@
 /** TCP streams, of one message in each direction. Layers: label, encryption, compression. */
+
 import { concatBytes, utf8 } from '../../internal/bytes.ts';
 import type { WireOptions } from '../messages.ts';
 import type { Allowance } from './allowance.ts';
+import { BoundedBytes } from './bounded-bytes.ts';
 import { decoding, MessageType } from './codec.ts';
 import { encodeCompressed } from './compression.ts';
 import { decrypt, ENCRYPTION_BYTES, encrypt } from './encryption.ts';
@@ -55,35 +57,11 @@ function checkEncryptedLength(length: number): void {
   throw new GossipError('ERR_GOSSIP_TOO_LARGE', text);
 }
 
-/** Bytes that arrive in pieces. Memory is taken for what has arrived, not for what is announced. */
-class ReceivedBytes {
-  #bytes: Uint8Array = new Uint8Array(0);
-  #length = 0;
-
-  add(chunk: Uint8Array): Uint8Array {
-    const length = this.#length + chunk.length;
-    if (length > MAX_STREAM_BYTES) {
-      const text = `expected a stream of at most ${MAX_STREAM_BYTES} bytes, got more`;
-      throw new GossipError('ERR_GOSSIP_TOO_LARGE', text);
-    }
-    if (this.#length === 0) this.#bytes = chunk;
-    else {
-      if (length > this.#bytes.length) {
-        const grown = new Uint8Array(2 * length);
-        grown.set(this.#bytes.subarray(0, this.#length));
-        this.#bytes = grown;
-      }
-      this.#bytes.set(chunk, this.#length);
-    }
-    this.#length = length;
-    return this.#bytes.subarray(0, length);
-  }
-}
-
 /** Reads the one message that a direction of a stream has. */
 export class StreamReader {
   readonly #options: WireOptions;
-  readonly #received = new ReceivedBytes();
+  /** Memory is taken for what has arrived, not for what is announced. */
+  readonly #received = new BoundedBytes(0, MAX_STREAM_BYTES, 'in a stream');
   readonly #body: BodyReader;
   #isDone = false;
   /** Where the message starts; `null` until the label has arrived. */
@@ -103,7 +81,8 @@ export class StreamReader {
    */
   push(chunk: Uint8Array): StreamMessage | null {
     if (this.#isDone) return null;
-    const bytes = this.#received.add(chunk);
+    this.#received.add(chunk);
+    const bytes = this.#received.finish();
     this.#start ??= skipLabel(bytes, this.#options.label);
     if (this.#start === null) return null;
     const body = bytes.subarray(this.#start);
