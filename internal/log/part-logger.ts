@@ -54,6 +54,11 @@ function plain(fields: LogFields): LogFields {
  * logger throws, the line goes to standard error and the node continues. Every text is kept short.
  */
 export class PartLogger implements Logger, WithLogger {
+  readonly trace = this.#at('trace');
+  readonly debug = this.#at('debug');
+  readonly info = this.#at('info');
+  readonly warn = this.#at('warn');
+  readonly error = this.#at('error');
   readonly #fallback: Logger;
   readonly #isGiven: boolean;
   #logger: Logger;
@@ -77,24 +82,8 @@ export class PartLogger implements Logger, WithLogger {
     this.#logger = filter(this.#logger);
   }
 
-  trace(fields: LogFields, message: string): void {
-    this.#write('trace', fields, message);
-  }
-
-  debug(fields: LogFields, message: string): void {
-    this.#write('debug', fields, message);
-  }
-
-  info(fields: LogFields, message: string): void {
-    this.#write('info', fields, message);
-  }
-
-  warn(fields: LogFields, message: string): void {
-    this.#write('warn', fields, message);
-  }
-
-  error(fields: LogFields, message: string): void {
-    this.#write('error', fields, message);
+  #at(level: keyof Logger) {
+    return (fields: LogFields, message: string): void => this.#write(level, fields, message);
   }
 
   #write(level: keyof Logger, given: LogFields, text: string): void {
