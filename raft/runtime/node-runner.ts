@@ -85,6 +85,10 @@ export class NodeRunner implements NodeContext {
   #fatal: Error | null = null;
   #stopping: Promise<void> | null = null;
   readonly #ended = newDeferred<Error | null>();
+  /**
+   * Resolves when the node has stopped: with the error, or null after a shutdown. Never rejects.
+   */
+  readonly ended = this.#ended.promise;
 
   private constructor(given: Parts, { node, telemetry, durable }: Started, owner: () => unknown) {
     this.durable = durable;
@@ -182,13 +186,6 @@ export class NodeRunner implements NodeContext {
   /** The error that stopped the node. */
   get fatal(): Error | null {
     return this.#fatal;
-  }
-
-  /**
-   * Resolves when the node has stopped: with the error, or null after a shutdown. Never rejects.
-   */
-  get ended(): Promise<Error | null> {
-    return this.#ended.promise;
   }
 
   /** Adds an input to the main lane. */

@@ -80,6 +80,8 @@ export class Link implements MessageLink {
   readonly #peers = new Map<number, RemoteLayer>();
   readonly #opened = newDeferred<ServerAddress>();
   readonly #closed = newDeferred<Error>();
+  readonly opened = this.#opened.promise;
+  readonly closed = this.#closed.promise;
   readonly #silence: DeadlineTimer;
   /** How long the present check waits for an answer. */
   #limitMs = 0;
@@ -101,14 +103,6 @@ export class Link implements MessageLink {
       received: (data) => this.#receive(data),
       closed: () => this.#end('lose', isLocal(channel) ? connectionRefused() : channelClosed()),
     });
-  }
-
-  get opened(): Promise<ServerAddress> {
-    return this.#opened.promise;
-  }
-
-  get closed(): Promise<Error> {
-    return this.#closed.promise;
   }
 
   close(): void {

@@ -38,6 +38,9 @@ export class MessageStream implements StreamConnection {
   readonly #carrier: StreamCarrier;
   readonly #accepted = newDeferred<void>();
   readonly #closed = newDeferred<void>();
+  /** Resolves when the other side has accepted the stream; rejects if it fails before. */
+  readonly accepted = this.#accepted.promise;
+  readonly closed = this.#closed.promise;
   #handler: StreamHandler | null = null;
   #failure: Error | null = null;
   /** Why the channel was closed; bytes that have arrived can still be read. */
@@ -75,15 +78,6 @@ export class MessageStream implements StreamConnection {
 
   get remoteAddress(): ServerAddress {
     return this.#carrier.remoteAddress;
-  }
-
-  /** Resolves when the other side has accepted the stream; rejects if it fails before. */
-  get accepted(): Promise<void> {
-    return this.#accepted.promise;
-  }
-
-  get closed(): Promise<void> {
-    return this.#closed.promise;
   }
 
   start(handler: StreamHandler): void {
