@@ -340,16 +340,9 @@ function unexpected(kind: { readonly name: string }, response: RPCReply): RaftEr
 /** A name that no other transport has: 16 random bytes as 8-4-4-4-12. Go: `NewInmemAddr`. */
 export function newInmemAddr(random: Random = systemRandom): ServerAddress {
   checkMethods('random', random, ['next']);
-  let hex = '';
-  for (let i = 0; i < 16; i += 1)
-    hex += randomInteger(random, 0, 255).toString(16).padStart(2, '0');
-  return [
-    hex.slice(0, 8),
-    hex.slice(8, 12),
-    hex.slice(12, 16),
-    hex.slice(16, 20),
-    hex.slice(20),
-  ].join('-');
+  const bytes = Array.from({ length: 16 }, () => randomInteger(random, 0, 255));
+  const hex = bytes.map((byte) => byte.toString(16).padStart(2, '0')).join('');
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-');
 }
 
 /**

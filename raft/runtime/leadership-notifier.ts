@@ -54,11 +54,7 @@ export class LeadershipNotifier {
 
   async #send(notifyCh: Channel<boolean>): Promise<void> {
     this.#isSending = true;
-    for (
-      let notification = this.#backlog.shift();
-      notification !== undefined;
-      notification = this.#backlog.shift()
-    ) {
+    for (const notification of this.#backlog.drain()) {
       // The user may have closed the channel.
       await notifyCh.send(notification).catch(() => {});
     }

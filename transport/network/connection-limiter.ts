@@ -82,7 +82,7 @@ export class ConnectionLimiter {
     // Limit: connections
     const all = [...this.#connections].filter((other) => other !== usage);
     const useless = all.filter((other) => !other.hasRequested);
-    this.#close(leastRecent(useless.length > 0 ? useless : all), 'too many connections');
+    this.#closeLeastRecent(useless.length > 0 ? useless : all, 'too many connections');
     return usage;
   }
 
@@ -111,7 +111,7 @@ export class ConnectionLimiter {
       // The last one may continue, or a message larger than the limit could never arrive.
       if (holders.length < 2) return; // Limit: bytes of a single incomplete message
       // Limit: bytes of incomplete messages
-      this.#close(leastRecent(holders), 'too many bytes of incomplete messages');
+      this.#closeLeastRecent(holders, 'too many bytes of incomplete messages');
     }
   }
 
@@ -147,7 +147,8 @@ export class ConnectionLimiter {
     }
   }
 
-  #close(usage: ConnectionUsage | undefined, reason: string): void {
+  #closeLeastRecent(among: readonly ConnectionUsage[], reason: string): void {
+    const [usage] = among.toSorted((a, b) => a.lastUse - b.lastUse);
     if (usage === undefined) return;
     usage.connection.destroy();
     this.remove(usage);
@@ -162,12 +163,4 @@ export class ConnectionLimiter {
       'closed connections that were of no use: is the port open to strangers?',
     );
   }
-}
-
-function leastRecent(connections: readonly ConnectionUsage[]): ConnectionUsage | undefined {
-  let least = connections[0];
-  for (const connection of connections) {
-    if (least === undefined || connection.lastUse < least.lastUse) least = connection;
-  }
-  return least;
 }

@@ -144,7 +144,7 @@ export class IncomingSnapshot implements AsyncIterable<Uint8Array> {
   abandon(): void {
     if (this.#missingBytes + this.#waitingBytes === 0) return;
     this.#isAbandoned = true;
-    while (this.#chunks.shift() !== undefined);
+    this.#chunks.clear();
     this.#waitingBytes = 0;
     this.#wake();
   }
