@@ -1,12 +1,4 @@
-import { throwInvalid } from '../../internal/checks.ts';
-import {
-  listOf,
-  objectOf,
-  orNull,
-  type Reader,
-  readFlag,
-  readNumber,
-} from '../../internal/readers.ts';
+import { listOf, objectOf, oneOf, orNull, readFlag, readNumber } from '../../internal/readers.ts';
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import {
   EMPTY_STATUS,
@@ -17,15 +9,11 @@ import {
 import { readNothing, readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
 
-const readSuffrage: Reader<ServerSuffrage> = (name, value) =>
-  Object.values(ServerSuffrage).find((suffrage) => suffrage === value) ??
-  throwInvalid(name, 'a suffrage', value);
-
 /** Reads a member of a configuration. */
 export const readServer = objectOf<Server>({
   id: readShown,
   address: readShown,
-  suffrage: readSuffrage,
+  suffrage: oneOf(...Object.values(ServerSuffrage)),
 });
 
 const REASON = { code: readShown, summary: readShown, detail: readShown, entry: readShown };
