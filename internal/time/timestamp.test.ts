@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sharedTimestamp, Timestamp, ZERO_TIME, ZONE_UTC } from './timestamp.ts';
+import { sharedTimestamp, Timestamp, ZERO_TIME } from './timestamp.ts';
 
 describe('Timestamp', () => {
   it('is a Date that keeps the nanoseconds and the zone (S200)', () => {
@@ -8,11 +8,11 @@ describe('Timestamp', () => {
     expect(moment.toISOString()).toBe('2023-11-14T22:13:20.123Z');
     expect([moment.unixSeconds, moment.nanoseconds]).toEqual([1_700_000_000, 123_456_789]);
     expect(moment.zoneOffsetSeconds).toBe(3600);
-    expect(new Timestamp(0, 0).zoneOffsetSeconds).toBe(ZONE_UTC);
+    expect(new Timestamp(0, 0).zoneOffsetSeconds).toBeNull();
   });
 
   it('tells UTC from an offset of 0, as Go does', () => {
-    expect(new Timestamp(0, 0, 0).zoneOffsetSeconds).not.toBe(ZONE_UTC);
+    expect(new Timestamp(0, 0, 0).zoneOffsetSeconds).not.toBeNull();
   });
 
   it('counts whole seconds downwards before 1970', () => {

@@ -1,9 +1,6 @@
 /** Seconds from 0001-01-01T00:00:00Z, where Go's zero time lies, to the Unix epoch. */
 export const SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH = 62_135_596_800;
 
-/** The zone of a timestamp that was taken in UTC; Go writes it as offset -1. */
-export const ZONE_UTC = null;
-
 /**
  * A timestamp that keeps nanoseconds and the time zone, as Go does. To its user it
  * is an ordinary `Date`; the extra digits only matter when it is written back to a wire or a disk.
