@@ -6,19 +6,15 @@ import { Command, CommanderError } from './libraries.ts';
 import { NotADataDirectory } from './places.ts';
 import { Exit, Failure } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
-import { addBackup } from './verbs/backup.ts';
+import { addBackup, addInspect, addRestore } from './verbs/backup.ts';
 import { addCompare } from './verbs/compare.ts';
 import { addDashboard } from './verbs/dashboard.ts';
 import { addImport } from './verbs/import.ts';
-import { addInspect } from './verbs/inspect.ts';
 import { addLocks } from './verbs/locks.ts';
 import { addLog } from './verbs/log.ts';
-import { addMembers } from './verbs/members.ts';
+import { addMembers, addSnapshot, addTransfer } from './verbs/members.ts';
 import { addRecover } from './verbs/recover.ts';
-import { addRestore } from './verbs/restore.ts';
-import { addSnapshot } from './verbs/snapshot.ts';
 import { addStatus } from './verbs/status.ts';
-import { addTransfer } from './verbs/transfer.ts';
 import { addVerify } from './verbs/verify.ts';
 
 /** In the order of the help. */

@@ -1,13 +1,30 @@
 import { statSync } from 'node:fs';
 import process from 'node:process';
+import { printable } from '../../../internal/log/printable.ts';
+import { asError, hasCode } from '../../../raft/errors.ts';
+import { readArchive } from '../../archive/archive.ts';
+import { readArchiveFile } from '../../archive/archive-file.ts';
 import { download, reach } from '../backup/download.ts';
 import { backUp } from '../backup/from-disk.ts';
-import { expectPipe, PIPE } from '../backup/pipes.ts';
+import { inspect, linesOf } from '../backup/inspect.ts';
+import { expectPipe, PIPE, withFile } from '../backup/pipes.ts';
+import { restoreCluster } from '../backup/restore-cluster.ts';
+import { requestRestore } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { isAddress, refuseBareHost } from '../places.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { expectYes, type Terminal } from '../terminal/terminal.ts';
-import { addVerb, type Program } from './verb.ts';
+import { addVerb, type Program, wholeFlag } from './verb.ts';
+
+/** Waits for work that reads a backup. If that is damaged, the verb ends with exit code 1. */
+async function failOnDamage<T>(file: string, advice: string, work: Promise<T>): Promise<T> {
+  try {
+    return await work;
+  } catch (error) {
+    if (!hasCode(error, 'ERR_BAD_BACKUP') && !hasCode(error, 'ERR_MALFORMED_SNAPSHOT')) throw error;
+    throw new Failure(Exit.Problem, `${file}: ${printable(asError(error).message)}\n${advice}`);
+  }
+}
 
 async function expectPlaceFor(file: string, terminal: Terminal, flags: { yes?: boolean }) {
   if (file === PIPE) return expectPipe(process.stdout);
@@ -47,4 +64,60 @@ export function addBackup({ command, terminal }: Program): void {
       if (file === PIPE) terminal.note(line);
       else terminal.print(line);
     });
+}
+
+/** Leaves as many safe integers for later tokens. */
+const MAX_TOKEN = 2 ** 52;
+
+/** Adds `quorate restore`. */
+export function addRestore({ command, terminal }: Program): void {
+  const verb = addVerb(
+    command,
+    'restore <file> <address|dir>',
+    'replace the state of running plain nodes, or prepare a new cluster of replicas',
+    'restore monday.tar.gz 10.0.0.1:7000',
+    'restore monday.tar.gz /data',
+    'restore - /data < monday.tar.gz',
+  );
+  withConnectionFlags(verb)
+    .option('--from-cluster <id>', 'accept a backup of this other cluster')
+    .option(
+      '--save-to <file>',
+      'where the present state goes (default: before-restore-TIME.tar.gz)',
+    )
+    .option(
+      '--tokens-above <n>',
+      'for replicas with wrong clocks: the highest token in use',
+      wholeFlag(0, MAX_TOKEN),
+    )
+    .option('-y, --yes', 'do not ask')
+    .action(async (file, target, flags) => {
+      const { tokensAbove } = flags;
+      refuseBareHost(target);
+      if (tokensAbove !== undefined && isAddress(target)) {
+        throw new Failure(Exit.CouldNotAsk, '--tokens-above needs a directory, got an address');
+      }
+      const restore = async (path: string): Promise<void> => {
+        if (isAddress(target)) {
+          await Connection.use(flags, (open) =>
+            restoreCluster(open, terminal, path, target, flags),
+          );
+        } else
+          for (const line of await requestRestore(path, target, tokensAbove)) terminal.print(line);
+      };
+      await failOnDamage(file, 'Nothing was changed.', withFile(file, restore));
+    });
+}
+
+/** Adds `quorate inspect`. */
+export function addInspect({ command, terminal }: Program): void {
+  const description = 'check a backup, and show its age and what is in it';
+  const examples = ['inspect monday.tar.gz', 'inspect - < monday.tar.gz'] as const;
+  addVerb(command, 'inspect <file>', description, ...examples).action(async (file) => {
+    const isPipe = file === PIPE;
+    if (isPipe) expectPipe(process.stdin);
+    const reading = isPipe ? readArchive(process.stdin, inspect) : readArchiveFile(file, inspect);
+    const backup = await failOnDamage(file, 'do: copy it again, or use another backup', reading);
+    for (const line of linesOf(backup)) terminal.print(line);
+  });
 }

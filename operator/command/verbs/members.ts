@@ -1,6 +1,8 @@
 import { changeMembers } from '../members/change.ts';
 import { type ChangeFlags, steer, withChangeFlags } from '../members/dialogue.ts';
 import type { Wish } from '../members/plan.ts';
+import { snapshot } from '../members/snapshot.ts';
+import { transfer } from '../members/transfer.ts';
 import { addVerb, type Program } from './verb.ts';
 
 const ADD_EXAMPLE = 'members add 10.0.0.1:7000 d 10.0.0.4:7000';
@@ -29,4 +31,22 @@ export function addMembers({ command, terminal }: Program): void {
       (address, id, flags) => change(address, flags, { action, id }),
     );
   }
+}
+
+/** Adds `quorate transfer`. */
+export function addTransfer({ command, terminal }: Program): void {
+  const description = 'let another voter lead';
+  const verb = addVerb(command, 'transfer <address> [id]', description, 'transfer 10.0.0.1:7000 b');
+  withChangeFlags(verb).action((address, id, flags) =>
+    steer(terminal, address, flags, (session, dialogue) => transfer(session, dialogue, id)),
+  );
+}
+
+/** Adds `quorate snapshot`. */
+export function addSnapshot({ command, terminal }: Program): void {
+  const description = 'let a server take a snapshot now, which shortens its log';
+  const verb = addVerb(command, 'snapshot <address> [id]', description, 'snapshot 10.0.0.1:7000 b');
+  withChangeFlags(verb).action((address, id, flags) =>
+    steer(terminal, address, flags, (session, dialogue) => snapshot(session, dialogue, id)),
+  );
 }
