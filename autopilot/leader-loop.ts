@@ -1,14 +1,15 @@
+import { onAbort } from '../internal/abort.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import type { Clock } from '../internal/time/clock.ts';
 import { sleep } from '../internal/time/wait.ts';
+import type { ServerID } from '../raft/configuration.ts';
 import type { IndexFuture } from '../raft/future.ts';
 import type { RaftNode } from '../raft/node.ts';
 import type { ApplicationIntegration } from './application.ts';
 import { type AutopilotConfig, withDefaults } from './config.ts';
-import { fetchStats } from './fetch-stats.ts';
 import type { Promoter } from './promoter.ts';
 import { hasLeft, planRemovals } from './removal.ts';
-import type { AutopilotState, ServerState } from './servers.ts';
+import type { AutopilotServer, AutopilotState, ServerState, ServerStats } from './servers.ts';
 import { Silences } from './silences.ts';
 import { nextState } from './state.ts';
 import { planVotingChanges, type VotingChange } from './voting-rights.ts';
@@ -192,4 +193,38 @@ export class LeaderLoop {
 async function committed(future: IndexFuture): Promise<number> {
   await future;
   return future.index();
+}
+
+/** How {@link fetchStats} asks. */
+interface FetchOptions {
+  readonly app: ApplicationIntegration;
+  readonly clock: Clock;
+  readonly limitMs: number;
+  /** Ends the wait; must not be aborted yet. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Asks all servers at the same time. Returns the answers that came within the limit, whatever the
+ * program does with the others.
+ */
+async function fetchStats(
+  servers: readonly AutopilotServer[],
+  { app, clock, limitMs, signal }: FetchOptions,
+): Promise<Map<ServerID, ServerStats>> {
+  const answers = new Map<ServerID, ServerStats>();
+  const request = new AbortController();
+  const ask = async (server: AutopilotServer): Promise<void> => {
+    try {
+      const stats = await app.fetchServerStats(server, request.signal);
+      if (!request.signal.aborted) answers.set(server.id, stats);
+    } catch {
+      // A server that does not answer is judged by its last answer.
+    }
+  };
+  const stopWaiting = onAbort(signal, () => request.abort());
+  await Promise.race([Promise.all(servers.map(ask)), sleep(clock, limitMs, request.signal)]);
+  stopWaiting();
+  request.abort();
+  return answers;
 }

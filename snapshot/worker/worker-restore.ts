@@ -1,8 +1,9 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { checkStream } from '../../internal/checks.ts';
+import { hasMethod } from '../../internal/has-method.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
+import { FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import type { StateFile } from '../file/state-file.ts';
-import { stateFileOf } from './opened-file.ts';
 import { moduleOf, paceOf, RESTORE_SHARE, type WorkerRestoreInit } from './options.ts';
 import { PipeClosedError, PipeReader, PipeWriter } from './pipe.ts';
 import { sharedWorkers } from './pool.ts';
@@ -16,6 +17,16 @@ const PIECE_BYTES = 256 * 1024;
 interface RestoreInput extends Pick<RunningTask, 'work' | 'pipes'> {
   readonly source: StateFile | MessagePort;
   readonly ports: readonly MessagePort[];
+}
+
+function wrapped(reader: AsyncIterable<Uint8Array>): unknown {
+  return hasMethod(reader, 'wrappedReadCloser') ? reader.wrappedReadCloser() : reader;
+}
+
+/** The file behind what `FSM.restore` was given; null when there is none that a thread can open. */
+function stateFileOf(reader: AsyncIterable<Uint8Array>): StateFile | null {
+  const store = wrapped(reader);
+  return store instanceof FileSnapshotReader ? store.stateFile : null;
 }
 
 function fromFile(file: StateFile): RestoreInput {

@@ -1,11 +1,12 @@
 import { type Deferred, newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
+import { formatDuration } from '../../../internal/time/duration.ts';
 import type { ServerID } from '../../configuration.ts';
 import { FORMER_MEMBERS, type FormerMember } from '../../core/admit/former-members.ts';
 import { combineAppends } from '../../core/effect.ts';
 import type { ClusterID, Vote } from '../../core/state-parts.ts';
-import { wrapError } from '../../errors.ts';
+import { asError, wrapError } from '../../errors.ts';
 import { isTailReplacing, type Log, type MaybePromise } from '../../ports/log.ts';
 import {
   CAMPAIGN_INDEX,
@@ -23,7 +24,6 @@ import {
 import type { NodeContext } from '../context.ts';
 import { diskLimitMs } from '../time-limits.ts';
 import { sizeOf } from './entries.ts';
-import { reportFullPool } from './full-pool.ts';
 import { timedOut, Watchdog, type Watched } from './watchdog.ts';
 
 /** A write in the queue. */
@@ -326,4 +326,19 @@ export class StoreWriter {
     job?.done.reject(error);
     this.#context.fail(error);
   }
+}
+
+/** Logs that a call of a store waits for a thread, and lets a leader give up its leadership. */
+function reportFullPool(context: NodeContext, call: string, waitedMs: number): void {
+  const { log, leadership } = context.node;
+  try {
+    log.warn(
+      { call, time: formatDuration(waitedMs) },
+      'the thread pool of Node.js is full, and the stores wait for it: ' +
+        'raise UV_THREADPOOL_SIZE, or run fewer calls of crypto, zlib and fs at once',
+    );
+  } catch (error) {
+    context.fail(asError(error));
+  }
+  if (leadership !== null) context.stepPeer({ kind: 'storesBlocked', leadership });
 }
