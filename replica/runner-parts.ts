@@ -1,5 +1,5 @@
 import type { Logger } from '../internal/log/logger.ts';
-import type { Backup } from '../operator/archive/backup.ts';
+import type { Backup } from '../operator/archive/archive.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import type { LogStore } from '../raft/ports/log.ts';

@@ -3,8 +3,7 @@ import { open, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { invalidArgument } from '../../internal/checks.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { readArchive } from './archive.ts';
-import type { Backup } from './backup.ts';
+import { type Backup, readArchive } from './archive.ts';
 
 async function* chunksOf(path: string): AsyncGenerator<Uint8Array, void> {
   if ((await stat(path)).isDirectory()) {

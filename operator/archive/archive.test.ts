@@ -7,9 +7,8 @@ import { constants, gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { Configuration } from '../../raft/configuration.ts';
-import { readArchive, writeArchive } from './archive.ts';
+import { type Backup, readArchive, writeArchive } from './archive.ts';
 import { writeArchiveFile } from './archive-file.ts';
-import type { Backup } from './backup.ts';
 
 const STATE = Buffer.from('the state');
 const meta = {

@@ -1,4 +1,5 @@
 /** The archive in which Consul and Nomad keep a snapshot; see `docs/formats.md`. */
+
 import { createHash, type Hash } from 'node:crypto';
 import { pipeline, Readable, type Transform } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
@@ -7,8 +8,26 @@ import { createGunzip, createGzip } from 'node:zlib';
 import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
+import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
-import type { Backup, BackupInfo } from './backup.ts';
+
+/** What a backup says of itself. */
+export interface BackupInfo {
+  /** Its `size` is that of the state. */
+  readonly meta: Omit<SnapshotMeta, 'peers' | 'configuration' | 'configurationIndex'>;
+  /** The name of the cluster; '' if it has none. */
+  readonly cluster: string;
+  /** It has all that was written before this time. */
+  readonly time: Date;
+  /** True if no leader has confirmed that: it may lack earlier writes, too. */
+  readonly isStale?: boolean;
+}
+
+/** A backup that is being written or read. */
+export interface Backup extends BackupInfo {
+  /** Can be read once. If the backup is damaged, it rejects, at the latest in place of its end. */
+  readonly state: AsyncIterable<Uint8Array>;
+}
 
 type Chunks = AsyncIterable<Uint8Array>;
 type File = {

@@ -2,7 +2,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { readBytes } from '../../internal/readers.ts';
 import type { StreamConnection } from '../../transport/stream/stream-layer.ts';
 import { Comparisons } from '../compare/comparisons.ts';
-import { backupHandlers } from './backup.ts';
+import { backupHandlers, takeSnapshotHandler } from './backup.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 import { compareHandlers } from './compare.ts';
 import { membersHandlers } from './members.ts';
@@ -13,7 +13,6 @@ import { restoreHandlers } from './restore.ts';
 import { type KnownCaller, Rights } from './rights.ts';
 import { statusHandlers } from './status.ts';
 import { StreamSlot } from './stream-slot.ts';
-import { takeSnapshotHandler } from './take-snapshot.ts';
 import { CHALLENGE_KIND, PROOF_KIND, tokenOfProcess } from './token.ts';
 
 const DEFAULT_MAX_BYTES = 4096;

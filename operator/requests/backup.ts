@@ -1,10 +1,20 @@
 import { HeldReader } from '../../internal/held-reader.ts';
-import { objectOf, orNull, readBytes, readNumber, readText } from '../../internal/readers.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import {
+  objectOf,
+  orNull,
+  readBytes,
+  readFlag,
+  readNumber,
+  readString,
+  readText,
+} from '../../internal/readers.ts';
 import { openState } from '../../raft/durable/open-state.ts';
 import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
 import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { RaftState } from '../../raft/state.ts';
 import { readNothing, readShown } from './bodies.ts';
-import { expectCluster } from './members.ts';
+import { BEGIN_TIMEOUT_MS, expectCluster } from './members.ts';
 import { type AdminTarget, adminRequest, type Handler, handlerOf, nodeOf } from './request.ts';
 import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';
 
@@ -102,4 +112,28 @@ export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[]
     ),
     handlerOf(END_STREAM, (stream) => slot.end(stream).then(() => null)),
   ];
+}
+
+const readTaken = objectOf({ index: readNumber, size: readNumber, isCheckpoint: readFlag });
+
+/** Asks a server of the cluster with this ID to take a snapshot. It needs no leader. */
+export const TAKE_SNAPSHOT = adminRequest(42, 'snapshot', readString, readTaken);
+
+/** Answers {@link TAKE_SNAPSHOT}. */
+export function takeSnapshotHandler(target: AdminTarget): Handler {
+  return handlerOf(TAKE_SNAPSHOT, async (clusterID, caller) => {
+    target.logger.info({ caller: caller.name }, 'an operator asks for a snapshot');
+    const raft = nodeOf(target);
+    expectCluster(target.status(), clusterID);
+    // A snapshot needs an applied entry after the newest configuration. An idle cluster has none.
+    if (raft.state() === RaftState.Leader) await raft.barrier(BEGIN_TIMEOUT_MS).error();
+    await raft.snapshot();
+    const [newest] = await target.snapshots.list();
+    if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
+    return {
+      index: newest.index,
+      size: newest.size,
+      isCheckpoint: Boolean(raft.access.fullSnapshots),
+    };
+  });
 }

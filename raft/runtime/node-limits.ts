@@ -1,3 +1,5 @@
+import type { Config } from '../config.ts';
+
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
@@ -78,3 +80,17 @@ export const NODE_LIMITS: NodeLimits = Object.freeze({
   fsmBatches: 128,
   fsmBatchBytes: 4 * MIB,
 });
+
+/** Time limit for disks and snapshot streams: this many election timeouts, at least 10 s. */
+const SILENCE_ELECTION_TIMEOUTS = 10;
+const MIN_SILENCE_MS = 10_000;
+
+/** How long the sender of a snapshot may be silent before the transfer is cancelled. */
+export function silenceLimitMs(config: Config): number {
+  return Math.max(MIN_SILENCE_MS, SILENCE_ELECTION_TIMEOUTS * config.electionTimeout);
+}
+
+/** How long a write may take before the disk counts as failed. */
+export function diskLimitMs(config: Config): number {
+  return config.diskTimeout ?? silenceLimitMs(config);
+}

@@ -5,9 +5,9 @@ import { supportsPreVote } from '../ports/transport.ts';
 import { DurableState } from './durable/durable-state.ts';
 import { CheckedLogs, withTimeLimit } from './log/checked-stores.ts';
 import { startTelemetry, type Telemetry } from './metrics/telemetry.ts';
+import { diskLimitMs } from './node-limits.ts';
 import { coreConfigOf, type Parts, selfOf } from './parts.ts';
 import { readRecoveredState } from './recovery.ts';
-import { diskLimitMs } from './time-limits.ts';
 
 /** A node before its lanes run. */
 export interface Started {

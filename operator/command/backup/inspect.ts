@@ -5,8 +5,8 @@ import { type Codec, FrameReader } from '../../../raft/typed/item-frames.ts';
 import { readHeader } from '../../../replica/commands/snapshot-format.ts';
 import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { ageOf } from '../../../snapshot/snapshot-name.ts';
+import type { Backup, BackupInfo } from '../../archive/archive.ts';
 import { checkBackup } from '../../archive/archive-file.ts';
-import type { Backup, BackupInfo } from '../../archive/backup.ts';
 import { tableOf } from '../terminal/format.ts';
 
 /** Leaves the items encoded. */

@@ -5,9 +5,8 @@ import { join } from 'node:path';
 import process from 'node:process';
 import { pipeline } from 'node:stream/promises';
 import { shownBytes } from '../../../internal/log/units.ts';
-import { readArchive, writeArchive } from '../../archive/archive.ts';
+import { type Backup, readArchive, writeArchive } from '../../archive/archive.ts';
 import { checkBackup, writeArchiveFile } from '../../archive/archive-file.ts';
-import type { Backup } from '../../archive/backup.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 
 /** In place of a file: standard input or output. */

@@ -8,10 +8,9 @@ import { codeOf } from '../../../raft/errors.ts';
 import { ageOf } from '../../../snapshot/snapshot-name.ts';
 import { NotADataDirectory, SNAPSHOTS, severalNodes } from '../places.ts';
 import { BoltFile } from './bolt-file.ts';
-import type { GoStore } from './go-store.ts';
 import { asRaftBoltDB } from './raft-boltdb.ts';
 import { asRaftWAL } from './raft-wal.ts';
-import { DamagedSource, SourceFile } from './source-file.ts';
+import { DamagedSource, type GoStore, SourceFile } from './source-file.ts';
 
 /** How many levels below a data directory are searched. Nomad has its log in server/raft/wal/. */
 export const GO_DEPTH = 3;

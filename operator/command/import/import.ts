@@ -15,8 +15,7 @@ import { NotADataDirectory } from '../places.ts';
 import { type BadSnapshot, readSnapshots } from '../read-snapshots.ts';
 import { verify } from '../verify.ts';
 import { GoDirectory, type Report, snapshotsNotFound } from './go-directory.ts';
-import type { GoStore } from './go-store.ts';
-import { DamagedSource } from './source-file.ts';
+import { DamagedSource, type GoStore } from './source-file.ts';
 
 const BATCH_ENTRIES = 1024;
 const BATCH_BYTES = 1 << 20;

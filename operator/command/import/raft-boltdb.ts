@@ -2,7 +2,7 @@ import { Decoder } from '../../../internal/msgpack/decode.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import { readLog } from '../../../transport/network/wire-structs.ts';
 import type { BoltFile } from './bolt-file.ts';
-import type { GoStore } from './go-store.ts';
+import type { GoStore } from './source-file.ts';
 
 function toNumber(value: Buffer): number {
   return Number(value.readBigUInt64BE());

@@ -2,8 +2,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Log } from '../../../raft/ports/log.ts';
 import type { BoltFile } from './bolt-file.ts';
-import type { GoStore } from './go-store.ts';
-import { DamagedSource, SourceFile, uint64At } from './source-file.ts';
+import { DamagedSource, type GoStore, SourceFile, uint64At } from './source-file.ts';
 import { readSegment } from './wal-segment.ts';
 
 const BINARY_CODEC = 1;

@@ -1,5 +1,6 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { asError } from '../../../raft/errors.ts';
+import type { Log } from '../../../raft/ports/log.ts';
 
 /** The files of the Go server are not what its stores wrote. */
 export class DamagedSource extends Error {}
@@ -51,4 +52,18 @@ export class SourceFile {
 /** A number of eight bytes, little-endian. Beyond 2^53 it is not exact. */
 export function uint64At(bytes: Buffer, offset: number): number {
   return bytes.readUInt32LE(offset) + bytes.readUInt32LE(offset + 4) * 2 ** 32;
+}
+
+/** A store of a Go server: its log store, its stable store, or both. */
+export interface GoStore {
+  /** The name of the Go library. */
+  readonly library: string;
+  /** Its BoltDB file. */
+  readonly path: string;
+  /** The stable keys. */
+  readonly values: ReadonlyMap<string, Buffer>;
+  /** Decodes the eight bytes that `SetUint64` wrote. */
+  toNumber(value: Buffer): number;
+  /** Reads the entries from the first on, a few at a time. Throws `DamagedSource`. */
+  entries(): Iterable<Log>;
 }

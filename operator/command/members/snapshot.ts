@@ -1,6 +1,6 @@
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
-import { TAKE_SNAPSHOT } from '../../requests/take-snapshot.ts';
+import { TAKE_SNAPSHOT } from '../../requests/backup.ts';
 import type { Survey } from '../../verdict/survey.ts';
 import type { Recipient } from '../connection.ts';
 import { refusal } from '../terminal/exit.ts';

@@ -10,7 +10,7 @@ import type { MaybePromise } from '../../ports/log.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import { Watchdog } from '../log/watchdog.ts';
-import { silenceLimitMs } from '../time-limits.ts';
+import { silenceLimitMs } from '../node-limits.ts';
 
 const SENDER = 'the sender of a snapshot';
 

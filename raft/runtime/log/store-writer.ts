@@ -22,7 +22,7 @@ import {
   writeRecord,
 } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
-import { diskLimitMs } from '../time-limits.ts';
+import { diskLimitMs } from '../node-limits.ts';
 import { sizeOf } from './entries.ts';
 import { timedOut, Watchdog, type Watched } from './watchdog.ts';
 

@@ -1,5 +1,5 @@
 import type { Random } from '../../../../internal/random.ts';
-import type { BackupInfo } from '../../../../operator/archive/backup.ts';
+import type { BackupInfo } from '../../../../operator/archive/archive.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
 import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
