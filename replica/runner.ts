@@ -22,7 +22,7 @@ import { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import { VersionRecord } from './commands/version-record.ts';
-import { validateCode } from './commands/version-table.ts';
+import { whyTooOld } from './commands/version-table.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { LOCKS, type LockCommand } from './locks/lock-command.ts';
@@ -238,7 +238,7 @@ export class ReplicaRunner {
   #newJoining(process: string, hasData: boolean): Joining {
     return new Joining({
       ...this.#parts,
-      code: this.#fsm.code,
+      code: this.#fsm.supportedVersions,
       process,
       hasData,
       backupSource: this.#parts.backup?.source ?? '',
@@ -290,7 +290,7 @@ export class ReplicaRunner {
         this.events.restored();
         this.locks.tell({ kind: 'restored' });
       },
-      versionsChanged: (inForce) => this.#record.save(inForce).catch(writeFailed),
+      versionsChanged: (active) => this.#record.save(active).catch(writeFailed),
       outdated: (error) => void this.#stop(error),
     });
   }
@@ -331,7 +331,7 @@ export class ReplicaRunner {
     process: string,
   ): Promise<void> {
     try {
-      const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
+      const tooOld = whyTooOld(this.id, this.#fsm.supportedVersions, await this.#record.load());
       if (tooOld !== null) throw tooOld;
       await bindIfEmpty(this.#parts, this.#joining.chosenID);
       const raft = await openRaft(this.#parts, this.#fsm, founders, this.events);
@@ -340,7 +340,7 @@ export class ReplicaRunner {
       const own = { raft, process, clock: this.#clock, closing: this.#closing.signal };
       const [requests, isReady] = [this.#peerRequests, () => this.isReady];
       this.#voters = new VoterWatch({ ...this.#parts, ...own, requests, isReady });
-      requests.use(new LeaderDuties(raft, identify, () => this.#fsm.inForce, this.#voters), raft);
+      requests.use(new LeaderDuties(raft, identify, () => this.#fsm.activeVersions, this.#voters), raft);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });

@@ -9,7 +9,7 @@ import { KEY_CURRENT_TERM } from '../../raft/ports/stable.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import { SnapshotReader } from '../commands/snapshot-format.ts';
-import { validateCode } from '../commands/version-table.ts';
+import { whyTooOld } from '../commands/version-table.ts';
 import { randomName } from '../random-name.ts';
 import type { RestoreRequest, RunnerParts } from '../runner-parts.ts';
 import { backupState } from './backup-state.ts';
@@ -32,7 +32,7 @@ export async function foundFromBackup(
   // No state machine gets an item of a damaged backup, or of one that it cannot take.
   await request.read(({ state }) => fsm.checkRestore(backupState(state)));
   const { machines } = await request.read(({ state }) => new SnapshotReader(state).header());
-  const tooOld = validateCode(id, fsm.code, machines);
+  const tooOld = whyTooOld(id, fsm.supportedVersions, machines);
   if (tooOld !== null) throw tooOld;
   const members = new Configuration([{ id, address: peers.get(id) ?? '' }]);
   const clusterID = randomName(config.random ?? systemRandom);

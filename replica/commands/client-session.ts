@@ -14,7 +14,7 @@ import type { VersionList } from './version-list.ts';
 /** What a session tells the cluster about the state machines of its process. */
 export interface MachineVersions {
   /** The versions of the code. */
-  readonly code: VersionList;
+  readonly supportedVersions: VersionList;
   /** The version in force, as far as this replica has applied the log. */
   versionOf(machine: string): number;
 }
@@ -242,7 +242,7 @@ export class ClientSession {
         server: this.#server,
         session: this.#id,
         replaces: this.#current,
-        machines: this.#machines.code,
+        machines: this.#machines.supportedVersions,
       });
     }
     while (this.#state === 'open' && this.#hasRoom()) {

@@ -32,7 +32,7 @@ export interface ReplicatedFSMOptions {
   /** A snapshot has replaced the state. */
   readonly restored: () => void;
   /** The versions in force have changed; the list has the machines that have had a command. */
-  readonly versionsChanged: (inForce: VersionList) => void;
+  readonly versionsChanged: (active: VersionList) => void;
   /** The code of this process does not fit the state: the replica must stop. */
   readonly outdated: (error: RaftError) => void;
 }

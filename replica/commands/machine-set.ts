@@ -20,7 +20,7 @@ export type NamedMachine = { readonly name: string } & (
 /** The state machines that the code of this process has. */
 export class MachineSet {
   readonly all: readonly NamedMachine[];
-  readonly code: VersionList;
+  readonly supportedVersions: VersionList;
   /** The machines that have got a command or items in this process. */
   readonly withState = new Set<string>();
   readonly #server: ServerID;
@@ -28,7 +28,7 @@ export class MachineSet {
 
   constructor(server: ServerID, machines: Readonly<Record<string, AnyMachine>>) {
     this.#server = server;
-    this.code = versionsOf(machines);
+    this.supportedVersions = versionsOf(machines);
     this.all = Object.entries(machines).map(([name, machine]) =>
       isDurableMachine(machine)
         ? { name, machine, database: new Database(name, machine) }

@@ -14,7 +14,7 @@ import {
   SnapshotReader,
 } from './snapshot-format.ts';
 import { type VersionList, versionIn } from './version-list.ts';
-import { nameOfMachine, type VersionTable, validateCode } from './version-table.ts';
+import { nameOfMachine, type VersionTable, whyTooOld } from './version-table.ts';
 
 type Chunks = AsyncIterable<Uint8Array>;
 
@@ -26,7 +26,7 @@ export interface ReplicatedState {
   readonly versions: VersionTable;
   readonly time: ClusterClock;
   /** Gets the versions of a snapshot before anything changes. Throws if the code is too old. */
-  readonly follow: (inForce: VersionList) => void;
+  readonly activate: (active: VersionList) => void;
   /** Stops the replica, and throws. */
   readonly refuse: (error: RaftError) => never;
   /** All of the state is that of the snapshot, also the databases. */
@@ -74,10 +74,10 @@ export class ReplicaSnapshots {
 
   /** Replaces the state in memory. */
   async restore(reader: Chunks): Promise<void> {
-    const { machines, sessions, versions, time, follow, replaced } = this.#state;
+    const { machines, sessions, versions, time, activate, replaced } = this.#state;
     const snapshot = new SnapshotReader(reader);
     const header = await snapshot.header();
-    follow(header.machines);
+    activate(header.machines);
     this.#expectSameKinds(header);
     const lacking = [...machines.withState].filter(
       (name) => versionIn(header.machines, name) === 0 && machines.get(name).database === null,
@@ -126,7 +126,7 @@ export class ReplicaSnapshots {
   /** Leaves out the machines that have had no command, so code without them can restore it. */
   #header(): SnapshotHeader {
     const { sessions, versions, time } = this.#state;
-    const { voters, used: machines } = versions;
+    const { voters, activeVersions: machines } = versions;
     return { sessions: sessions.entries(), voters, time: time.snapshot(), machines };
   }
 
@@ -136,14 +136,14 @@ export class ReplicaSnapshots {
   }
 
   /** Such code must not refuse the snapshot and go on: `restore` stops the replica. */
-  #isTooOldFor({ machines: inForce }: SnapshotHeader): boolean {
-    return validateCode(this.#state.server, this.#state.machines.code, inForce) !== null;
+  #isTooOldFor({ machines: active }: SnapshotHeader): boolean {
+    return whyTooOld(this.#state.server, this.#state.machines.supportedVersions, active) !== null;
   }
 
   /** A snapshot may be older than the first command of a machine. */
   #giveNoItems(name: string): Promise<void> {
     const { machines } = this.#state;
-    return giveItems(machines.get(name).machine, noItems(), versionIn(machines.code, name));
+    return giveItems(machines.get(name).machine, noItems(), versionIn(machines.supportedVersions, name));
   }
 
   /** A checkpoint has the items of the machines that were in memory, and of no other. */

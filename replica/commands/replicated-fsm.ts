@@ -31,7 +31,7 @@ import { SessionTable } from './session-table.ts';
 import { stateItemsOfReplica } from './state-items.ts';
 import { bytesOf, checkCommandOf, commandOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
-import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
+import { nameOfMachine, VersionTable, whyTooOld } from './version-table.ts';
 
 /** The outcome of a command that a database had at the start. Its caller was an earlier process. */
 const APPLIED_EARLIER: CommandOutcome = { kind: 'applied', response: undefined };
@@ -46,7 +46,7 @@ const APPLIED_EARLIER: CommandOutcome = { kind: 'applied', response: undefined }
 export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions {
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
-  readonly code: VersionList;
+  readonly supportedVersions: VersionList;
   readonly [SHARES_ENTRIES] = true;
   readonly [DATABASES]: Databases | null;
   readonly #timed: readonly TimedMachine[];
@@ -61,7 +61,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   constructor(options: ReplicatedFSMOptions) {
     this.#options = options;
     this.#machines = new MachineSet(options.server, options.machines);
-    this.code = this.#machines.code;
+    this.supportedVersions = this.#machines.supportedVersions;
     this.#timed = Object.values<object>(options.machines).filter(isTimed);
     for (const machine of this.#timed) machine.useTime(this.time);
     this.#snapshots = new ReplicaSnapshots({
@@ -70,7 +70,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       sessions: this.#sessions,
       versions: this.#versions,
       time: this.time,
-      follow: (inForce) => this.#follow(inForce),
+      activate: (active) => this.#activate(active),
       refuse: (error) => this.#refuse(error),
       replaced: () => this.#replaced(),
     });
@@ -83,8 +83,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   }
 
   /** The machines that have had a command, with their versions in force. */
-  get inForce(): VersionList {
-    return this.#versions.used;
+  get activeVersions(): VersionList {
+    return this.#versions.activeVersions;
   }
 
   versionOf(machine: string): number {
@@ -95,7 +95,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   encode(name: string, command: unknown): Uint8Array {
     const { machine } = this.#machines.get(name);
     const data = encodeCommand({ encode: bytesOf }, command);
-    const own = versionIn(this.code, name);
+    const own = versionIn(this.supportedVersions, name);
     // The version in force may still rise to that of this code: until then the leader decides.
     if (machine.parseCommand === undefined || (own > 1 && this.versionOf(name) < own)) return data;
     try {
@@ -115,8 +115,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     const entry = decodeEntry(data);
     if (entry.kind !== 'command') return;
     const { machine } = this.#machines.get(entry.machine);
-    const version = entry.version === 0 ? versionIn(this.code, entry.machine) : entry.version;
-    if (version > versionIn(this.code, entry.machine)) {
+    const version = entry.version === 0 ? versionIn(this.supportedVersions, entry.machine) : entry.version;
+    if (version > versionIn(this.supportedVersions, entry.machine)) {
       throw new RaftError('ERR_MACHINE_VERSION', `the leader does not have version ${version} yet`);
     }
     checkCommandOf(machine, entry.data, version);
@@ -196,7 +196,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     if (refusal !== null) return { kind: 'not-applied', error: refusal };
     if (!this.#versions.isUsed(name)) {
       this.#versions.use(name);
-      this.#follow(this.inForce);
+      this.#activate(this.activeVersions);
     }
     const [target, version] = [this.#machines.get(name), this.versionOf(name)];
     if (target.database?.has(log)) return APPLIED_EARLIER;
@@ -265,7 +265,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   #raiseVersions(): void {
     const raised = this.#versions.raise();
     if (raised.length === 0) return;
-    this.#follow(this.inForce);
+    this.#activate(this.activeVersions);
     for (const [machine, version] of raised) {
       this.#options.logger.info(
         { machine: nameOfMachine(machine), version },
@@ -275,11 +275,11 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   }
 
   /** Reports new versions in force. Throws if this code is too old to apply anything under them. */
-  #follow(inForce: VersionList): void {
+  #activate(active: VersionList): void {
     // A start tries older snapshots, and a full one among them would set the databases back.
     if (this.#refusal !== null) throw this.#refusal;
-    this.#options.versionsChanged(inForce);
-    const error = validateCode(this.#options.server, this.code, inForce);
+    this.#options.versionsChanged(active);
+    const error = whyTooOld(this.#options.server, this.supportedVersions, active);
     if (error !== null) this.#refuse(error);
   }
 

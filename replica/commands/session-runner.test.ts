@@ -12,7 +12,7 @@ async function timeoutAfter(answers: Answer[]): Promise<string> {
   const clock = newVirtualClock();
   const runner: SessionRunner = new SessionRunner({
     clock,
-    session: new ClientSession('a', { code: [], versionOf: () => 1 }, seededRandom(1)),
+    session: new ClientSession('a', { supportedVersions: [], versionOf: () => 1 }, seededRandom(1)),
     maxCommandSize: undefined,
     async propose([bytes = new Uint8Array()]) {
       const entry = decodeEntry(bytes);

@@ -34,8 +34,8 @@ export class VersionRecord {
   }
 
   /** Adds versions. Lower ones, which a replay of the log brings, change nothing. */
-  async save(inForce: VersionList): Promise<void> {
-    const higher = inForce.filter(([name, version]) => version > (this.#versions.get(name) ?? 0));
+  async save(active: VersionList): Promise<void> {
+    const higher = active.filter(([name, version]) => version > (this.#versions.get(name) ?? 0));
     if (higher.length === 0) return;
     for (const [machine, version] of higher) this.#versions.set(machine, version);
     await writeRecord(this.#stable, VERSIONS, [...this.#versions]);

@@ -15,7 +15,7 @@ export class VersionTable {
   readonly #sessions: Pick<SessionTable, 'get' | 'entries'>;
   #voters: readonly ServerID[] = [];
   /** The machines that have had a command. */
-  #used = new Map<string, number>();
+  #active = new Map<string, number>();
 
   constructor(sessions: Pick<SessionTable, 'get' | 'entries'>) {
     this.#sessions = sessions;
@@ -27,13 +27,13 @@ export class VersionTable {
   }
 
   /** The machines that have had a command, with their versions in force. */
-  get used(): VersionList {
-    return [...this.#used];
+  get activeVersions(): VersionList {
+    return [...this.#active];
   }
 
   /** The version in force; 0 if the machine can take no command yet. */
   of(machine: string): number {
-    return this.#used.get(machine) ?? this.oldest(machine)?.version ?? 0;
+    return this.#active.get(machine) ?? this.oldest(machine)?.version ?? 0;
   }
 
   /**
@@ -51,12 +51,12 @@ export class VersionTable {
 
   /** True if a machine has had a command. */
   isUsed(machine: string): boolean {
-    return this.#used.has(machine);
+    return this.#active.has(machine);
   }
 
   /** A machine gets its first command. */
   use(machine: string): void {
-    this.#used.set(machine, this.of(machine));
+    this.#active.set(machine, this.of(machine));
   }
 
   /** A configuration was applied. */
@@ -68,19 +68,19 @@ export class VersionTable {
   raise(): VersionList {
     if (this.#voters.some((voter) => this.#sessions.get(voter) === undefined)) return [];
     const raised: [string, number][] = [];
-    for (const [machine, inForce] of this.#used) {
+    for (const [machine, active] of this.#active) {
       const version = this.oldest(machine)?.version ?? 0;
-      if (version <= inForce) continue;
-      this.#used.set(machine, version);
+      if (version <= active) continue;
+      this.#active.set(machine, version);
       raised.push([machine, version]);
     }
     return raised;
   }
 
   /** Replaces the table by that of a snapshot. */
-  replace(voters: readonly ServerID[], used: VersionList): void {
+  replace(voters: readonly ServerID[], active: VersionList): void {
     this.#voters = voters;
-    this.#used = new Map(used);
+    this.#active = new Map(active);
   }
 }
 
@@ -90,13 +90,13 @@ export function nameOfMachine(machine: string): string {
 }
 
 /** Why a server with this code cannot follow the versions in force; `null` if it can. */
-export function validateCode(
+export function whyTooOld(
   server: ServerID,
-  code: VersionList,
-  inForce: VersionList,
+  supported: VersionList,
+  active: VersionList,
 ): RaftError | null {
-  for (const [machine, version] of inForce) {
-    const own = versionIn(code, machine);
+  for (const [machine, version] of active) {
+    const own = versionIn(supported, machine);
     if (own >= version) continue;
     const name = nameOfMachine(machine);
     if (own === 0) {

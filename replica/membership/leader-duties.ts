@@ -15,7 +15,7 @@ import { RaftState } from '../../raft/state.ts';
 import { openedFor } from '../commands/entry.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import type { VersionList } from '../commands/version-list.ts';
-import { validateCode } from '../commands/version-table.ts';
+import { whyTooOld } from '../commands/version-table.ts';
 import type { Introduction } from './founding.ts';
 import type { VoterWatch } from './voter-watch.ts';
 
@@ -107,7 +107,7 @@ export class LeaderDuties {
     const hasVote = known?.suffrage === ServerSuffrage.Voter;
     if (isRunning && known?.address === address && hasVote === isVoter) return;
     // It would get its vote and then stop, and the majority would be one voter short.
-    const tooOld = validateCode(id, applicant.code, this.#inForce());
+    const tooOld = whyTooOld(id, applicant.code, this.#inForce());
     if (tooOld !== null) throw tooOld;
     if (known !== undefined) await this.#expectSilence(known, applicant);
     if (isRunning) await this.#freeAddress(applicant);
