@@ -34,7 +34,7 @@ export interface Subscriber {
  * Names a change. A cluster that went on from a backup may have an entry with the same index, but
  * the revision differs, as it comes from the entry's time.
  */
-export function positionOf({ index, place, revision }: Change): string {
+export function cursorOf({ index, place, revision }: Change): string {
   return `${index}.${place}.${revision}`;
 }
 
@@ -50,15 +50,15 @@ export class MapHistory {
   #keptBytes = 0;
   /** The number of the oldest change that is kept. */
   #first = 0;
-  /** The change before it, or the position of a snapshot. */
+  /** The change before it, or the cursor of a snapshot. */
   #before: Change | string = '';
   readonly #subscribers = new Set<Subscriber>();
   readonly #byPrefix = new PrefixTree<Subscriber>();
   #isClosed = false;
 
-  /** The position of the newest change. */
-  get position(): string {
-    return this.#positionAt(this.#kept.length - 1);
+  /** The cursor of the newest change. */
+  get cursor(): string {
+    return this.#cursorAt(this.#kept.length - 1);
   }
 
   /** The change with this number; `undefined` if it is no longer kept. */
@@ -66,16 +66,16 @@ export class MapHistory {
     return this.#kept.at(number - this.#first);
   }
 
-  /** The numbers of the changes with `prefix` after a position; `null` if it is unknown. */
-  numbersAfter(position: string, prefix: string): number[] | null {
-    const index = Number.parseInt(position, 10);
+  /** The numbers of the changes with `prefix` after a cursor; `null` if it is unknown. */
+  numbersAfter(cursor: string, prefix: string): number[] | null {
+    const index = Number.parseInt(cursor, 10);
     const numbers: number[] = [];
     for (let at = this.#kept.length - 1; at >= 0; at -= 1) {
       const change = this.#kept.at(at);
-      if (change?.index === index && positionOf(change) === position) return numbers.reverse();
+      if (change?.index === index && cursorOf(change) === cursor) return numbers.reverse();
       if (change && textOf(change.key).startsWith(prefix)) numbers.push(this.#first + at);
     }
-    return position === this.#positionAt(-1) ? numbers.reverse() : null;
+    return cursor === this.#cursorAt(-1) ? numbers.reverse() : null;
   }
 
   add(change: Change): void {
@@ -86,10 +86,10 @@ export class MapHistory {
     this.#byPrefix.forEachMatch(textOf(change.key), (subscriber) => subscriber.changed(number));
   }
 
-  /** A snapshot has replaced the map, so the changes up to its position are not known. */
-  reset(position: string): void {
+  /** A snapshot has replaced the map, so the changes up to its cursor are not known. */
+  reset(cursor: string): void {
     while (this.#kept.length > 0) this.#forget();
-    this.#before = position;
+    this.#before = cursor;
     for (const subscriber of this.#subscribers) subscriber.replaced();
   }
 
@@ -113,9 +113,9 @@ export class MapHistory {
     this.#isClosed = false;
   }
 
-  #positionAt(at: number): string {
+  #cursorAt(at: number): string {
     const change = this.#kept.at(at) ?? this.#before;
-    return typeof change === 'string' ? change : positionOf(change);
+    return typeof change === 'string' ? change : cursorOf(change);
   }
 
   #forget(): void {

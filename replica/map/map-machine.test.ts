@@ -279,7 +279,7 @@ describe('a command', () => {
         await restarting.restore(restarting);
         for (const log of [steady, restarting]) log.pass(400);
         expect(restarting.map.list()).toEqual(steady.map.list());
-        expect(restarting.machine.history.position).toBe(steady.machine.history.position);
+        expect(restarting.machine.history.cursor).toBe(steady.machine.history.cursor);
       }
     });
     await fc.assert(property, runs(40));

@@ -18,8 +18,8 @@ const MAX_SHOWN_BYTES = 1024;
 export interface MapHeader {
   /** The last revision that was given out. */
   readonly revision: number;
-  /** The position of the last change. */
-  readonly position: string;
+  /** The cursor of the last change. */
+  readonly cursor: string;
 }
 
 /**
@@ -77,15 +77,15 @@ export type MapItem = MapHeader | Page;
 /** Throws `ERR_MALFORMED_SNAPSHOT` for anything that {@link itemsOf} does not give. */
 export function parseItem(item: unknown): MapItem {
   if (isPage(item)) return item;
-  const { revision, position }: Record<string, unknown> = Object(item);
-  if (typeof revision === 'number' && typeof position === 'string') return { revision, position };
+  const { revision, cursor }: Record<string, unknown> = Object(item);
+  if (typeof revision === 'number' && typeof cursor === 'string') return { revision, cursor };
   const text = 'expected the snapshot of a replicatedMap, got that of another state machine';
   throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
 }
 
 /**
  * Reads what {@link itemsOf} gave into an empty store, and decodes no value. No items are an empty
- * map. Returns the position of the last change.
+ * map. Returns the cursor of the last change.
  *
  * @param run calls `fill`, which puts one item into the store; the next item waits for its result
  */
@@ -94,13 +94,13 @@ export async function readItems(
   store: MapStore,
   run = (fill: () => void): MaybePromise<void> => fill(),
 ): Promise<string> {
-  let header: MapHeader = { revision: 0, position: '' };
+  let header: MapHeader = { revision: 0, cursor: '' };
   for await (const item of items) {
     if ('keys' in item) await run(() => readPage(store, item));
     else header = item;
   }
   store.revision = header.revision;
-  return header.position;
+  return header.cursor;
 }
 
 function readPage(store: MapStore, page: Page): void {

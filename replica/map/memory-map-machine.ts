@@ -38,7 +38,7 @@ export class MemoryMapMachine
   }
 
   snapshot(): SnapshotItems<MapItem> {
-    const header = { revision: this.#store.revision, position: this.history.position };
+    const header = { revision: this.#store.revision, cursor: this.history.cursor };
     const entries = this.#store.snapshot();
     return { [Symbol.iterator]: () => itemsOf(header, entries), release: () => entries.release() };
   }
@@ -53,8 +53,8 @@ export class MemoryMapMachine
     this.history.add(change);
   }
 
-  #replace(store: MemoryStore, position: string): void {
+  #replace(store: MemoryStore, cursor: string): void {
     this.#store = store;
-    this.history.reset(position);
+    this.history.reset(cursor);
   }
 }

@@ -119,7 +119,7 @@ export class ReplicatedMap<K extends MapKey, V> {
 
   /**
    * Gives every change of the keys that begin with `prefix`, in order, as this replica makes them.
-   * The first item is a `reset` with all of them, unless you go on from a position. When changes
+   * The first item is a `reset` with all of them, unless you go on from a cursor. When changes
    * are no longer known, there is another `reset` in their place: after this replica has received a
    * snapshot, or if you read too slowly. Ends when the replica closes. Throws
    * `ERR_INVALID_ARGUMENT` for wrong arguments.
@@ -130,7 +130,7 @@ export class ReplicatedMap<K extends MapKey, V> {
     readString('prefix', prefix);
     const { after, signal } = readOptions('options', options, ['after', 'signal']);
     if (after !== undefined && typeof after !== 'string') {
-      return throwInvalid('after', 'the position of a change', after);
+      return throwInvalid('after', 'the cursor of a change', after);
     }
     if (signal !== undefined && !(signal instanceof AbortSignal)) {
       return throwInvalid('signal', 'an AbortSignal', signal);

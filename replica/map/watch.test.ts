@@ -28,7 +28,7 @@ async function take(watch: Watch, count = 1): Promise<unknown[]> {
 }
 
 async function nextPosition(watch: Watch): Promise<string | undefined> {
-  return (await watch.next()).value?.position;
+  return (await watch.next()).value?.cursor;
 }
 
 describe.each(MAP_KINDS)('a watch, %s', (kind) => {
@@ -52,7 +52,7 @@ describe.each(MAP_KINDS)('a watch, %s', (kind) => {
     for (const one of [log, other]) one.apply({ changes });
     const { value: first } = await log.map.watch('x', { after: '' }).next();
     expect(first).toMatchObject({ key: 'xc', value: 1, revision: 1 });
-    const options = { after: first?.position };
+    const options = { after: first?.cursor };
     expect(await take(other.map.watch('x', options), 2)).toEqual(['set xa', 'set xb']);
     await other.restore(log);
     expect(await take(other.map.watch('x', options))).toEqual([['xa', 'xb', 'xc']]);

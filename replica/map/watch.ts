@@ -1,6 +1,6 @@
 import { onAbort } from '../../internal/abort.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
-import { type Change, type MapHistory, positionOf, type Subscriber } from './map-history.ts';
+import { type Change, type MapHistory, cursorOf, type Subscriber } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
 import type { MapStore } from './map-store.ts';
 import { unpackValue } from './packed-bytes.ts';
@@ -33,13 +33,13 @@ export type MapChange<K, V> = (
     }
 ) & {
   /** Where it belongs in the history of the map; pass it as `after` to go on from there. */
-  readonly position: string;
+  readonly cursor: string;
 };
 
 /** How to watch a `ReplicatedMap`. */
 export interface WatchOptions {
   /**
-   * The `position` of the last change that is known: only later ones follow. It may come from
+   * The `cursor` of the last change that is known: only later ones follow. It may come from
    * another replica, or from an earlier process; then call `replica.sync()` first.
    */
   readonly after?: string | undefined;
@@ -123,7 +123,7 @@ class Watch implements Subscriber {
     const entries = new Map<MapKey, unknown>();
     for (const key of store.startingWith(this.prefix)) entries.set(key, store.read(key));
     this.#unread = new RingBuffer(1);
-    return { kind: 'reset', entries, position: history.position };
+    return { kind: 'reset', entries, cursor: history.cursor };
   }
 
   #untilWoken(): Promise<void> {
@@ -140,9 +140,9 @@ class Watch implements Subscriber {
 
 function copyOf(change: Change): AnyChange {
   const { key, bytes, revision } = change;
-  const position = positionOf(change);
-  if (bytes === undefined) return { kind: 'delete', key, revision, position };
-  return { kind: 'set', key, value: unpackValue(bytes), revision, position };
+  const cursor = cursorOf(change);
+  if (bytes === undefined) return { kind: 'delete', key, revision, cursor };
+  return { kind: 'set', key, value: unpackValue(bytes), revision, cursor };
 }
 
 /**

@@ -72,7 +72,7 @@ async function seenIn(log: MapOnLog): Promise<unknown> {
     revisions: KEYS.map((one) => map.revision(one)),
     lists: PREFIXES.map((prefix) => map.list({ prefix })),
     hasDeadlines: machine.hasDeadlines,
-    position: machine.history.position,
+    cursor: machine.history.cursor,
     sums: state.digest().machines.map(({ count, sums }) => ({ count, sums })),
   };
 }

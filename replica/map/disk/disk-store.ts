@@ -26,7 +26,7 @@ interface Header {
   readonly format: string;
   /** What the node gave with the last transaction. */
   position: Position | null;
-  /** The position of the last change, for watches. */
+  /** The cursor of the last change, for watches. */
   lastChange: string;
   revision: number;
   size: number;
@@ -147,10 +147,10 @@ export class DiskStore extends MapStore {
   }
 
   snapshot(): SnapshotItems<MapItem> {
-    const { revision, lastChange: position, size } = this.header;
+    const { revision, lastChange: cursor, size } = this.header;
     const snapshot = this.records.snapshot();
     return {
-      [Symbol.iterator]: () => itemsOf({ revision, position }, this.#entriesIn(snapshot, size)),
+      [Symbol.iterator]: () => itemsOf({ revision, cursor }, this.#entriesIn(snapshot, size)),
       release: snapshot.release,
     };
   }

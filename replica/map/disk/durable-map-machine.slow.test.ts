@@ -61,7 +61,7 @@ describe('a map on disk whose file is no longer at its path', () => {
 describe('a transaction of a map on disk', () => {
   it('changes nothing and tells no watch if it fails', async () => {
     const { log, machine, map } = await opened(1);
-    const watch = map.watch('', { after: machine.history.position });
+    const watch = map.watch('', { after: machine.history.cursor });
     const good = machine.parseCommand({ set: ['a', 1], ttl: 5 });
     const write = { key: 'b', value: Symbol('cannot be encoded'), ttlMs: null };
     const batch = [good, { kind: 'write', check: null, write } as const];
@@ -73,9 +73,9 @@ describe('a transaction of a map on disk', () => {
     expect((await watch.next()).value).toMatchObject({ key: 'c', revision: 2 });
   });
 
-  it('is in the file after sync(), with the position of its watches', async () => {
+  it('is in the file after sync(), with the cursor of its watches', async () => {
     const { log, machine, file } = await opened(3);
-    const after = machine.history.position;
+    const after = machine.history.cursor;
     log.set('not synced');
     const other = await opened();
     await other.machine.close();

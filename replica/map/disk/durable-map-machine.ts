@@ -4,7 +4,7 @@ import type { DurableMachine } from '../../../raft/typed/durable-machine.ts';
 import type { SnapshotItems } from '../../../raft/typed/snapshot-items.ts';
 import type { TypedLog } from '../../../raft/typed/typed-values.ts';
 import { openError } from '../../../store/lmdb/lmdb-errors.ts';
-import { type Change, positionOf } from '../map-history.ts';
+import { type Change, cursorOf } from '../map-history.ts';
 import { MapMachine } from '../map-machine.ts';
 import { type MapItem, readItems } from '../map-snapshot.ts';
 import type { ParsedCommand } from '../parse-command.ts';
@@ -151,7 +151,7 @@ export class DurableMapMachine
     const result = store.transact(() => {
       const done = work();
       const last = this.#changes.at(-1);
-      if (last !== undefined) store.header.lastChange = positionOf(last);
+      if (last !== undefined) store.header.lastChange = cursorOf(last);
       store.header.position = position;
       return done;
     });

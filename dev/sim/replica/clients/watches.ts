@@ -7,12 +7,12 @@ import { nameOf, scribble } from './values.ts';
 /** No run writes this much, so a map with such a history forgets nothing. */
 const LARGE_HISTORY_BYTES = 1_000_000;
 
-/** A position that a watch has told, for another one to go on from. */
+/** A cursor that a watch has told, for another one to go on from. */
 export interface Bookmark {
   readonly watch: Watch;
   /** How many items led to it. */
   readonly count: number;
-  readonly position: string;
+  readonly cursor: string;
   readonly mayForget: boolean;
 }
 
@@ -31,7 +31,7 @@ export function watch(client: Client, bookmarks: Bookmark[]): void {
     journal.state.lines.length === 0 ||
     from?.mayForget === true;
   const changes = map.watch(prefix, {
-    ...(from && { after: from.position }),
+    ...(from && { after: from.cursor }),
     ...(run.chance(0.2) && { signal: client.signalFor(call, 2000) }),
   });
   const giveUp = (): void => {
@@ -45,7 +45,7 @@ export function watch(client: Client, bookmarks: Bookmark[]): void {
     let isUnknown = from?.watch.life !== life;
     for await (const change of changes) {
       items.push(itemOf(change, life, isUnknown || mayForget));
-      bookmarks.push({ watch: call, count: items.length, position: change.position, mayForget });
+      bookmarks.push({ watch: call, count: items.length, cursor: change.cursor, mayForget });
       isUnknown = false;
       scribble(change);
       if (run.chance(0.02)) giveUp();

@@ -148,7 +148,7 @@ export interface Reset {
   readonly hasReason: boolean;
 }
 
-/** A watch. One that began with `after` also has the items that led to this position. */
+/** A watch. One that began with `after` also has the items that led to this cursor. */
 export interface Watch extends Call {
   readonly prefix: string;
   readonly items: (Change | Reset)[];
