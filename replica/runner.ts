@@ -36,7 +36,7 @@ import { bindIfEmpty, openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
 import { refuseFilledDatabases } from './repair/filled-databases.ts';
-import { repeat } from './repeat.ts';
+import { repeat } from './retry.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { RunnerParts } from './runner-parts.ts';
 import { closed, removed } from './stop-reasons.ts';

@@ -15,7 +15,7 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type AnyMachine, commandOf } from '../commands/state-machine.ts';
 import { LOCKS } from '../locks/lock-command.ts';
 import { MapMachine } from '../map/map-machine.ts';
-import { repeat } from '../repeat.ts';
+import { repeat } from '../retry.ts';
 import {
   ReplicaEventHub,
   type ReplicaEvents,

@@ -11,7 +11,7 @@ import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { CommandOutcome } from '../commands/client-session.ts';
-import { repeat } from '../repeat.ts';
+import { repeat } from '../retry.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
 import type { Lock } from './lock.ts';
 import { type LockCall, LockClient, type LockEffect, type LockInput } from './lock-client.ts';

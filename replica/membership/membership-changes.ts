@@ -10,7 +10,7 @@ import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
-import { repeat } from '../repeat.ts';
+import { repeat } from '../retry.ts';
 import type { Joining } from './joining.ts';
 
 /** Time between two attempts. */

@@ -15,7 +15,7 @@ import { asError, ErrNotLeader } from '../../raft/errors.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
-import { repeat } from '../repeat.ts';
+import { repeat } from '../retry.ts';
 import {
   deadVoter,
   nextSilence,
