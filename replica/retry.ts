@@ -4,71 +4,91 @@ import type { Clock, TimerHandle } from '../internal/time/clock.ts';
 import { asError } from '../raft/errors.ts';
 import { abortedBy, parseTimeout, type Timeout } from '../raft/timeout.ts';
 
-/** How long {@link repeat} goes on. */
-export interface RepeatOptions {
+/** What ends a wait. */
+interface WaitLimit {
   readonly clock: Clock;
   readonly timeout: Timeout;
   /** Aborted when this replica closes. */
   readonly closing: AbortSignal;
-  /** Wait between two attempts, in milliseconds. */
-  readonly everyMs: number;
-  /** What is attempted, for the error after a timeout: "the read was not confirmed". */
+  /** The beginning of the error after a timeout: "the read was not confirmed". */
   readonly failure: string;
 }
 
 /**
- * Calls `attempt` until it succeeds. Rejects with `ERR_TIMEOUT` when the time is over, which says
- * why the last attempt failed, with `ERR_ABORTED` when the caller gives up, and with the reason for
- * which this replica closes.
+ * Settles as `work` does. Rejects with `ERR_TIMEOUT` when the time is over, with `ERR_ABORTED` when
+ * the caller gives up, and with the reason for which this replica closes.
+ *
+ * @param causeOf the cause of a timeout, if one is known
  */
-export async function repeat<T>(options: RepeatOptions, attempt: () => Promise<T>): Promise<T> {
-  const { clock, timeout, closing, everyMs, failure } = options;
+export async function within<T>(
+  { clock, timeout, closing, failure }: WaitLimit,
+  work: () => Promise<T>,
+  causeOf: () => Error | null = () => null,
+): Promise<T> {
   const { timeoutMs, signal } = parseTimeout(timeout);
-  let ending: Error | null = null;
-  let last: Error | null = null;
-  let interrupt: (error: Error) => void = () => {};
-  const stop = (error: Error): void => {
-    ending ??= error;
-    interrupt(ending);
+  if (closing.aborted) throw asError(closing.reason);
+  if (signal?.aborted) throw abortedBy(signal);
+  const timedOut = (): RaftError => {
+    const cause = causeOf();
+    const text = `${failure} within ${timeoutMs} ms${cause === null ? '' : `: ${cause.message}`}`;
+    return new RaftError('ERR_TIMEOUT', text, cause === null ? {} : { cause });
   };
-  // No Promise.race with a promise for the end: that promise would keep every race in memory, and
-  // some callers repeat for as long as the replica runs.
-  const untilStopped = <R>(begin: () => Promise<R>): Promise<R> =>
-    new Promise((resolve, reject) => {
-      interrupt = reject;
-      if (ending === null) begin().then(resolve, reject);
-      else reject(ending);
-    });
-  let pause: TimerHandle | undefined;
-  const wait = (): Promise<void> =>
-    new Promise((resolve) => {
-      pause = clock.setTimer(everyMs, resolve);
-    });
-  const expire = (): void => {
-    const why = last === null ? '' : `: ${last.message}`;
-    const text = `${failure} within ${timeoutMs} ms${why}`;
-    stop(new RaftError('ERR_TIMEOUT', text, last === null ? {} : { cause: last }));
-  };
-  const limit = timeoutMs > 0 ? clock.setTimer(timeoutMs, expire) : undefined;
-  const stopOn = (given: AbortSignal, reason: () => Error): (() => void) => {
-    if (!given.aborted) return onAbort(given, () => stop(reason()));
-    stop(reason());
-    return () => {};
-  };
-  const listeners = [stopOn(closing, () => asError(closing.reason))];
-  if (signal !== undefined) listeners.push(stopOn(signal, () => abortedBy(signal)));
+  let timer: TimerHandle | undefined;
+  const listeners: (() => void)[] = [];
   try {
-    for (;;) {
-      try {
-        return await untilStopped(attempt);
-      } catch (error) {
-        last = asError(error);
-      }
-      await untilStopped(wait);
-    }
+    return await new Promise<T>((resolve, reject) => {
+      if (timeoutMs > 0) timer = clock.setTimer(timeoutMs, () => reject(timedOut()));
+      listeners.push(onAbort(closing, () => reject(asError(closing.reason))));
+      if (signal !== undefined) listeners.push(onAbort(signal, () => reject(abortedBy(signal))));
+      work().then(resolve, reject);
+    });
   } finally {
-    limit?.cancel();
-    pause?.cancel();
+    timer?.cancel();
     for (const stopListening of listeners) stopListening();
   }
+}
+
+/**
+ * Calls `attempt` until it succeeds, with `everyMs` between two calls. Rejects as {@link within}
+ * does; a timeout says why the last attempt failed.
+ */
+export async function retry<T>(
+  limit: WaitLimit & { readonly everyMs: number },
+  attempt: () => Promise<T>,
+): Promise<T> {
+  let last: Error | null = null;
+  let pause: TimerHandle | undefined;
+  let isOver = false;
+  const run = async (resolve: (value: T) => void): Promise<void> => {
+    try {
+      resolve(await attempt());
+    } catch (error) {
+      last = asError(error);
+      if (!isOver) pause = limit.clock.setTimer(limit.everyMs, () => void run(resolve));
+    }
+  };
+  const succeeded = () => new Promise<T>((resolve) => void run(resolve));
+  try {
+    return await within(limit, succeeded, () => last);
+  } finally {
+    isOver = true;
+    pause?.cancel();
+  }
+}
+
+/** Calls `work` now, and `everyMs` after each call has ended, until `closing`. It must not reject. */
+export function every(
+  clock: Clock,
+  closing: AbortSignal,
+  everyMs: number,
+  work: () => Promise<unknown>,
+): void {
+  if (closing.aborted) return;
+  let pause: TimerHandle | undefined;
+  const round = async (): Promise<void> => {
+    await work();
+    if (!closing.aborted) pause = clock.setTimer(everyMs, () => void round());
+  };
+  onAbort(closing, () => pause?.cancel());
+  void round();
 }

@@ -36,7 +36,7 @@ import { bindIfEmpty, openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
 import { refuseFilledDatabases } from './repair/filled-databases.ts';
-import { repeat } from './retry.ts';
+import { retry } from './retry.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import type { RunnerParts } from './runner-parts.ts';
 import { closed, removed } from './stop-reasons.ts';
@@ -189,7 +189,7 @@ export class ReplicaRunner {
   sync(timeout: Timeout, attempt = () => this.#readNewest(timeout)): Promise<void> {
     const [clock, closing] = [this.#clock, this.#closing.signal];
     const failure = 'the leader did not confirm the read';
-    return repeat({ clock, closing, timeout, everyMs: READ_RETRY_MS, failure }, attempt);
+    return retry({ clock, closing, timeout, everyMs: READ_RETRY_MS, failure }, attempt);
   }
 
   /** The same, and until `isReached` is true. */

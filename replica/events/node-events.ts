@@ -4,7 +4,6 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { type Configuration, inConfiguration } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
 import type { Observation } from '../../raft/observation.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
@@ -15,7 +14,7 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type AnyMachine, commandOf } from '../commands/state-machine.ts';
 import { LOCKS } from '../locks/lock-command.ts';
 import { MapMachine } from '../map/map-machine.ts';
-import { repeat } from '../retry.ts';
+import { within } from '../retry.ts';
 import {
   ReplicaEventHub,
   type ReplicaEvents,
@@ -169,19 +168,10 @@ export class NodeEvents {
    * Gets a snapshot from the listeners. Rejects if they take too long; the leader then sends its
    * own.
    */
-  async #loadSnapshot(index: number): Promise<OpenSnapshot | null> {
-    const found = await repeat(
-      {
-        clock: this.#clock,
-        closing: this.#closing,
-        timeout: REFRESH_TIMEOUT_MS,
-        everyMs: REFRESH_TIMEOUT_MS,
-        failure: 'the listeners of "refresh" gave no snapshot',
-      },
-      () => this.#askForSnapshot(index).catch(asError),
-    );
-    if (found instanceof Error) throw found;
-    return found;
+  #loadSnapshot(index: number): Promise<OpenSnapshot | null> {
+    const failure = 'the listeners of "refresh" gave no snapshot';
+    const limit = { clock: this.#clock, closing: this.#closing, timeout: REFRESH_TIMEOUT_MS };
+    return within({ ...limit, failure }, () => this.#askForSnapshot(index));
   }
 
   /** Asks the listeners for a snapshot that reaches up to `index`. */

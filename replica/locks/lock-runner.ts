@@ -11,7 +11,7 @@ import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { CommandOutcome } from '../commands/client-session.ts';
-import { repeat } from '../retry.ts';
+import { within } from '../retry.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
 import type { Lock } from './lock.ts';
 import { type LockCall, LockClient, type LockEffect, type LockInput } from './lock-client.ts';
@@ -144,7 +144,7 @@ export class LockRunner {
     const all = (what: 'settled' | 'ended') => Promise.all(callers.map((one) => one[what].promise));
     try {
       const closing = this.#stopped.signal;
-      await repeat({ clock, closing, timeout, everyMs: 0, failure: '' }, () => all('settled'));
+      await within({ clock, closing, timeout, failure: 'jobs did not end' }, () => all('settled'));
       await isWithin(clock, CLOSE_RELEASE_MS, all('ended'));
     } catch {
       const running = callers.filter((caller) => caller.running !== null);

@@ -10,7 +10,7 @@ import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
-import { repeat } from '../retry.ts';
+import { retry } from '../retry.ts';
 import type { Joining } from './joining.ts';
 
 /** Time between two attempts. */
@@ -57,10 +57,10 @@ export class MembershipChanges {
   async join(address: ServerAddress, timeout: Timeout): Promise<void> {
     const { isReady, joining } = this.#options;
     if (isReady()) {
-      return this.#repeat(timeout, `${address} did not join`, () => this.#invite(address));
+      return this.#retry(timeout, `${address} did not join`, () => this.#invite(address));
     }
     joining.invite(address);
-    await this.#repeat(timeout, 'this replica did not join', async () => {
+    await this.#retry(timeout, 'this replica did not join', async () => {
       if (!isReady()) throw new RaftError('ERR_NOT_STARTED', joining.waitsFor ?? 'it starts');
       // It may have become ready in a cluster that the other one is no member of.
       const servers = this.#options.raft()?.getConfiguration().configuration().servers ?? [];
@@ -111,7 +111,7 @@ export class MembershipChanges {
 
   #remove(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
     const remove = (): Promise<void> => this.#options.peerRequests.remove(server);
-    return this.#repeat(timeout, `${server.id} was not removed`, remove);
+    return this.#retry(timeout, `${server.id} was not removed`, remove);
   }
 
   /** Asks the replica at an address to join. Rejects until it is a member. */
@@ -131,10 +131,10 @@ export class MembershipChanges {
     throw new RaftError('ERR_NOT_STARTED', `${other.id} has not joined yet`);
   }
 
-  async #repeat(timeout: Timeout, failure: string, attempt: () => Promise<void>): Promise<void> {
+  async #retry(timeout: Timeout, failure: string, attempt: () => Promise<void>): Promise<void> {
     const { clock, closing } = this.#options;
     const options = { clock, closing, timeout, everyMs: ROUND_MS, failure };
-    const refusal = await repeat(options, async () => {
+    const refusal = await retry(options, async () => {
       try {
         await attempt();
         return null;

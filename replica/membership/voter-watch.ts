@@ -15,7 +15,7 @@ import { asError, ErrNotLeader } from '../../raft/errors.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
-import { repeat } from '../retry.ts';
+import { every } from '../retry.ts';
 import {
   deadVoter,
   nextSilence,
@@ -104,13 +104,7 @@ export class VoterWatch {
       const message = 'failed to change the voters or the leader, trying again';
       log.write('warn', message, clock.monotonicMs(), { error: asError(error) }, message);
     };
-    const again = new Error('the next round follows');
-    const rounds = { clock, closing, timeout: 0, everyMs: ROUND_MS, failure: '' };
-    const round = async (): Promise<never> => {
-      await this.#round().catch(failed);
-      throw again;
-    };
-    repeat(rounds, round).catch(() => {});
+    every(clock, closing, ROUND_MS, () => this.#round().catch(failed));
   }
 
   /** See `ReplicaStatus.failureTolerance`. */

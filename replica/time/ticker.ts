@@ -1,9 +1,9 @@
-import { onAbort } from '../../internal/abort.ts';
-import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import type { Clock } from '../../internal/time/clock.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { encodeEntry } from '../commands/entry.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
+import { every } from '../retry.ts';
 
 const EVERY_MS = 250;
 
@@ -14,22 +14,15 @@ export function writeTicks(
   clock: Clock,
   closing: AbortSignal,
 ): void {
-  if (closing.aborted) return;
-  let timer: TimerHandle | null = null;
   let tickedMs = clock.monotonicMs();
   fsm.time.onTick = () => {
     tickedMs = clock.monotonicMs();
   };
-  const plan = (): void => {
-    if (!closing.aborted) timer = clock.setTimer(EVERY_MS, tick);
-  };
-  const tick = (): void => {
-    if (raft.state() !== RaftState.Leader || !fsm.hasDeadlines) return plan();
+  every(clock, closing, EVERY_MS, async () => {
+    if (raft.state() !== RaftState.Leader || !fsm.hasDeadlines) return;
     const elapsedMs = clock.monotonicMs() - tickedMs;
     const entry = encodeEntry({ kind: 'tick', tick: fsm.time.nextTick, elapsedMs });
     // A tick that fails is not sent again: the next one measures the same time.
-    void raft.apply(entry).error().then(plan);
-  };
-  onAbort(closing, () => timer?.cancel());
-  plan();
+    await raft.apply(entry).error();
+  });
 }
