@@ -229,7 +229,7 @@ export class ReplicaRunner {
     await this.#stop(null);
   }
 
-  /** A renewal overtakes: behind a burst of the job's own writes it would come too late. */
+  /** Renewals skip the unsent commands, so a job's own writes cannot make it lose its lock. */
   async #applyToLocks(command: LockCommand, timeout: Timeout): Promise<unknown> {
     const [data, isUrgent] = [this.#fsm.encode(LOCKS, command), command.kind === 'renew'];
     return await this.#session.apply({ machine: LOCKS, data, isUrgent }, timeout);
@@ -383,7 +383,8 @@ export class ReplicaRunner {
     this.#session.close(reason);
     this.#closing.abort(reason);
     await this.#joining.diskWork;
-    // Only now: a node that starts would erase it. Closing the stores waits for the write.
+    // Records the failure after a pending start has ended, because a start clears the record.
+    // Closing the stores waits for the write.
     if (cause !== null)
       void this.#parts.logs.diskReport?.keepFailure(failureOf(cause, this.#clock));
     const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;

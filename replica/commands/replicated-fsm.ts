@@ -276,7 +276,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   /** Reports new versions in force. Throws if this code is too old to apply anything under them. */
   #activate(active: VersionList): void {
-    // A start tries older snapshots, and a full one among them would set the databases back.
+    // After one refusal, refuse all snapshots. Otherwise the start falls back to an older full one,
+    // and overwrites newer databases.
     if (this.#refusal !== null) throw this.#refusal;
     this.#options.versionsChanged(active);
     const error = whyTooOld(this.#options.server, this.supportedVersions, active);
