@@ -112,9 +112,11 @@ export async function recoverCluster(
   const log = loggerOf(conf);
   const runnable = runnableFSM(fsm);
   const durable = DurableState.of(runnable, clockOf(conf), log);
-  await step('failed to check the state machine', () => checkDatabaseMark(stable, durable, true));
+  await step('failed to check the state machine', () =>
+    checkDatabaseMark({ stable, snaps, durable }, true),
+  );
   const databases = durable && new DatabaseStart(durable);
-  const mark = async (value: 'recovering' | 'used'): Promise<void> => {
+  const mark = async (value: 'recovering' | string[]): Promise<void> => {
     if (durable === null) return;
     await step('failed to mark the recovery', () => writeRecord(stable, DATABASES, value));
   };
@@ -149,5 +151,5 @@ export async function recoverCluster(
   await forgetOldCluster(stable);
   await step('failed to note the snapshot', () => writeRecord(stable, NEEDED_SNAPSHOT, last));
   await dropLog(checkedLogs);
-  await mark('used');
+  await mark(durable?.databases.map(({ name }) => name) ?? []);
 }

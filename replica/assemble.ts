@@ -28,7 +28,6 @@ import {
   readStream,
 } from './arguments/replica-options.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
-import { MapMachine } from './map/map-machine.ts';
 import { OpenMaps } from './map/open-maps.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
@@ -142,9 +141,7 @@ async function claimMachines(
 ): Promise<Record<string, AnyMachine>> {
   const all = { ...machines, '': machine };
   claim.take(Object.entries(all).map(([name, one]) => [optionOf(name), one]));
-  for (const [name, one] of Object.entries(all)) {
-    if (!(one instanceof MapMachine)) await refuseUsedMachine(name, one);
-  }
+  for (const [name, one] of Object.entries(all)) await refuseUsedMachine(name, one);
   return all;
 }
 

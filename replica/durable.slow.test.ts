@@ -26,12 +26,17 @@ class List {
 /** Three replicas, of which `a` leads. Beside the main machine, each has `slow` in memory. */
 async function running(onDisk = 'abc') {
   const databases = new Map([...onDisk].map((id) => [id, new SimulatedDatabase<unknown>()]));
+  /** More machines for the next start of a replica. */
+  const added = new Map<string, () => Record<string, AnyMachine>>();
   const gate: { opened: Promise<void> | null } = { opened: null };
   const replicas = new SimulatedReplicas<AnyMachine>({
     seed: 1,
     ids: ['a', 'b', 'c'],
     machine: (id) => databases.get(id)?.machine() ?? new List(),
-    machines: () => ({ slow: Object.assign(new List(), { apply: () => gate.opened }) }),
+    machines: (id) => ({
+      slow: Object.assign(new List(), { apply: () => gate.opened }),
+      ...added.get(id)?.(),
+    }),
     config: { snapshotThreshold: 1000, trailingLogs: 0 },
   });
   replicas.start();
@@ -47,7 +52,7 @@ async function running(onDisk = 'abc') {
   const itemsOf = (one: Member) =>
     one.machine instanceof List ? one.machine.items : databaseOf(one).items;
   return {
-    ...{ replicas, databases, gate, a, b, c, leader, databaseOf, itemsOf },
+    ...{ replicas, databases, added, gate, a, b, c, leader, databaseOf, itemsOf },
     async apply(command: unknown, machine = '') {
       await replicas.call(a, (node) => node.apply(machine, command, 10_000));
       await replicas.run(100);
@@ -70,7 +75,7 @@ async function running(onDisk = 'abc') {
       };
       return () => isReached;
     },
-    async expectEverywhere(items: unknown[]) {
+    async expectEverywhere(items: readonly unknown[]) {
       replicas.start();
       await replicas.allReady();
       for (const one of [a, b, c]) await replicas.call(one, (node) => node.sync(10_000));
@@ -230,5 +235,80 @@ describe('a replica with a database', () => {
     replicas.crash(b);
     databases.clear();
     expect((await more.failureOf(b))?.message).toMatch(/expected a durable state machine/);
+  });
+});
+
+describe('a machine that has had no command', () => {
+  /** `b` gets the durable machine `new`, and has a stored snapshot from before and one with it. */
+  async function withUnused(onDisk: string) {
+    const cluster = await running(onDisk);
+    const { replicas, added, b, apply, checkpoint, expectEverywhere } = cluster;
+    const database = new SimulatedDatabase<unknown>();
+    const restartWith = (machines: () => Record<string, AnyMachine>) => {
+      replicas.crash(b);
+      added.set('b', machines);
+      return expectEverywhere(cluster.itemsOf(cluster.a));
+    };
+    await apply(1);
+    await checkpoint(b);
+    await restartWith(() => ({ new: database.machine() }));
+    await apply(2);
+    await checkpoint(b);
+    return { ...cluster, database, restartWith };
+  }
+
+  it.each(['', 'b'])('can go, change its kind and come back; on disk: "%s"', async (onDisk) => {
+    const { a, b, apply, checkpoint, database, restartWith, itemsOf } = await withUnused(onDisk);
+    const releases = [() => ({}), () => ({ new: new List() }), () => ({ new: database.machine() })];
+    for (const [at, machines] of releases.entries()) {
+      await restartWith(machines);
+      await apply(3 + at);
+      await checkpoint(b);
+    }
+    expect([itemsOf(a), itemsOf(b), database.position]).toEqual([
+      ...[a, b].map(() => [1, 2, 3, 4, 5]),
+      null,
+    ]);
+  });
+
+  it('lets all three replicas go back to the release without it', async () => {
+    const { replicas, added, a, b, c, apply, checkpoint, expectEverywhere } = await running('');
+    await apply(1);
+    for (const one of [c, b, a]) {
+      replicas.crash(one);
+      added.set(one.id, () => ({ new: new SimulatedDatabase<unknown>().machine() }));
+      await expectEverywhere([1]);
+    }
+    await checkpoint(b);
+    for (const one of [a, b, c]) replicas.crash(one);
+    added.clear();
+    await expectEverywhere([1]);
+  });
+
+  it('keeps its first command through a start, and its kind from the next checkpoint on', async () => {
+    const { replicas, added, a, b, c, database, restartWith, ...more } = await withUnused('');
+    for (const one of [a, c]) {
+      replicas.crash(one);
+      added.set(one.id, () => ({ new: new List() }));
+      await more.expectEverywhere([1, 2]);
+    }
+    await more.apply('first', 'new');
+    database.steps.length = 0;
+    await restartWith(() => ({ new: database.machine() }));
+    expect([database.items, [...new Set(database.steps)]]).toEqual([['first'], ['position']]);
+    await more.checkpoint(b);
+    replicas.crash(b);
+    added.set('b', () => ({ new: new List() }));
+    expect((await more.failureOf(b))?.message).toMatch(/expected a durable state machine/);
+  });
+
+  it.each(['new', ''])('lets no start take the foreign database of "%s"', async (name) => {
+    const { replicas, databases, added, b, failureOf } = await withUnused('');
+    const foreign = new SimulatedDatabase<unknown>({ items: ['theirs'], position: '1 1 1 1' });
+    replicas.crash(b);
+    if (name === '') databases.set('b', foreign);
+    else added.set('b', () => ({ new: foreign.machine() }));
+    expect(await failureOf(b)).toMatchObject({ code: 'ERR_STATE_DAMAGED' });
+    expect(foreign.items).toEqual(['theirs']);
   });
 });

@@ -36,8 +36,8 @@ import { bindIfEmpty, openRaft } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
 import { refuseFilledDatabases } from './repair/filled-databases.ts';
-import { retry } from './retry.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
+import { retry } from './retry.ts';
 import type { RunnerParts } from './runner-parts.ts';
 import { closed, removed } from './stop-reasons.ts';
 import { writeTicks } from './time/ticker.ts';
@@ -89,7 +89,7 @@ export class ReplicaRunner {
       apply: (command, timeout) => this.#applyToLocks(command, timeout),
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
-    this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
+    this.events = new NodeEvents({ machines: parts.machines, listeners, logger, clock, closing });
     this.#peerRequests = this.#newPeerRequests(process, newAdmin);
     this.#fsm = this.#newFSM(machines);
     this.#session = new SessionRunner({
@@ -340,7 +340,8 @@ export class ReplicaRunner {
       const own = { raft, process, clock: this.#clock, closing: this.#closing.signal };
       const [requests, isReady] = [this.#peerRequests, () => this.isReady];
       this.#voters = new VoterWatch({ ...this.#parts, ...own, requests, isReady });
-      requests.use(new LeaderDuties(raft, identify, () => this.#fsm.activeVersions, this.#voters), raft);
+      const duties = new LeaderDuties(raft, identify, () => this.#fsm.activeVersions, this.#voters);
+      requests.use(duties, raft);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });

@@ -83,7 +83,7 @@ async function request(
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
   for (const line of NEXT_STEPS) terminal.print(line);
-  if ((await readRecord(stores.stable, DATABASES)) !== 'none') terminal.print(EMPTY_DATABASES);
+  if ((await readRecord(stores.stable, DATABASES)).length > 0) terminal.print(EMPTY_DATABASES);
 }
 
 /**

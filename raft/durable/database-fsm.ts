@@ -43,6 +43,7 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
     ...(isItemized(fsm) && { stateItemsIn: fsm.stateItemsIn.bind(fsm) }),
     [DATABASES]: {
       all: [database],
+      used: () => [database],
       snapshot: () => fsm.snapshot(),
       async stage(reader) {
         throwIfError(await fsm.stage(reader));

@@ -117,14 +117,19 @@ export class Database {
  */
 export interface Databases {
   readonly all: readonly Database[];
+  /**
+   * Those whose machines are part of the state. The others are empty, and in no snapshot. Without
+   * any, the part in memory is a full snapshot, which code without these machines can restore.
+   */
+  used(): readonly Database[];
   /** A snapshot of both parts. */
   snapshot(): MaybePromise<FSMSnapshot>;
   /**
-   * Stages every database from a snapshot of both parts, and changes nothing that is in use.
-   * Returns the part in memory, for `FSM.restore`.
+   * Stages the databases that a snapshot of both parts has, and changes nothing that is in use.
+   * Returns the part in memory, for `FSM.restore`; after that, those databases are the used ones.
    */
   stage(reader: AsyncIterable<Uint8Array>): Promise<readonly Uint8Array[]>;
-  /** The part in memory is restored, and after that every database is swapped. */
+  /** The part in memory is restored, and after that every used database is swapped. */
   swapped(): void;
 }
 

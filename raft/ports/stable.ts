@@ -1,6 +1,7 @@
 import { utf8ToString } from '../../internal/bytes.ts';
 import { hasMethod } from '../../internal/has-method.ts';
 import {
+  listOf,
   objectOf,
   oneOf,
   orNull,
@@ -166,8 +167,15 @@ export type RestoreMark = 'none' | 'storing' | 'restoring';
 /** The {@link RestoreMark} of the last run. */
 export const RESTORING = stableRecord('Restoring', oneOf('none', 'storing', 'restoring'), 'none');
 
-/** Whether a durable state machine has used these stores, and `recoverCluster` is changing it. */
-export const DATABASES = stableRecord('Databases', oneOf('none', 'used', 'recovering'), 'none');
+/**
+ * The state machines whose databases belong to these stores, so that a start may overwrite them;
+ * `recovering` while `recoverCluster` changes them.
+ */
+export const DATABASES = stableRecord<readonly string[] | 'recovering'>(
+  'Databases',
+  (name, value) => (value === 'recovering' ? value : listOf(readString)(name, value)),
+  [],
+);
 
 /** The last entry of a snapshot. */
 export interface SnapshotEnd {

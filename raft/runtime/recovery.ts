@@ -126,7 +126,7 @@ export function forgetOldCluster(stable: StableStore): Promise<void> {
  */
 export async function readRecoveredState(sources: Sources & Recovered): Promise<InitialState> {
   const { stable, config, self, log } = sources;
-  await checkDatabaseMark(stable, sources.durable ?? null, false);
+  await checkDatabaseMark(sources, false);
   const before = await readInitialState(sources);
   const request = await readRecord(stable, RECOVERY);
   if (request === null) return before;

@@ -1,5 +1,6 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { StreamLayer } from '../../transport/stream/stream-layer.ts';
+import { BuiltInMachine } from '../commands/built-in.ts';
 import { type AnyMachine, isDurableMachine } from '../commands/state-machine.ts';
 
 const inUse = new WeakSet<object>();
@@ -56,10 +57,10 @@ export function refuseUsedStream(stream: StreamLayer): void {
  * Rejects with `ERR_INVALID_ARGUMENT` for a machine that still has the state of an earlier replica.
  * The new replica replays the log, so each command would count twice. Calling `restore()`
  * without items would be no cure: a machine whose state is one item keeps it then. A durable
- * machine is meant to keep its state.
+ * machine is meant to keep its state, and a map in memory empties itself.
  */
 export async function refuseUsedMachine(name: string, machine: AnyMachine): Promise<void> {
-  if (!used.has(machine) || isDurableMachine(machine)) return;
+  if (!used.has(machine) || isDurableMachine(machine) || machine instanceof BuiltInMachine) return;
   const items = await machine.snapshot(machine.version ?? 1);
   try {
     for await (const _item of items) {

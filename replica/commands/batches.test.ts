@@ -9,7 +9,7 @@ import { type Log, LogType } from '../../raft/ports/log.ts';
 import type { TypedLog } from '../../raft/typed/typed-values.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { persisted } from '../../testing/fake/fake-snapshot.ts';
-import { TIMED } from '../time/cluster-clock.ts';
+import { BuiltInMachine } from './built-in.ts';
 import { type Entry, encodeEntry } from './entry.ts';
 import type { ReplicatedFSMOptions } from './fsm-options.ts';
 import { ReplicatedFSM } from './replicated-fsm.ts';
@@ -193,10 +193,8 @@ describe('durable machines', () => {
     const entries = logsOf([command(1), tick(1), tick(2), tick(3)]);
     const positions: string[] = [];
     const timed = () => {
-      const machine = database.machine();
-      return Object.assign(machine, {
-        [TIMED]: true,
-        useTime() {},
+      const machine: AnyMachine = Object.create(BuiltInMachine.prototype);
+      return Object.assign(machine, database.machine(), {
         endsSomething: (fromMs: number) => fromMs === 100,
         position: () => positions.at(-1) ?? database.position,
         expire: (_fromMs: number, _log: Log, position: string) => positions.push(position) > 0,
@@ -225,18 +223,26 @@ describe('durable machines', () => {
     expect(next.told).toEqual(['session', 'resend', 'restored']);
   });
 
-  it('are staged, without items if a snapshot lacks them, and reported after the swap', async () => {
+  it('are staged if a snapshot has them, and reported after the swap', async () => {
     const { fsm, databases, main, x, y, told } = await mixed();
-    await fsm.applyBatch(logs);
+    await fsm.applyBatch(logs.slice(0, 2));
     told.length = 0;
-    const bytes = await snapshotInMemory(logsOf([command(1, 'y'), command(2)]));
+    const bytes = await snapshotInMemory(logsOf([command(1), command(2, 'y'), command(3)]));
     const inMemory = (await databases?.stage(streamOf([bytes]))) ?? [];
-    expect([main.items, y.items]).toEqual([[1, 4], [3]]);
+    expect([main.items, y.items]).toEqual([[1], []]);
     await fsm.restore(streamOf(inMemory));
-    for (const one of databases?.all ?? []) await one.swap({ index: 9, term: 2, id: 'new' });
-    expect([main.items, x.items, y.items, told]).toEqual([[2], [], [1], []]);
+    for (const one of databases?.used() ?? []) await one.swap({ index: 9, term: 2, id: 'new' });
+    expect([main.items, x.steps, y.items, told]).toEqual([[1, 3], ['position'], [2], []]);
     databases?.swapped();
     expect(told).toEqual(['session', 'resend', 'restored']);
+  });
+
+  it('refuse a snapshot from before their first command', async () => {
+    const { fsm, databases } = await mixed();
+    await fsm.applyBatch(logs);
+    const bytes = await snapshotInMemory(logs.slice(0, 2));
+    const inMemory = (await databases?.stage(streamOf([bytes]))) ?? [];
+    await expect(fsm.restore(streamOf(inMemory))).rejects.toThrow('"x", which has state already');
   });
 
   it('are not staged with success if the rest of the snapshot is wrong', async () => {

@@ -26,7 +26,11 @@ class Process {
 
   constructor(table = new SessionTable(), seed = 1) {
     this.table = table;
-    this.session = new ClientSession('a', { supportedVersions: [], versionOf: () => 1 }, seededRandom(seed));
+    this.session = new ClientSession(
+      'a',
+      { supportedVersions: [], versionOf: () => 1 },
+      seededRandom(seed),
+    );
   }
 
   step(input: SessionInput): void {

@@ -3,10 +3,10 @@ import type { Steps } from '../../internal/steps.ts';
 import { checkResponses } from '../../raft/ports/fsm.ts';
 import { copyLog, type Log } from '../../raft/ports/log.ts';
 import { copyValue } from '../../raft/typed/copy-value.ts';
-import { type BuiltInLog, isBuiltIn } from './built-in.ts';
+import { type BuiltInLog, BuiltInMachine } from './built-in.ts';
 import type { SessionCommand } from './entry.ts';
 import type { ReplicatedFSMOptions } from './fsm-options.ts';
-import type { NamedMachine } from './machine-set.ts';
+import type { MachineAdapter } from './machine-set.ts';
 
 /** A slow batch yields after this time, so that heartbeats and reads are not delayed. */
 const SLICE_MS = 5;
@@ -28,7 +28,7 @@ export class CommandRun {
   /** The entries that are to blame if something throws now. */
   readonly working = { first: 0, last: 0 };
   readonly #options: ReplicatedFSMOptions;
-  #target: NamedMachine | null = null;
+  #target: MachineAdapter | null = null;
   #version = 0;
   #isBuiltIn = false;
   #commands: AcceptedCommand[] = [];
@@ -45,7 +45,7 @@ export class CommandRun {
   }
 
   /** The commands that wait must be for the same machine and version. */
-  add(target: NamedMachine, version: number, command: AcceptedCommand): void {
+  add(target: MachineAdapter, version: number, command: AcceptedCommand): void {
     this.#target = target;
     this.#version = version;
     this.#commands.push(command);
@@ -63,13 +63,12 @@ export class CommandRun {
     if (target === null || first === undefined || last === undefined) return;
     this.#target = null;
     this.#commands = [];
-    const { machine, database } = target;
-    this.#isBuiltIn = isBuiltIn(machine);
-    if (database === null && machine.applyBatch === undefined) {
+    this.#isBuiltIn = target.machine instanceof BuiltInMachine;
+    if (target.apply !== null) {
       for (const one of commands) {
         if (this.#isSliceOver()) yield this.#pause();
         this.workOn(one.log);
-        const result = machine.apply(one.command, this.#logOf(one), version);
+        const result = target.apply(one.command, this.#logOf(one), version);
         const reporting = this.#report(one, isPromiseLike(result) ? yield result : result);
         if (reporting !== undefined) yield reporting;
       }
@@ -78,10 +77,7 @@ export class CommandRun {
     if (this.#isSliceOver()) yield this.#pause();
     this.workOn(first.log, last.log);
     const batch = commands.map((one) => ({ command: one.command, log: this.#logOf(one) }));
-    const result =
-      database === null
-        ? machine.applyBatch?.(batch, version)
-        : database.commit(last.log, (position) => machine.applyBatch(batch, position, version));
+    const result = target.applyBatch(batch, last.log, version);
     const responses = isPromiseLike(result) ? yield result : result;
     const logs = commands.map(({ log }) => log);
     checkResponses(logs, responses);

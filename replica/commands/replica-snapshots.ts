@@ -1,18 +1,18 @@
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import type { Databases } from '../../raft/durable/database.ts';
+import type { Database, Databases } from '../../raft/durable/database.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { ClusterClock } from '../time/cluster-clock.ts';
-import type { MachineSet } from './machine-set.ts';
+import type { MachineAdapter, MachineSet } from './machine-set.ts';
 import type { SessionTable } from './session-table.ts';
 import {
   captureSnapshot,
-  giveItems,
   listedIn,
   SnapshotCopy,
   type SnapshotHeader,
   SnapshotReader,
 } from './snapshot-format.ts';
+import { itemOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 import { nameOfMachine, type VersionTable, whyTooOld } from './version-table.ts';
 
@@ -38,14 +38,15 @@ export class ReplicaSnapshots {
   /** `null` if all state machines are in memory. */
   readonly databases: Databases | null;
   readonly #state: ReplicatedState;
-  /** True from the beginning of a restore until one has succeeded. */
-  #isPartial = false;
+  /** The machines that have got items in this process, also in a restore that failed. */
+  readonly #loaded = new Set<string>();
 
   constructor(state: ReplicatedState) {
     this.#state = state;
-    const all = state.machines.all.flatMap(({ database }) => database ?? []);
+    const all = state.machines.databases;
     const databases: Databases = {
       all,
+      used: () => this.#databasesOf(state.versions.activeVersions),
       snapshot: () => captureSnapshot(this.#header(), state.machines),
       stage: (reader) => this.#stage(reader),
       swapped: state.replaced,
@@ -55,10 +56,7 @@ export class ReplicaSnapshots {
 
   /** The state in memory. */
   take(): Promise<FSMSnapshot> {
-    const header = this.#header();
-    const { machines } = this.#state;
-    if (this.databases === null) return captureSnapshot(header, machines);
-    return captureSnapshot({ ...header, durable: this.#durableIn(header) }, machines);
+    return captureSnapshot(this.#withoutDatabases(this.#header()), this.#state.machines);
   }
 
   /** Rejects for a full snapshot that a state machine could not read. */
@@ -67,7 +65,8 @@ export class ReplicaSnapshots {
     const header = await snapshot.header();
     if (this.#isTooOldFor(header)) return;
     for (const [name, version] of header.machines) {
-      await snapshot.check(this.#state.machines.get(name).machine, version);
+      const { machine } = this.#state.machines.get(name);
+      for await (const value of snapshot.list()) itemOf(machine, value, version);
     }
     await snapshot.expectEnd();
   }
@@ -79,23 +78,12 @@ export class ReplicaSnapshots {
     const header = await snapshot.header();
     activate(header.machines);
     this.#expectSameKinds(header);
-    const lacking = [...machines.withState].filter(
-      (name) => versionIn(header.machines, name) === 0 && machines.get(name).database === null,
-    );
-    // A start tries an older snapshot after a failure. A machine that this one lacks may have got
-    // items from the newer one, and would keep them if its whole state is one item.
-    if (this.#isPartial && lacking.length > 0) {
-      const text = `expected a snapshot with ${lacking.map(nameOfMachine).join(' and ')}`;
-      throw new RaftError('ERR_MALFORMED_SNAPSHOT', `${text}, which a failed restore has changed`);
-    }
-    this.#isPartial = true;
+    this.#expectUsedMachines(header);
     for (const [name, version] of listedIn(header)) {
-      machines.withState.add(name);
-      await snapshot.give(machines.get(name).machine, version);
+      this.#loaded.add(name);
+      await machines.get(name).load(snapshot.list(), version);
     }
     await snapshot.expectEnd();
-    for (const name of lacking) await this.#giveNoItems(name);
-    this.#isPartial = false;
     time.restore(header.time);
     sessions.replace(header.sessions);
     versions.replace(header.voters, header.machines);
@@ -104,22 +92,17 @@ export class ReplicaSnapshots {
   }
 
   async #stage(reader: Chunks): Promise<readonly Uint8Array[]> {
-    const { machines } = this.#state;
     const snapshot = new SnapshotReader(reader);
     const header = await snapshot.header();
     const inMemory = new SnapshotCopy();
-    await inMemory.add([{ ...header, durable: this.#durableIn(header), isStaged: true }]);
+    await inMemory.add([{ ...this.#withoutDatabases(header), isStaged: true }]);
     if (this.#isTooOldFor(header)) return inMemory.chunks;
     for (const [name, version] of header.machines) {
-      const { machine, database } = machines.get(name);
-      if (database === null) await inMemory.add(snapshot.checked(machine, version));
-      else await snapshot.give(machine, version);
+      const adapter = this.#state.machines.get(name);
+      if (adapter.database !== null) await adapter.load(snapshot.list(), version);
+      else await inMemory.add(checked(snapshot.list(), adapter, version));
     }
     await snapshot.expectEnd();
-    for (const { name, database } of machines.all) {
-      if (database !== null && versionIn(header.machines, name) === 0)
-        await this.#giveNoItems(name);
-    }
     return inMemory.chunks;
   }
 
@@ -130,9 +113,13 @@ export class ReplicaSnapshots {
     return { sessions: sessions.entries(), voters, time: time.snapshot(), machines };
   }
 
-  #durableIn(header: SnapshotHeader): string[] {
-    const durable = this.#state.machines.all.filter(({ database }) => database !== null);
-    return durable.map(({ name }) => name).filter((name) => versionIn(header.machines, name) > 0);
+  #databasesOf(active: VersionList): Database[] {
+    return this.#state.machines.databases.filter(({ name }) => versionIn(active, name) > 0);
+  }
+
+  #withoutDatabases(header: SnapshotHeader): SnapshotHeader {
+    const durable = this.#databasesOf(header.machines).map(({ name }) => name);
+    return durable.length > 0 ? { ...header, durable } : header;
   }
 
   /** Such code must not refuse the snapshot and go on: `restore` stops the replica. */
@@ -140,10 +127,16 @@ export class ReplicaSnapshots {
     return whyTooOld(this.#state.server, this.#state.machines.supportedVersions, active) !== null;
   }
 
-  /** A snapshot may be older than the first command of a machine. */
-  #giveNoItems(name: string): Promise<void> {
-    const { machines } = this.#state;
-    return giveItems(machines.get(name).machine, noItems(), versionIn(machines.supportedVersions, name));
+  /**
+   * Refuses a snapshot from before the first command of a machine that has state, as the machine
+   * would keep that. A start tries such a snapshot after a newer one has failed halfway.
+   */
+  #expectUsedMachines({ machines }: SnapshotHeader): void {
+    const used = this.#state.versions.activeVersions.map(([name]) => name);
+    const lacking = [...this.#loaded, ...used].find((name) => versionIn(machines, name) === 0);
+    if (lacking === undefined) return;
+    const text = `expected a snapshot with ${nameOfMachine(lacking)}, which has state already`;
+    throw new RaftError('ERR_MALFORMED_SNAPSHOT', `${text}, got an older one`);
   }
 
   /** A checkpoint has the items of the machines that were in memory, and of no other. */
@@ -163,4 +156,14 @@ export class ReplicaSnapshots {
   }
 }
 
-async function* noItems(): AsyncGenerator<never> {}
+/** Parses each item after its use, as `parseItem` may change it. */
+async function* checked(
+  values: AsyncIterable<unknown>,
+  { machine }: MachineAdapter,
+  version: number,
+): AsyncGenerator<unknown, void> {
+  for await (const value of values) {
+    yield value;
+    itemOf(machine, value, version);
+  }
+}

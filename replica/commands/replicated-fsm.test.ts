@@ -171,13 +171,13 @@ it('a snapshot does not show what a later command changes in place', async () =>
   expect(restored).toEqual([{ count: 1 }]);
 });
 
-it('a machine is emptied by a snapshot from before its first command, and only then', async () => {
+it('a snapshot from before the first command of a machine is refused after that command', async () => {
   const empty = await snapshotOf(newFSM(new Register()).fsm);
   const [used, unused] = [new Register(), new Register()];
   const restore = vi.spyOn(unused, 'restore');
-  await afterOneCommand(used).fsm.restore(chunkOf(empty));
+  await expect(afterOneCommand(used).fsm.restore(chunkOf(empty))).rejects.toThrow('an older one');
   await newFSM(unused).fsm.restore(chunkOf(empty));
-  expect(used.commands).toEqual([]);
+  expect(used.commands).toHaveLength(1);
   expect(restore).not.toHaveBeenCalled();
 });
 
@@ -223,7 +223,7 @@ it('after a failed restore, a snapshot that lacks a changed machine is refused',
   const newer = await snapshotOf(writer);
   const { fsm } = newFSM(new Register());
   await expect(fsm.restore(chunkOf(newer.subarray(0, -1)))).rejects.toThrow();
-  await expect(fsm.restore(chunkOf(older))).rejects.toThrow(/a failed restore has changed/);
+  await expect(fsm.restore(chunkOf(older))).rejects.toThrow('which has state already');
   await fsm.restore(chunkOf(newer));
 });
 

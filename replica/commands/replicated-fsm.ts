@@ -1,3 +1,4 @@
+import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { runSteps, type Steps } from '../../internal/steps.ts';
 import { FailureInBatch } from '../../raft/apply-failure.ts';
@@ -14,7 +15,8 @@ import {
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { StateItem } from '../../raft/typed/state-item.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-values.ts';
-import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
+import { ClusterClock, type Tick } from '../time/cluster-clock.ts';
+import { BuiltInMachine } from './built-in.ts';
 import type { CommandOutcome, MachineVersions } from './client-session.ts';
 import { CommandRun } from './command-run.ts';
 import {
@@ -49,7 +51,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   readonly supportedVersions: VersionList;
   readonly [SHARES_ENTRIES] = true;
   readonly [DATABASES]: Databases | null;
-  readonly #timed: readonly TimedMachine[];
+  readonly #builtIn: readonly BuiltInMachine[];
   readonly #options: ReplicatedFSMOptions;
   readonly #machines: MachineSet;
   readonly #sessions = new SessionTable();
@@ -62,8 +64,10 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     this.#options = options;
     this.#machines = new MachineSet(options.server, options.machines);
     this.supportedVersions = this.#machines.supportedVersions;
-    this.#timed = Object.values<object>(options.machines).filter(isTimed);
-    for (const machine of this.#timed) machine.useTime(this.time);
+    this.#builtIn = Object.values<object>(options.machines).filter(
+      (one) => one instanceof BuiltInMachine,
+    );
+    for (const machine of this.#builtIn) machine.time = this.time;
     this.#snapshots = new ReplicaSnapshots({
       server: options.server,
       machines: this.#machines,
@@ -79,7 +83,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   /** True while something waits for time to pass. */
   get hasDeadlines(): boolean {
-    return this.#timed.some((machine) => machine.hasDeadlines);
+    return this.#builtIn.some((machine) => machine.hasDeadlines);
   }
 
   /** The machines that have had a command, with their versions in force. */
@@ -115,7 +119,8 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     const entry = decodeEntry(data);
     if (entry.kind !== 'command') return;
     const { machine } = this.#machines.get(entry.machine);
-    const version = entry.version === 0 ? versionIn(this.supportedVersions, entry.machine) : entry.version;
+    const version =
+      entry.version === 0 ? versionIn(this.supportedVersions, entry.machine) : entry.version;
     if (version > versionIn(this.supportedVersions, entry.machine)) {
       throw new RaftError('ERR_MACHINE_VERSION', `the leader does not have version ${version} yet`);
     }
@@ -209,7 +214,6 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       const failure = `version ${version} came into force, and refuses the command`;
       return { kind: 'not-applied', error: wrapError('ERR_INVALID_COMMAND', failure, thrown) };
     }
-    this.#machines.withState.add(name);
     run.add(target, version, { entry, log, command });
     return null;
   }
@@ -243,15 +247,10 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   *#tick(tick: Tick, log: Log): Steps {
     const fromMs = this.time.timeMs;
     if (!this.time.apply(tick)) return;
-    for (const { name, machine, database } of this.#machines.all) {
+    for (const { name, expire } of this.#machines.all) {
       // A machine without a command is in no snapshot, so a tick must not change it.
-      if (!isTimed(machine) || !this.#versions.isUsed(name)) continue;
-      if (database === null) {
-        if (machine.expire(fromMs, log)) this.#options.expired();
-      } else if (!database.has(log) && machine.endsSomething?.(fromMs)) {
-        const expiring = database.commit(log, (position) => machine.expire(fromMs, log, position));
-        if (yield expiring) this.#options.expired();
-      }
+      const result = this.#versions.isUsed(name) && expire(fromMs, log);
+      if (isPromiseLike(result) ? yield result : result) this.#options.expired();
     }
   }
 

@@ -3,13 +3,13 @@ import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import { FrameReader, framesOf, writeItems } from '../../raft/typed/item-frames.ts';
-import { captureItems, restoreItems } from '../../raft/typed/snapshot-items.ts';
+import { captureItems } from '../../raft/typed/snapshot-items.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import type { ClockItem } from '../time/cluster-clock.ts';
-import { isBuiltIn } from './built-in.ts';
+import { BuiltInMachine } from './built-in.ts';
 import type { MachineSet } from './machine-set.ts';
 import type { Session } from './session-table.ts';
-import { type AnyMachine, isDurableMachine, itemOf } from './state-machine.ts';
+import { isDurableMachine } from './state-machine.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
 
 /** The replicated state that belongs to no state machine. */
@@ -46,12 +46,13 @@ export async function captureSnapshot(
   };
   // With a database, several snapshots are open at once. A user's machine in memory may hold writes
   // back until `release`, so its items are encoded and released before the next snapshot begins.
-  const hasDatabase = machines.all.some(({ database }) => database !== null);
+  const hasDatabase = machines.databases.length > 0;
   try {
     for (const [name, version] of listedIn(header)) {
-      const { machine, database } = machines.get(name);
-      const mayStayOpen = !hasDatabase || isBuiltIn(machine);
-      const areImmutable = database !== null || (machine.immutableItems === true && mayStayOpen);
+      const { machine } = machines.get(name);
+      const mayStayOpen = !hasDatabase || machine instanceof BuiltInMachine;
+      const areImmutable =
+        isDurableMachine(machine) || (machine.immutableItems === true && mayStayOpen);
       const items = await machine.snapshot(version);
       parts.push(await captureItems(items, format, areImmutable));
     }
@@ -68,39 +69,14 @@ export async function captureSnapshot(
 }
 
 /** Reads what {@link captureSnapshot} wrote. Rejects with `ERR_MALFORMED_SNAPSHOT` for the rest. */
-export class SnapshotReader {
-  readonly #frames: FrameReader;
-
+export class SnapshotReader extends FrameReader {
   constructor(reader: AsyncIterable<Uint8Array>) {
-    this.#frames = new FrameReader(reader, msgpackCodec);
+    super(reader, msgpackCodec);
   }
 
-  /** The first step. */
+  /** The first step. One `list()` for each machine and `expectEnd()` follow. */
   header(): Promise<SnapshotHeader> {
-    return readHeader(this.#frames.list(), (item) => item);
-  }
-
-  /** Gives the next list of items to its state machine. */
-  give(machine: AnyMachine, version: number): Promise<void> {
-    return giveItems(machine, this.#frames.list(), version);
-  }
-
-  /** Parses the next list of items, and keeps none. */
-  async check(machine: AnyMachine, version: number): Promise<void> {
-    for await (const value of this.#frames.list()) itemOf(machine, value, version);
-  }
-
-  /** The next list of items. Each is parsed after its use, as `parseItem` may change it. */
-  async *checked(machine: AnyMachine, version: number): AsyncGenerator<unknown, void> {
-    for await (const value of this.#frames.list()) {
-      yield value;
-      itemOf(machine, value, version);
-    }
-  }
-
-  /** The last step. */
-  expectEnd(): Promise<void> {
-    return this.#frames.expectEnd();
+    return readHeader(this.list(), (item) => item);
   }
 }
 
@@ -127,18 +103,6 @@ export async function readHeader(
   if (isHeader(header) && (await items.next()).done === true) return header;
   const text = 'expected a snapshot of a replica, got one of another state machine';
   throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
-}
-
-/** Lets a machine in memory restore decoded items, and a durable one stage them. */
-export function giveItems(
-  machine: AnyMachine,
-  values: AsyncIterable<unknown>,
-  version: number,
-): Promise<void> {
-  const parse = (value: unknown): unknown => itemOf(machine, value, version);
-  return isDurableMachine(machine)
-    ? restoreItems(values, parse, (items) => machine.stage(items, version), 'stage')
-    : restoreItems(values, parse, (items) => machine.restore(items, version));
 }
 
 function isHeader(value: unknown): value is SnapshotHeader {

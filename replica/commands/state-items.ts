@@ -1,9 +1,6 @@
-import { FrameReader } from '../../raft/typed/item-frames.ts';
 import { type StateItem, stateItemOf } from '../../raft/typed/state-item.ts';
-import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
-import { MapMachine } from '../map/map-machine.ts';
-import { stateItemsOfMap } from '../map/map-snapshot.ts';
-import { readHeader } from './snapshot-format.ts';
+import { BuiltInMachine } from './built-in.ts';
+import { SnapshotReader } from './snapshot-format.ts';
 import type { AnyMachine } from './state-machine.ts';
 
 /** In a comparison, the name of the state that belongs to no state machine. */
@@ -14,13 +11,13 @@ export async function* stateItemsOfReplica(
   reader: AsyncIterable<Uint8Array>,
   machineOf: (name: string) => AnyMachine,
 ): AsyncGenerator<StateItem, void> {
-  const frames = new FrameReader(reader, msgpackCodec);
-  const { sessions, ...rest } = await readHeader(frames.list(), (item) => item);
+  const frames = new SnapshotReader(reader);
+  const { sessions, ...rest } = await frames.header();
   for (const item of [...sessions, ...Object.entries(rest)]) yield stateItemOf(SESSIONS, item);
   for (const [name] of rest.machines) {
-    const isMap = machineOf(name) instanceof MapMachine;
+    const machine = machineOf(name);
     for await (const item of frames.list()) {
-      if (isMap) yield* stateItemsOfMap(name, item);
+      if (machine instanceof BuiltInMachine) yield* machine.stateItemsOf(name, item);
       else yield stateItemOf(name, item);
     }
   }

@@ -8,8 +8,7 @@ import type { TypedLog } from '../../raft/typed/typed-values.ts';
 import { COMMAND_LIMITS } from '../../snapshot/msgpack-codec.ts';
 import { readValue, viewValue } from '../../snapshot/value/read-value.ts';
 import { writeValue } from '../../snapshot/value/write-value.ts';
-import { isBuiltIn } from './built-in.ts';
-import type { VersionList } from './version-list.ts';
+import { BuiltInMachine } from './built-in.ts';
 
 /**
  * Your data, and how a command changes it. All replicas apply the same commands in the same order.
@@ -98,7 +97,7 @@ export function bytesOf(command: unknown): Uint8Array {
 
 /** Decodes and parses a command. Throws if it is none in this version. */
 export function commandOf(machine: AnyMachine, data: Uint8Array, version: number): unknown {
-  const value = (isBuiltIn(machine) ? viewValue : readValue)(data, COMMAND_LIMITS);
+  const value = (machine instanceof BuiltInMachine ? viewValue : readValue)(data, COMMAND_LIMITS);
   if (machine.parseCommand === undefined) return value;
   return checkParsed('parseCommand', value, machine.parseCommand(value, version));
 }
@@ -113,9 +112,4 @@ export function checkCommandOf(machine: AnyMachine, data: Uint8Array, version: n
 export function itemOf(machine: AnyMachine, value: unknown, version: number): unknown {
   if (machine.parseItem === undefined) return value;
   return checkParsed('parseItem', value, machine.parseItem(value, version));
-}
-
-/** The versions of the code of these state machines. */
-export function versionsOf(machines: Readonly<Record<string, AnyMachine>>): VersionList {
-  return Object.entries(machines).map(([name, { version = 1 }]) => [name, version]);
 }

@@ -11,9 +11,8 @@ import type { RPC } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { BuiltInMachine } from '../commands/built-in.ts';
 import { type AnyMachine, commandOf } from '../commands/state-machine.ts';
-import { LOCKS } from '../locks/lock-command.ts';
-import { MapMachine } from '../map/map-machine.ts';
 import { within } from '../retry.ts';
 import {
   ReplicaEventHub,
@@ -36,7 +35,7 @@ const SLOW_LISTENER =
 
 /** What {@link NodeEvents} need. */
 export interface NodeEventsOptions {
-  /** By name; `''` for the main one. */
+  /** The user's, by name; `''` for the main one. Commands of other machines are no events. */
   readonly machines: Readonly<Record<string, AnyMachine>>;
   readonly listeners: ReplicaListeners;
   readonly logger: Logger;
@@ -130,14 +129,15 @@ export class NodeEvents {
     { index, data }: Pick<Log, 'index' | 'data'>,
     version: number,
   ): Promise<void> | undefined {
-    if (name === LOCKS) return undefined;
-    this.changed();
     const machine = this.#machines[name];
-    if (!this.#hub.has('apply') || data === null || machine === undefined) return undefined;
-    if (this.#closing.aborted) return undefined;
+    if (machine === undefined) return undefined;
+    this.changed();
+    if (!this.#hub.has('apply') || data === null || this.#closing.aborted) return undefined;
     // What a map makes of a command is internal: listeners get the command as it was given.
     const decode = () =>
-      machine instanceof MapMachine ? msgpackCodec.decode(data) : commandOf(machine, data, version);
+      machine instanceof BuiltInMachine
+        ? msgpackCodec.decode(data)
+        : commandOf(machine, data, version);
     const event = () => ({ index, machine: name, command: decode() });
     const stored = this.#store(index, event);
     // No Promise.race with a promise for the closing: that promise would keep every race, and so

@@ -13,7 +13,7 @@ class Fixture {
   seconds = 0;
 
   constructor() {
-    this.table.useTime(this.time);
+    this.table.time = this.time;
   }
 
   apply(command: LockCommand): boolean {

@@ -1,8 +1,8 @@
 import type { ServerID } from '../../raft/configuration.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
-import { BUILT_IN } from '../commands/built-in.ts';
-import { type ClockItem, ClusterClock, TIMED, type TimedMachine } from '../time/cluster-clock.ts';
+import { BuiltInMachine } from '../commands/built-in.ts';
+import type { ClockItem } from '../time/cluster-clock.ts';
 import { nextNumber } from '../time/rising-number.ts';
 import { DoneJobs } from './done-jobs.ts';
 import {
@@ -54,16 +54,16 @@ export function outlivesCluster(item: unknown): boolean {
  * The replicated state of the locks: a queue for each name, and the leases that keep the requests
  * alive. The entry that frees a lock also grants it to the next request.
  */
-export class LockTable implements TypedStateMachine<LockCommand, boolean, LockItem>, TimedMachine {
-  readonly [BUILT_IN] = true;
-  readonly [TIMED] = true;
+export class LockTable
+  extends BuiltInMachine
+  implements TypedStateMachine<LockCommand, boolean, LockItem>
+{
   readonly immutableItems = true;
   readonly jobs = new DoneJobs();
   /** Called after an entry, with each request that it has granted or removed. */
   onChange: (id: string) => void = () => {};
   /** How many snapshots have replaced it in this process. */
   restores = 0;
-  #time = new ClusterClock();
   readonly #leases = new Map<string, Lease>();
   /** In the order of the log. */
   readonly #requests = new Map<string, TableRequest>();
@@ -74,10 +74,6 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
 
   get hasDeadlines(): boolean {
     return this.#leases.size > 0;
-  }
-
-  useTime(time: ClusterClock): void {
-    this.#time = time;
   }
 
   /** The token of a request; `null` while it waits, `undefined` if the table does not have it. */
@@ -128,7 +124,7 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
   expire(_fromMs: number, log: Log): false {
     const ended: TableRequest[] = [];
     for (const [id, { endsMs, requests }] of this.#leases) {
-      if (requests.size > 0 && endsMs > this.#time.timeMs) continue;
+      if (requests.size > 0 && endsMs > this.time.timeMs) continue;
       this.#leases.delete(id);
       for (const request of requests) ended.push(request);
     }
@@ -188,7 +184,7 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
       }
       case 'renew': {
         const lease = this.#leases.get(command.lease);
-        if (lease !== undefined) lease.endsMs = this.#time.endOf(lease.ttlMs);
+        if (lease !== undefined) lease.endsMs = this.time.endOf(lease.ttlMs);
         return true;
       }
     }
@@ -200,7 +196,7 @@ export class LockTable implements TypedStateMachine<LockCommand, boolean, LockIt
    */
   #request({ id, name, mode, ifAvailable, lease, opens }: RequestCommand, log: Log): boolean {
     if (opens !== null && !this.#leases.has(lease)) {
-      const endsMs = this.#time.endOf(opens.ttlMs);
+      const endsMs = this.time.endOf(opens.ttlMs);
       this.#leases.set(lease, { ...opens, endsMs, requests: new Set() });
     }
     if (!this.#leases.has(lease) || this.#requests.has(id)) return true;

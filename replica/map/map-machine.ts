@@ -2,14 +2,14 @@ import { describe } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Position } from '../../raft/ports/durable-fsm.ts';
 import type { Log, MaybePromise } from '../../raft/ports/log.ts';
-import { BUILT_IN, type BuiltInLog } from '../commands/built-in.ts';
-import { ClusterClock, TIMED, type TimedMachine } from '../time/cluster-clock.ts';
+import type { StateItem } from '../../raft/typed/state-item.ts';
+import { type BuiltInLog, BuiltInMachine } from '../commands/built-in.ts';
 import { nextNumber } from '../time/rising-number.ts';
 import { isEqual } from './equal-values.ts';
 import type { TransactionResult } from './map-command.ts';
 import { type Change, MapHistory } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
-import { type MapItem, parseItem } from './map-snapshot.ts';
+import { type MapItem, parseItem, stateItemsOfMap } from './map-snapshot.ts';
 import type { MapStore } from './map-store.ts';
 import { packValue } from './packed-bytes.ts';
 import { type Check, type ParsedCommand, parseCommand, type Write } from './parse-command.ts';
@@ -18,13 +18,10 @@ import { type Check, type ParsedCommand, parseCommand, type Write } from './pars
  * The state machine behind a `ReplicatedMap`: the rules of its commands and revisions. A subclass
  * keeps the entries, in memory or on disk.
  */
-export abstract class MapMachine implements TimedMachine {
-  readonly [BUILT_IN] = true;
-  readonly [TIMED] = true;
+export abstract class MapMachine extends BuiltInMachine {
   readonly history = new MapHistory();
   /** Is told when the entries cannot be read or written: the replica must stop. */
   onFailure: (error: Error) => void = () => {};
-  #time = new ClusterClock();
 
   abstract get store(): MapStore;
 
@@ -44,10 +41,6 @@ export abstract class MapMachine implements TimedMachine {
     return this.store.hasDeadlines;
   }
 
-  useTime(time: ClusterClock): void {
-    this.#time = time;
-  }
-
   parseCommand(value: unknown): ParsedCommand {
     return parseCommand(value);
   }
@@ -56,13 +49,17 @@ export abstract class MapMachine implements TimedMachine {
     return parseItem(value);
   }
 
-  endsSomething(fromMs: number): boolean {
-    return this.store.endingIn(fromMs, this.#time.timeMs).length > 0;
+  override stateItemsOf(name: string, item: unknown): Iterable<StateItem> {
+    return stateItemsOfMap(name, item);
+  }
+
+  override endsSomething(fromMs: number): boolean {
+    return this.store.endingIn(fromMs, this.time.timeMs).length > 0;
   }
 
   /** @param _position only a map on disk stores it */
   expire(fromMs: number, log: Log, _position?: Position): boolean {
-    const keys = this.store.endingIn(fromMs, this.#time.timeMs);
+    const keys = this.store.endingIn(fromMs, this.time.timeMs);
     if (keys.length === 0) return false;
     const deletions = keys.map((key) => ({ key, value: undefined, ttlMs: null }));
     this.#commit(deletions, log);
@@ -106,7 +103,7 @@ export abstract class MapMachine implements TimedMachine {
     for (const { key, value, ttlMs } of writes) {
       // The codec has decoded the value within the same limits, so it can encode it.
       const bytes = value === undefined ? undefined : packValue(value);
-      const endsMs = ttlMs === null ? null : this.#time.endOf(ttlMs);
+      const endsMs = ttlMs === null ? null : this.time.endOf(ttlMs);
       if (bytes !== undefined) this.store.set(key, { bytes, revision, endsMs });
       else if (!this.store.delete(key)) continue;
       this.changed({ key, bytes, revision, index: log.index, place });

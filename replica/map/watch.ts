@@ -1,6 +1,6 @@
 import { onAbort } from '../../internal/abort.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
-import { type Change, type MapHistory, cursorOf, type Subscriber } from './map-history.ts';
+import { type Change, cursorOf, type MapHistory, type Subscriber } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
 import type { MapStore } from './map-store.ts';
 import { unpackValue } from './packed-bytes.ts';

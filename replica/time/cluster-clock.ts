@@ -1,6 +1,3 @@
-import type { Position } from '../../raft/ports/durable-fsm.ts';
-import type { Log } from '../../raft/ports/log.ts';
-
 /** How much time one tick usually may add, in milliseconds. */
 export const MAX_TICK_MS = 500;
 
@@ -15,34 +12,6 @@ export interface Tick {
 export interface ClockItem {
   readonly timeMs: number;
   readonly ticks: number;
-}
-
-/** A built-in state machine in which things end by themselves. */
-export interface TimedMachine {
-  /** Called once, before the first command. */
-  useTime(time: ClusterClock): void;
-  /** True while there is something that will end. Otherwise the leader writes no ticks. */
-  readonly hasDeadlines: boolean;
-  /**
-   * A durable machine must have it: true if the tick that has moved the time on from `fromMs` ends
-   * something. Otherwise it gets no `expire`, and so no transaction.
-   */
-  endsSomething?(fromMs: number): boolean;
-  /**
-   * The tick in `log` has moved the time on from `fromMs`: removes what has ended.
-   *
-   * @param position for a durable machine, which stores it in the same transaction
-   * @returns true if listeners of "updated" have to read the data again
-   */
-  expire(fromMs: number, log: Log, position?: Position): boolean;
-}
-
-/** Marks the built-in machines that are a {@link TimedMachine}. No user's machine has this key. */
-export const TIMED = Symbol('timed');
-
-/** True for a state machine that needs the time. */
-export function isTimed(machine: object): machine is TimedMachine {
-  return TIMED in machine;
 }
 
 /**

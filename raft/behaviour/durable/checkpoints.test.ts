@@ -71,7 +71,7 @@ describe('a checkpoint is never taken for a snapshot', () => {
     const { servers, leader } = await startServers(1);
     await servers.checkpoint(leader);
     leader.newFSM = linesInMemory;
-    const refusal = 'expected a durable state machine, as these stores have had, got one in memory';
+    const refusal = /expected a durable state machine, as in the checkpoint .*, got one in memory/;
     await expect(leader.restart()).rejects.toThrow(refusal);
     const { node, store, snaps } = leader;
     const members = await getConfiguration(

@@ -66,7 +66,12 @@ export class DurableState {
     return this.#databases.all;
   }
 
-  /** True while the newest snapshot in the store is a full one. */
+  /** See `Databases.used`. */
+  get used(): readonly Database[] {
+    return this.#databases.used();
+  }
+
+  /** True while a start would fill databases from the newest snapshot in the store. */
   get needsCheckpoint(): boolean {
     return this.#swapped !== null;
   }
@@ -78,7 +83,7 @@ export class DurableState {
 
   /**
    * Takes a checkpoint between two batches. Its `persist` first syncs the databases, because the
-   * log is compacted behind it.
+   * log is compacted behind it. While no database is used, it is a full snapshot.
    *
    * @param fail stops the node: a failed sync may lose data, even if the next one succeeds, and
    *   after a lost position the next start would apply commands again
@@ -93,12 +98,13 @@ export class DurableState {
       await database.expectPosition().catch(stopNode);
       if (database.position !== null) positions.set(database.name, database.position);
     }
+    const { used } = this;
     const inMemory = checkSnapshot(await this.#fsm.snapshot());
     return {
       persist: async (sink) => {
         if (this.#isStopped) throw ErrRaftShutdown;
-        await this.#inTurn((database) => database.sync()).catch(stopNode);
-        await sink.write(encodeCheckpoint(positions));
+        await this.#inTurn(used, (database) => database.sync()).catch(stopNode);
+        if (used.length > 0) await sink.write(encodeCheckpoint(positions));
         return inMemory.persist(sink);
       },
       release: () => inMemory.release(),
@@ -154,10 +160,11 @@ export class DurableState {
     this.#staged = [];
     this.#staging = Promise.resolve();
     await this.#endSnapshots(new RaftError('ERR_SNAPSHOT', 'a newer snapshot replaced the state'));
-    await this.#inTurn((database) => database.swap(snapshot));
-    this.#swapped = snapshot;
+    const { used } = this;
+    await this.#inTurn(used, (database) => database.swap(snapshot));
+    this.#swapped = used.length > 0 ? snapshot : null;
     this.#databases.swapped();
-    this.onSwapped();
+    if (this.needsCheckpoint) this.onSwapped();
   }
 
   /** Fails a `stage` that is under way, and begins no other and no sync. */
@@ -174,9 +181,12 @@ export class DurableState {
     await Promise.allSettled([...this.#streams].map((stream) => stream.end(reason)));
   }
 
-  #inTurn(work: (database: Database) => Promise<void>): Promise<void> {
+  #inTurn(
+    databases: readonly Database[],
+    work: (database: Database) => Promise<void>,
+  ): Promise<void> {
     const done = this.#tail.then(async () => {
-      for (const database of this.databases) await work(database);
+      for (const database of databases) await work(database);
     });
     this.#tail = done.catch(() => {});
     return done;

@@ -1,18 +1,26 @@
+import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { TermIndex } from '../../core/term-index.ts';
-import type { Positions } from '../../durable/checkpoint-format.ts';
+import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';
 import type { Database } from '../../durable/database.ts';
 import { indexOf, positionAfter } from '../../durable/position.ts';
 import type { Position } from '../../ports/durable-fsm.ts';
 import type { LogStore } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
 import { DATABASES, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
+import type { ReadableSnapshots } from '../fsm/restore-fsm.ts';
 import type { DurableState } from './durable-state.ts';
 
 /** What an operator does when a database and the stores do not belong together. */
 export const JOIN_AFRESH =
   'remove this server from the cluster, delete both its database and its data directory, and add ' +
   'it again';
+
+interface Starting {
+  readonly stable: StableStore;
+  readonly snaps: ReadableSnapshots;
+  readonly durable?: DurableState | null;
+}
 
 /**
  * Throws if a state machine in memory would take checkpoints for snapshots, or a node would take
@@ -21,19 +29,24 @@ export const JOIN_AFRESH =
  * @param isRecovery false for the start of a node
  */
 export async function checkDatabaseMark(
-  stable: StableStore,
-  durable: DurableState | null,
+  { stable, snaps, durable = null }: Starting,
   isRecovery: boolean,
 ): Promise<void> {
   const mark = await readRecord(stable, DATABASES);
-  if (mark !== 'none' && durable === null) {
-    const text = 'expected a durable state machine, as these stores have had, got one in memory';
+  if (mark === 'recovering' && (!isRecovery || durable === null)) {
+    const text = 'recoverCluster() did not end, and the database may have uncommitted commands';
+    throw new RaftError('ERR_STARTUP', `${text}: call it again, with that database`);
+  }
+  if (durable !== null || mark.length === 0) return;
+  // Not only the newest: a start falls back to an older snapshot if it cannot read that one.
+  for (const { id } of await snaps.list()) {
+    const reader = new HeldReader((await snaps.open(id)).reader);
+    const { positions } = await readCheckpoint(reader).finally(() => reader.release());
+    if (positions === null) continue;
+    const text = `expected a durable state machine, as in the checkpoint ${id}, got one in memory`;
     throw new RaftError('ERR_STARTUP', `${text}: to change it, ${JOIN_AFRESH}`);
   }
-  if (mark === 'recovering' && !isRecovery) {
-    const text = 'recoverCluster() did not end, and the database may have uncommitted commands';
-    throw new RaftError('ERR_STARTUP', `${text}: call it again`);
-  }
+  await writeRecord(stable, DATABASES, []);
 }
 
 /** The snapshot from which a node starts, and the log after it. */
@@ -60,43 +73,44 @@ export class DatabaseStart {
   }
 
   /**
-   * Swaps after a full snapshot. Otherwise each database must be where the checkpoint says, or at
-   * an entry of the log after it. Throws `ERR_STATE_DAMAGED` for one that does not belong here.
+   * Swaps the databases that a full snapshot has. Each other one must be where the checkpoint says,
+   * or at an entry of the log after it. Throws `ERR_STATE_DAMAGED` for one that does not belong here.
    */
   async finish(stored: Stored): Promise<void> {
     const { snapshot, stable } = stored;
+    const { databases, used } = this.#durable;
     const isFull = this.#positions === null && snapshot !== null;
-    const isFirstStart = (await readRecord(stable, DATABASES)) === 'none';
-    if (!isFull) await this.#compare(stored);
-    else if (isFirstStart) await this.#expectEmpty();
+    const names = databases.map(({ name }) => name);
+    const mark = await readRecord(stable, DATABASES);
+    const own = mark === 'recovering' ? names : mark;
+    for (const database of databases) {
+      if (!isFull || !used.includes(database)) await this.#compare(database, stored);
+      else if (!own.includes(database.name)) await expectEmpty(database);
+    }
     // Before the swap: after a crash in it, the next start finds a database that is not empty.
-    if (isFirstStart) await writeRecord(stable, DATABASES, 'used');
+    if (JSON.stringify(own) !== JSON.stringify(names)) await writeRecord(stable, DATABASES, names);
     if (isFull) await this.#durable.swap(snapshot);
   }
 
-  /** These stores have never had a database, so the swap would delete the data of other ones. */
-  async #expectEmpty(): Promise<void> {
-    for (const database of this.#durable.databases) {
-      await database.open();
-      if (database.position === null) continue;
-      const text = `expected ${database} to be empty, as this data directory has had none`;
-      const got = `got one at entry ${database.index}: move it away, and the start fills a new one`;
-      throw new RaftError('ERR_STATE_DAMAGED', `${text}, ${got}`);
-    }
+  async #compare(database: Database, { snapshot, terms, logs }: Stored): Promise<void> {
+    await database.open();
+    const { name, position, index } = database;
+    const expected = this.#positions?.get(name) ?? null;
+    if (position === expected) return;
+    const isInLog = index > (snapshot?.index ?? 0) && terms.termAt(index) !== undefined;
+    if (isInLog && positionAfter(await logs.getLog(index), name) === position) return;
+    const advice = `Put the right files back, or ${JOIN_AFRESH}`;
+    throw new RaftError('ERR_STATE_DAMAGED', `${mismatch(database, expected)} ${advice}`);
   }
+}
 
-  async #compare({ snapshot, terms, logs }: Stored): Promise<void> {
-    for (const database of this.#durable.databases) {
-      await database.open();
-      const { name, position, index } = database;
-      const expected = this.#positions?.get(name) ?? null;
-      if (position === expected) continue;
-      const isInLog = index > (snapshot?.index ?? 0) && terms.termAt(index) !== undefined;
-      if (isInLog && positionAfter(await logs.getLog(index), name) === position) continue;
-      const advice = `Put the right files back, or ${JOIN_AFRESH}`;
-      throw new RaftError('ERR_STATE_DAMAGED', `${mismatch(database, expected)} ${advice}`);
-    }
-  }
+/** The last start had no such database, so the swap would delete the data of other stores. */
+async function expectEmpty(database: Database): Promise<void> {
+  await database.open();
+  if (database.position === null) return;
+  const text = `expected ${database} to be empty, as it is new to this data directory`;
+  const got = `got one at entry ${database.index}: move it away, and the start fills a new one`;
+  throw new RaftError('ERR_STATE_DAMAGED', `${text}, ${got}`);
 }
 
 function mismatch(database: Database, expected: Position | null): string {
