@@ -6,6 +6,7 @@ import {
   bool,
   type Draft,
   encodeTyped,
+  type Field,
   field,
   name,
   readList,
@@ -111,7 +112,7 @@ function writeTimes(to: Encoder, times: ReadonlyMap<string, number>): void {
   }
 }
 
-function readTimes(from: Decoder): Map<string, number> {
+function readTimes(from: Decoder): ReadonlyMap<string, number> {
   const times = new Map<string, number>();
   if (from.takeNil()) return times;
   const count = checkCount(from.mapHeader());
@@ -152,7 +153,7 @@ const pastEventStruct = new Struct<Draft<UserEventMessage>>([
 
 interface EventsOfTime {
   time: number;
-  events: UserEventMessage[];
+  events: readonly UserEventMessage[];
 }
 
 const eventsStruct = new Struct<EventsOfTime>([
@@ -160,7 +161,8 @@ const eventsStruct = new Struct<EventsOfTime>([
   field(
     'Events',
     'events',
-    (to, events) => writeList(to, events, (event) => pastEventStruct.write(to, event)),
+    (to, events: readonly UserEventMessage[]) =>
+      writeList(to, events, (event) => pastEventStruct.write(to, event)),
     (from) => readList(from, MAX_ITEMS, () => pastEventStruct.read(from, newEvent())),
   ),
 ]);

@@ -2,15 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { SimulatedDatabase, type Step } from '../dev/sim/durable/simulated-database.ts';
 import { type SimulatedReplica, SimulatedReplicas } from '../dev/sim/replica/simulated-replicas.ts';
 import { newDeferred } from '../internal/deferred.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import { Comparisons, markOf } from '../operator/compare/comparisons.ts';
 import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
-import { VirtualClock } from '../testing/kit/virtual-clock.ts';
 import { type Entry, encodeEntry } from './commands/entry.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 
 type Member = SimulatedReplica<AnyMachine>;
 
 const LONG = { ttl: 600_000 };
+/** No timer fires, so no comparison expires. */
+const STOPPED = { ...systemClock, setTimer: () => ({ cancel() {} }) };
 
 /** The machine of a {@link SimulatedDatabase}, in memory. */
 class List {
@@ -209,7 +211,7 @@ describe('a replica with a database', () => {
     replicas.network.heal();
     await apply(3);
     await expectEverywhere([1, 2, 3]);
-    const comparisons = new Map([a, c].map((one) => [one, new Comparisons(new VirtualClock())]));
+    const comparisons = new Map([a, c].map((one) => [one, new Comparisons(STOPPED)]));
     for (const [one, own] of comparisons) {
       await replicas.call(one, async ({ raft }) => raft && own.open(raft, 'x'));
     }
