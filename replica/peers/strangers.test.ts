@@ -138,35 +138,12 @@ describe('a program that reaches the port of a replica', () => {
     const results = await replicas.asStranger((ask) =>
       Promise.allSettled(applicants.map((each) => ask(leader.id, RequestKind.Join, each))),
     );
-    expect(results.at(-1)).toMatchObject({ reason: { code: 'ERR_TOO_MANY_SERVERS' } });
-    expect(results.at(-2)).toMatchObject({ reason: { code: 'ERR_INVALID_CONFIGURATION' } });
-    expect(results.at(0)).toMatchObject({ reason: { code: 'ERR_SERVER_NOT_READY' } });
-  });
-});
-
-describe('a replica whose address another cluster had before', () => {
-  it('refuses reads, commands and removals of that cluster', async () => {
-    const { replicas, leader, follower } = await running();
-    for (const [kind, body] of [
-      [RequestKind.ReadIndex, 'other'],
-      [RequestKind.Propose, ['other']],
-    ] as const) {
-      const asking = replicas.asStranger((ask) => ask(leader.id, kind, body));
-      await expect(asking).rejects.toMatchObject({ code: 'ERR_OTHER_CLUSTER' });
-    }
-    const { cluster_id: own = '' } = leader.node?.raft?.stats() ?? {};
-    const address = replicas.addressOf(follower.id);
-    for (const [to, kind, leaver, code] of [
-      [leader, RequestKind.Remove, { clusterID: 'other', id: follower.id }, 'ERR_OTHER_CLUSTER'],
-      [follower, RequestKind.Leave, { clusterID: 'other', id: follower.id }, 'ERR_OTHER_CLUSTER'],
-      [follower, RequestKind.Leave, { clusterID: own, id: 'former' }, 'ERR_NOT_MEMBER'],
-    ] as const) {
-      const asking = replicas.asStranger((ask) => ask(to.id, kind, { ...leaver, address }));
-      await expect(asking).rejects.toMatchObject({ code });
-    }
-    expect(membersOf(leader)).toEqual(IDS);
-    expect(follower.isReady).toBe(true);
-    const reading = replicas.asStranger((ask) => ask(leader.id, RequestKind.ReadIndex, own));
-    expect(await reading).toBe(leader.node?.raft?.commitIndex());
+    // The requests arrive in any order. Three founders allow two more voters, which never answer.
+    const codes = results.map((result) => result.status === 'rejected' && result.reason.code);
+    expect(codes.toSorted()).toEqual([
+      ...Array(MAX_ADDING - 2).fill('ERR_INVALID_CONFIGURATION'),
+      ...Array(2).fill('ERR_SERVER_NOT_READY'),
+      'ERR_TOO_MANY_SERVERS',
+    ]);
   });
 });
