@@ -28,13 +28,12 @@ import {
 } from './arguments/replica-options.ts';
 import { checkRecovery } from './backup/restore.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
-import { MapMachine } from './map/map-machine.ts';
 import { OpenMaps } from './map/open-maps.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { DEFAULT_REMOVAL } from './membership/dead-replicas.ts';
 import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
-import type { ReplicaOptions, ReplicaStore } from './options.ts';
+import type { AllReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
 import { greetedLayer } from './peers/greeted-layer.ts';
 import { Greetings } from './peers/greetings.ts';
@@ -50,7 +49,7 @@ import { Secrets } from './secrets.ts';
 export interface Platform {
   /** The default for `voter`. */
   readonly isVoter: boolean;
-  /** Settings of Raft that are different there. */
+  /** Settings of Raft that are different there, also those that the option `config` lacks. */
   readonly config: (store: ReplicaStore) => Partial<Config>;
   /** Opens the store, if none is given. */
   openStore(options: PlatformOptions): Promise<ReplicaStore>;
@@ -74,7 +73,7 @@ export interface Platform {
 
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
-  ReplicaOptions<AnyMachine>,
+  AllReplicaOptions<AnyMachine>,
   'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
 >;
 
@@ -88,47 +87,34 @@ interface Place {
   readonly peers: ReadonlyMap<ServerID, ServerAddress>;
 }
 
-function placeOf({
-  id,
-  peers = {},
-  discover,
-  stream,
-  address: given,
-}: Pick<ReplicaOptions<AnyMachine>, 'id' | 'peers' | 'address' | 'discover' | 'stream'>): Place {
-  const names = Object.keys(peers);
-  const address = given ?? (names.length === 0 ? stream?.addr() : undefined);
-  if (address === undefined && discover === undefined) {
-    const own = id === undefined ? undefined : peers[id];
-    if (id !== undefined && own !== undefined && names.includes(id)) {
-      return { id, address: own, peers: new Map(Object.entries(peers)) };
-    }
-    throw invalidConfig(`id must be one of the peers, ${names.join(', ')}; got ${id}`);
+function placeOf({ id = '', peers, stream, address = stream?.addr() }: AnyOptions): Place {
+  if (peers === undefined) {
+    if (id !== '' && address !== undefined) return { id, address, peers: new Map([[id, address]]) };
+    throw invalidConfig(`expected an id and an address, got "${id}" and ${address}`);
   }
-  if (id !== undefined && id !== '' && address !== undefined && names.length === 0) {
-    return { id, address, peers: new Map([[id, address]]) };
-  }
-  throw invalidConfig(
-    `expected an id with its address and no peers; got ${id}, ${address} and ${names}`,
-  );
+  const all = new Map(Object.entries(peers));
+  const own = all.get(id);
+  if (own !== undefined) return { id, address: own, peers: all };
+  throw invalidConfig(`id must be one of the peers, ${[...all.keys()].join(', ')}; got "${id}"`);
 }
 
 /** Gives a replica with `discover` an address, if nothing else does. */
 function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
-  const { discover, address, stream, peers, listen } = options;
-  if (discover === undefined || (address ?? stream ?? peers) !== undefined) return options;
+  const { discover, address, stream, listen } = options;
+  if (discover === undefined || (address ?? stream) !== undefined) return options;
   return { ...options, ...platform.addressesBeside?.(discover, listen) };
 }
 
-/** True if its options let a replica found a cluster. */
+/** True if its options let a replica bootstrap a cluster. */
 function isFounder({ join, discover }: AnyOptions): boolean {
   return join === undefined && (discover === undefined || (discover.expect ?? 0) !== 0);
 }
 
-/** Whether a replica votes. Throws if one that does not would have to found a cluster. */
+/** Whether a replica votes. Throws if one that does not would have to bootstrap a cluster. */
 function isVoter(options: AnyOptions, platform: Platform): boolean {
   const votes = options.voter ?? platform.isVoter;
   if (votes || !isFounder(options)) return votes;
-  const why = 'only voters can found a cluster';
+  const why = 'only voters can bootstrap a cluster';
   throw invalidConfig(`expected join or voter: true, got neither: ${why}`);
 }
 
@@ -151,9 +137,7 @@ async function claimMachines(
 ): Promise<Record<string, AnyMachine>> {
   const all = { ...machines, '': machine };
   claim.take(Object.entries(all).map(([name, one]) => [optionOf(name), one]));
-  for (const [name, one] of Object.entries(all)) {
-    if (!(one instanceof MapMachine)) await refuseUsedMachine(name, one);
-  }
+  for (const [name, one] of Object.entries(all)) await refuseUsedMachine(name, one);
   return all;
 }
 
@@ -165,16 +149,16 @@ function claimParts(claim: Claim, { store, stream }: Pick<AnyOptions, 'store' | 
   claim.take(parts);
 }
 
-function loggerOf({ logger, config }: AnyOptions): PartLogger {
+function loggerOf({ logger }: AnyOptions): PartLogger {
   const own = logger && named(logger, 'replica');
-  return new PartLogger('replica', own ?? newLineLogger('replica', config?.logOutput));
+  return new PartLogger('replica', own ?? newLineLogger('replica'));
 }
 
 }
 
 /** What the runner gets from options and platform, without anything to open. */
 function givenParts(options: AnyOptions, { writeArchive }: Platform) {
-  const { cluster = '', join = null, priority = 0, removal, on: listeners = {} } = options;
+  const { cluster, join = null, priority = 0, removal, on: listeners = {} } = options;
   const { operator = true } = options;
   return {
     cluster,
@@ -219,7 +203,7 @@ async function openWithOperator(parts: RunnerParts): Promise<ReplicaRunner> {
 export async function assembleReplica<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
->(given: ReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
+>(given: AllReplicaOptions<M, Others>, platform: Platform): Promise<Replica<M, Others>> {
   checkObject('options', 'ReplicaOptions', given);
   const claim = new Claim();
   const maps = new OpenMaps();
@@ -241,19 +225,19 @@ export async function assembleReplica<
   };
   try {
     const options = withAddress(readReplicaOptions(given), platform);
-    const { cluster = '', discover } = options;
+    const { cluster, discover } = options;
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
     const log = loggerOf(options);
     store ??= await platform.openStore(options);
     await keepClusterName(store, cluster);
-    if (!isFounder(options)) await refuseRecovery(store);
+    await checkRecovery(store, isFounder(options));
     await maps.open(Object.values(machines));
     stream ??= await platform.openStream(address, options);
     if (discover) discovery = await platform.openDiscovery(id, address, discover, options);
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
-    const config = { ...platform.config(store), ...settings };
+    const config = { ...settings, ...platform.config(store) };
     const { clock = systemClock } = config;
     const greetings = new Greetings({ id, cluster, clock, logger: log });
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);

@@ -25,11 +25,13 @@ it('a replica outlives 300 calls of pbkdf2, and names the thread pool', async ()
   const data = mkdtempSync(join(tmpdir(), 'quorate-pool-'));
   const log = new KeptLog();
   const replica = await startReplica({
+    cluster: 'test',
     id: 'a',
     peers: { a: await freeAddress() },
     data,
     machine: replicatedMap<string, number>(),
-    config: { diskTimeout: DISK_TIMEOUT_MS, logger: log },
+    logger: log,
+    config: { diskTimeout: DISK_TIMEOUT_MS },
   });
   onTestFinished(async () => {
     await replica.close();

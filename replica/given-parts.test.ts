@@ -28,13 +28,14 @@ async function newParts() {
 async function startServer() {
   const map = node.replicatedMap<string, number>();
   const { stream, store, closed } = await newParts();
-  const options = { id: 'server', machine: map, logger: silentLogger };
-  const replica = await node.startReplica({ ...options, stream, store });
+  const peers = { server: stream.addr() };
+  const options = { cluster: 'test', id: 'server', machine: map, logger: silentLogger };
+  const replica = await node.startReplica({ ...options, peers, stream, store });
   return { replica, map, closed, address: stream.addr() };
 }
 
 describe('a replica on given parts', () => {
-  it('needs neither files nor an address, and closes what it was given', async () => {
+  it('needs no files and opens no port, and closes what it was given', async () => {
     const { replica, map, closed, address } = await startServer();
     await replica.apply({ set: ['a', 1] });
     expect(map.get('a')).toBe(1);
@@ -47,7 +48,14 @@ describe('a replica on given parts', () => {
   it('closes them, too, when it does not start', async () => {
     const { stream, store, closed } = await newParts();
     const machine = node.replicatedMap<string, number>();
-    const starting = node.startReplica({ id: '', machine, stream, store });
+    const starting = node.startReplica({
+      cluster: 'test',
+      id: '',
+      join: [],
+      machine,
+      stream,
+      store,
+    });
     await expect(starting).rejects.toMatchObject({ code: 'ERR_INVALID_CONFIG' });
     expect(closed).toEqual(['stream', 'store']);
   });
@@ -66,7 +74,8 @@ describe('a replica on given parts', () => {
       },
     };
     const accept = vi.spyOn(stream, 'accept');
-    const starting = node.startReplica({ id: 'a', machine, stream, store, logger });
+    const place = { cluster: 'test', id: 'a', peers: { a: stream.addr() } };
+    const starting = node.startReplica({ ...place, machine, stream, store, logger });
     await expect(starting).rejects.toThrow('a bug');
     expect(new Set(closed)).toEqual(new Set(['stream', 'store']));
     const calls = accept.mock.calls.length;
@@ -82,7 +91,7 @@ describe('a replica on given parts', () => {
     const accept = vi.spyOn(stream, 'accept');
     const machine = node.replicatedMap<string, number>();
     for (const wrong of [{ machine: undefined }, { machine, machines: { other: {} } }]) {
-      const options = Object.assign({ id: 'a', machine, stream, store }, wrong);
+      const options = Object.assign({ cluster: 'test', id: 'a', machine, stream, store }, wrong);
       const message = /^machine(s\["other"\])? must be an object with apply\(\), got /;
       const starting = Reflect.apply(node.startReplica, undefined, [options]);
       await expect(starting).rejects.toThrow(message);
@@ -95,13 +104,14 @@ describe('a replica on given parts', () => {
     const machine = node.replicatedMap<string, number>();
     const peers = { a: '127.0.0.1:1' };
     const { stream, store } = await newParts();
-    const noData = node.startReplica({ id: 'a', peers, machine });
+    // @ts-expect-error: neither data nor store
+    const noData = node.startReplica({ cluster: 'test', id: 'a', peers, machine });
     await expect(noData).rejects.toThrow('expected a directory as data, or a store');
-    const voter = { id: 'a', peers, machine, voter: true };
-    await expect(browser.startReplica(voter)).rejects.toThrow('expected a store');
+    const voter = { cluster: 'test', id: 'a', peers, machine, voter: true };
+    await expect(browser.startReplica({ ...voter, data: 'a' })).rejects.toThrow('expected a store');
     await expect(browser.startReplica({ ...voter, store })).rejects.toThrow('a stream layer');
-    const alone = browser.startReplica({ id: 'a', machine, stream, store });
-    await expect(alone).rejects.toThrow('only voters can found a cluster');
+    const alone = browser.startReplica({ cluster: 'test', id: 'a', peers, machine, stream, store });
+    await expect(alone).rejects.toThrow('only voters can bootstrap a cluster');
   });
 });
 
@@ -112,7 +122,7 @@ describe('a replica in a browser', () => {
     const logger = pino({}, { write: (line) => void lines.push(line) });
     const { stream, store } = await newParts();
     const map = browser.replicatedMap<string, number>();
-    const options = { id: 'page', machine: map, logger, stream, store };
+    const options = { cluster: 'test', id: 'page', machine: map, logger, stream, store };
     const page = await browser.startReplica({ ...options, join: [server.address] });
     await page.apply({ set: ['a', 1] });
     expect(map.get('a')).toBe(1);

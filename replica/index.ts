@@ -8,6 +8,7 @@
  *
  * let total = 0;
  * const replica = await startReplica({
+ *   cluster: 'total',
  *   id: 'a',
  *   peers: { a: '127.0.0.1:7402' },
  *   data: 'data/total',
@@ -66,7 +67,7 @@ export {
 } from './map/replicated-map.ts';
 export type { MapChange, WatchOptions } from './map/watch.ts';
 export type { DiscoverOptions } from './membership/discovery.ts';
-export type { ReplicaOptions, ReplicaStore } from './options.ts';
+export type { AllReplicaOptions, ReplicaOptions, ReplicaStore } from './options.ts';
 export {
   type Applier,
   type ApplyOptions,

@@ -20,8 +20,53 @@ export interface ReplicaStore extends LogStore, StableStore {
   close?(): Promise<void>;
 }
 
-/** How to start a `Replica`. */
-export interface ReplicaOptions<
+/** The keys of the option `config`. */
+export const SETTINGS = [
+  'heartbeatTimeout',
+  'electionTimeout',
+  'leaderLeaseTimeout',
+  'diskTimeout',
+  'snapshotInterval',
+  'snapshotThreshold',
+  'trailingLogs',
+  'maxCommandSize',
+  'maxAppendEntries',
+  'skipEntries',
+  'slowApplyThreshold',
+  'logLevel',
+  'meter',
+] as const;
+
+/** These options are given. */
+type With<Key extends string> = { readonly [K in Key]: NonNullable<unknown> };
+/** These options are not given. */
+type Without<Key extends string> = { readonly [K in Key]?: undefined };
+
+/**
+ * How to start a replica: `cluster`, `id`, `machine`, and one choice of each row.
+ * {@link AllReplicaOptions} describes each option.
+ *
+ * | | choices |
+ * | --- | --- |
+ * | who the others are | `peers`; or `join`, with `address` or `stream`; or `discover` |
+ * | how it is connected | a port, with `listen` and `tls` if you need them; or `stream` |
+ * | where its data is | `data`; or `store` |
+ */
+export type ReplicaOptions<
+  M extends Machine,
+  Others extends Record<string, Machine> = Record<never, Machine>,
+> = AllReplicaOptions<M, Others> &
+  (
+    | (With<'peers'> & Without<'join' | 'discover' | 'address'>)
+    | (With<'join' | 'address'> & Without<'peers' | 'discover'>)
+    | (With<'join' | 'stream'> & Without<'peers' | 'discover'>)
+    | (With<'discover'> & Without<'peers' | 'join'>)
+  ) &
+  (Without<'stream'> | Without<'listen' | 'tls'>) &
+  ((With<'data'> & Without<'store'>) | (With<'store'> & Without<'data'>));
+
+/** Each option of a replica. {@link ReplicaOptions} says which of them go together. */
+export interface AllReplicaOptions<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
 > {
@@ -30,34 +75,31 @@ export interface ReplicaOptions<
   /**
    * The name of the cluster, the same on all its replicas: 1 to 128 letters, digits and `_.:/-`. A
    * replica talks only to replicas of this name. It is stored with the data, and a later start
-   * under another name, or without one, is refused. A cluster without a name gets one by a rolling
-   * update, which cannot be rolled back. Needed with `discover`. Default: no name.
+   * under another name is refused. Give each service a name of its own, also in each environment.
    */
-  readonly cluster?: string;
+  readonly cluster: string;
   /**
    * The addresses of all replicas by their names, `{ a: 'host:port', ... }`, with this one; the
-   * same on all of them. Three replicas go on when one fails, five when two do. Not needed with
-   * `address`.
+   * same on all of them. Three replicas go on when one fails, five when two do.
    */
   readonly peers?: Readonly<Record<string, string>>;
   /**
-   * Where the others reach this replica, `host:port`, if it has no `peers`, but finds them by
-   * `discover` or `join`. Default: the address of `stream`; or with `discover`, the IP address that
-   * gossip advertises, with the port of `listen` or 7000.
+   * Where the others reach this replica, `host:port`, with `join` or `discover`. Default: the
+   * address of `stream`; or with `discover`, the IP address that gossip advertises, with the port of
+   * `listen` or 7000.
    */
   readonly address?: string;
   /**
    * Finds the other replicas by gossip: one address is enough, and there is no list of them. Needs
-   * `cluster`, and `secretKeys` or `tls`.
+   * `secretKeys` or `tls`.
    */
   readonly discover?: DiscoverOptions;
   /**
-   * Addresses of replicas that run: this one becomes a member of their cluster, and never founds
-   * one. If the list is empty, it waits until a member calls {@link Replica.join}. Default: it may
-   * found a cluster.
+   * Addresses of replicas that run: this one becomes a member of their cluster, and never
+   * bootstraps one. If the list is empty, it waits until a member calls {@link Replica.join}.
    */
   readonly join?: readonly string[];
-  /** A directory of this replica only, which outlives the process. Needed without `store`. */
+  /** A directory of this replica only, which outlives the process. */
   readonly data?: string;
   /**
    * In place of `data`, such as in a browser: keeps the data of this replica. The replica closes it
@@ -73,8 +115,8 @@ export interface ReplicaOptions<
    */
   readonly machine: M;
   /**
-   * Listeners from the start on, see {@link Replica.on}. Give `apply` here: a replica may apply
-   * again what it has on its disk before `startReplica` resolves.
+   * Listeners from the start on, see {@link Replica.on}. Give `apply` here: a replica may replay
+   * what it has on its disk before `startReplica` resolves.
    */
   readonly on?: ReplicaListeners;
   /**
@@ -92,8 +134,8 @@ export interface ReplicaOptions<
    */
   readonly stream?: StreamLayer;
   /**
-   * False for a replica that follows the others and takes writes, but counts for no majority. It
-   * cannot found a cluster, so it needs `join` or `discover`. Decides at each start, also after
+   * False for a replica that follows the others and takes writes, but is in no quorum. It cannot
+   * bootstrap a cluster, so it needs `join` or `discover`. Decides at each start, also after
    * `demoteVoter`. Default: true; in a browser false, as browsers may delete data.
    */
   readonly voter?: boolean;
@@ -118,10 +160,13 @@ export interface ReplicaOptions<
   /** A pino logger or one like it. Default: lines on standard error. */
   readonly logger?: Logger;
   /**
-   * Other settings of Raft. Default: those of `defaultConfig()`, with `logLevel` "WARN" and
-   * `eagerCommit`. A replica refuses `noSnapshotRestoreOnStart`, `preVoteDisabled`,
-   * `shutdownOnRemove: false`, an older `protocolVersion`, a `localID` other than `id`, and a
-   * `maxCommandSize` below 4,096.
+   * The settings of Raft that a replica leaves to you, as in {@link Config}. Default: those of
+   * `defaultConfig()`, with `logLevel` "WARN".
+   *
+   * - Timeouts: `heartbeatTimeout`, `electionTimeout`, `leaderLeaseTimeout`, `diskTimeout`
+   * - Snapshots: `snapshotInterval`, `snapshotThreshold`, `trailingLogs`
+   * - Commands: `maxCommandSize` (4,096 or more), `maxAppendEntries`, `skipEntries`
+   * - Logs and metrics: `logLevel`, `slowApplyThreshold`, `meter`
    */
-  readonly config?: Partial<Config>;
+  readonly config?: Partial<Pick<Config, (typeof SETTINGS)[number]>>;
 }

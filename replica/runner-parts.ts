@@ -1,5 +1,5 @@
 import type { Logger } from '../internal/log/logger.ts';
-import type { Backup } from '../operator/archive/backup.ts';
+import type { Backup } from '../operator/archive/archive.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import type { LogStore } from '../raft/ports/log.ts';
@@ -19,8 +19,8 @@ import type { ReplicaLimits } from './replica-limits.ts';
 /** What a replica is made of. Tests and the simulator bring their own. */
 export interface RunnerParts {
   readonly id: ServerID;
-  /** The name of its cluster. Default: none. */
-  readonly cluster?: string;
+  /** The name of its cluster. */
+  readonly cluster: string;
   /** False if it refuses an operator's requests. */
   readonly operator?: boolean;
   /** False if it must count for no majority. */

@@ -21,7 +21,7 @@ import { ReplicatedFSM } from './commands/replicated-fsm.ts';
 import { SessionRunner } from './commands/session-runner.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import { VersionRecord } from './commands/version-record.ts';
-import { validateCode } from './commands/version-table.ts';
+import { whyTooOld } from './commands/version-table.ts';
 import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { LOCKS, type LockCommand } from './locks/lock-command.ts';
@@ -35,7 +35,7 @@ import { VoterWatch } from './membership/voter-watch.ts';
 import { hasData, openRaft, storeClusterID } from './open-raft.ts';
 import { PeerRequests } from './peers/peer-requests.ts';
 import { randomName } from './random-name.ts';
-import { repeat } from './repeat.ts';
+import { retry } from './retry.ts';
 import { DEFAULT_TIMEOUT_MS } from './replica-limits.ts';
 import { refuseFilledDatabases } from './reset/filled-databases.ts';
 import type { RunnerParts } from './runner-parts.ts';
@@ -66,6 +66,7 @@ export class ReplicaRunner {
   readonly #end: Deferred<Error | null> = newDeferred();
   #raft: Raft | null = null;
   #voters: VoterWatch | null = null;
+  #isClosing = false;
   #isStopped = false;
   #stopping: Promise<void> | null = null;
 
@@ -88,7 +89,7 @@ export class ReplicaRunner {
       apply: (command, timeout) => this.#applyToLocks(command, timeout),
     });
     const machines = { ...parts.machines, [LOCKS]: this.locks.table };
-    this.events = new NodeEvents({ machines, listeners, logger, clock, closing });
+    this.events = new NodeEvents({ machines: parts.machines, listeners, logger, clock, closing });
     this.#peerRequests = this.#newPeerRequests(newAdmin);
     this.#fsm = this.#newFSM(machines);
     this.#session = new SessionRunner({
@@ -152,7 +153,7 @@ export class ReplicaRunner {
   }
 
   get isReady(): boolean {
-    return this.#joining.phases.isReady && this.locks.refusal === null;
+    return this.#joining.phases.isReady && !this.#isClosing;
   }
 
   get isLive(): boolean {
@@ -187,7 +188,7 @@ export class ReplicaRunner {
   sync(timeout: Timeout, attempt = () => this.#readNewest(timeout)): Promise<void> {
     const [clock, closing] = [this.#clock, this.#closing.signal];
     const failure = 'the leader did not confirm the read';
-    return repeat({ clock, closing, timeout, everyMs: READ_RETRY_MS, failure }, attempt);
+    return retry({ clock, closing, timeout, everyMs: READ_RETRY_MS, failure }, attempt);
   }
 
   /** The same, and until `isReached` is true. */
@@ -210,6 +211,7 @@ export class ReplicaRunner {
 
   /** Ends the membership of this replica, and closes it in any case. */
   async leave(timeout: Timeout): Promise<void> {
+    this.#isClosing = true;
     await this.locks.close(closed(), timeout);
     this.#joining.tell({ kind: 'end' });
     try {
@@ -221,11 +223,12 @@ export class ReplicaRunner {
 
   /** Waits for jobs, transfers the leadership, and closes everything. */
   async close(timeout: Timeout = DEFAULT_TIMEOUT_MS): Promise<void> {
+    this.#isClosing = true;
     if (!this.locks.isIdle) await this.locks.close(closed(), timeout);
     await this.#stop(null);
   }
 
-  /** A renewal overtakes: behind a burst of the job's own writes it would come too late. */
+  /** Renewals skip the unsent commands, so a job's own writes cannot make it lose its lock. */
   async #applyToLocks(command: LockCommand, timeout: Timeout): Promise<unknown> {
     const [data, isUrgent] = [this.#fsm.encode(LOCKS, command), command.kind === 'renew'];
     return await this.#session.apply({ machine: LOCKS, data, isUrgent }, timeout);
@@ -234,7 +237,6 @@ export class ReplicaRunner {
   #newJoining(process: string, hasData: boolean): Joining {
     return new Joining({
       ...this.#parts,
-      cluster: this.#parts.cluster ?? '',
       fsm: this.#fsm,
       process,
       hasData,
@@ -284,7 +286,7 @@ export class ReplicaRunner {
         this.events.restored();
         this.locks.tell({ kind: 'restored' });
       },
-      versionsChanged: (inForce) => this.#record.save(inForce).catch(writeFailed),
+      versionsChanged: (active) => this.#record.save(active).catch(writeFailed),
       outdated: (error) => void this.#stop(error),
     });
   }
@@ -325,7 +327,7 @@ export class ReplicaRunner {
 
   async #start(origin: Admission | 'founder' | null, process: string): Promise<void> {
     try {
-      const tooOld = validateCode(this.id, this.#fsm.code, await this.#record.load());
+      const tooOld = whyTooOld(this.id, this.#fsm.supportedVersions, await this.#record.load());
       if (tooOld !== null) throw tooOld;
       if (origin !== null) await storeClusterID(this.#parts, origin);
       const requested = (id: ServerID) => this.#peerRequests.duties?.addressOf(id);
@@ -373,7 +375,7 @@ export class ReplicaRunner {
   async #shutDown(cause: Error | null): Promise<void> {
     this.#joining.tell({ kind: 'end' });
     if (cause !== null) this.#logger.error({ error: cause }, 'this replica stops');
-    const reason = cause ?? closed();
+    const reason = closed(cause);
     this.locks.stop(reason);
     if (cause === null) await this.#session.drain(reason, IDLE_LIMIT_MS);
     const limitMs = this.#parts.config.electionTimeout;
@@ -384,7 +386,8 @@ export class ReplicaRunner {
     this.#session.close(reason);
     this.#closing.abort(reason);
     await this.#joining.starting;
-    // Only now: a node that starts would erase it. Closing the stores waits for the write.
+    // Records the failure after a pending start has ended, because a start clears the record.
+    // Closing the stores waits for the write.
     if (cause !== null)
       void this.#parts.logs.diskReport?.keepFailure(failureOf(cause, this.#clock));
     const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;

@@ -5,6 +5,7 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestAuthority } from '../dev/fixtures/certificates.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { freeAddress } from '../dev/processes/cluster/ports.ts';
+import { newLineLogger } from '../internal/log/line-logger.ts';
 import { silentLogger } from '../internal/log/logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
@@ -26,7 +27,7 @@ async function freePeers(...ids: string[]): Promise<Record<string, string>> {
 
 function start(id: string, peers: Record<string, string>, map: ReplicatedMap<string, number>) {
   const data = join(directory, id);
-  return startReplica({ id, peers, data, machine: map, logger: silentLogger });
+  return startReplica({ cluster: 'test', id, peers, data, machine: map, logger: silentLogger });
 }
 
 describe('three replicas on disks and sockets', () => {
@@ -66,6 +67,7 @@ describe('startReplica', () => {
     const replicas = await Promise.all(
       Object.keys(peers).map(async (id) =>
         startReplica({
+          cluster: 'test',
           id,
           peers,
           data: join(directory, id),
@@ -98,7 +100,7 @@ describe('startReplica', () => {
   it('says which ids there are', async () => {
     const peers = { a: '127.0.0.1:1', b: '127.0.0.1:2' };
     await expect(start('c', peers, map)).rejects.toThrow(
-      'id must be one of the peers, a, b; got c',
+      'id must be one of the peers, a, b; got "c"',
     );
   });
 
@@ -123,7 +125,14 @@ describe('startReplica', () => {
       snapshot: () => [],
       async restore() {},
     };
-    const replica = await startReplica({ id: 'a', peers, data: directory, machine, logger });
+    const replica = await startReplica({
+      cluster: 'test',
+      id: 'a',
+      peers,
+      data: directory,
+      machine,
+      logger,
+    });
     const callerOfApply = async () => await replica.apply('x');
     const failed = callerOfApply();
     await expect(failed).rejects.toThrow('a bug in x');
@@ -142,6 +151,7 @@ describe('startReplica', () => {
     };
     const data = join(directory, 'a');
     await using replica = await startReplica({
+      cluster: 'test',
       id: 'a',
       peers,
       data,
@@ -159,16 +169,17 @@ describe('startReplica', () => {
   });
 });
 
-it('logs a refused connection to logOutput before its cluster is founded', async () => {
+it('logs a refused connection before its cluster is founded', async () => {
   const peers = await freePeers('a', 'b', 'c');
   const lines: string[] = [];
   const replica = await startReplica({
+    cluster: 'test',
     id: 'a',
     peers,
     data: directory,
     machine: replicatedMap(),
     tls: await (await TestAuthority.create('replicas')).member(),
-    config: { logOutput: { write: (line) => lines.push(line) } },
+    logger: newLineLogger('test', { write: (line) => lines.push(line) }),
   });
   onTestFinished(() => replica.close(1));
   const stranger = net.connect(Number(peers['a']?.split(':')[1]), '127.0.0.1');

@@ -1,5 +1,5 @@
 /**
- * One replica of the database: `node server.mjs NAME`. a, b and c found the cluster; d joins it.
+ * One replica of the database: `node server.mjs NAME`. a, b and c bootstrap; d joins them.
  * Two more arguments are the first of their ports, and the directory for their data.
  */
 import { once } from 'node:events';
@@ -21,6 +21,7 @@ process.once('disconnect', () => process.exit(1));
 
 const machine = new SQLiteMachine(join(directory, id, 'sqlite'));
 const replica = await startReplica({
+  cluster: 'sqlite',
   id,
   ...(id in peers ? { peers } : { address: addressOf(id), join: Object.values(peers) }),
   data: join(directory, id, 'raft'),

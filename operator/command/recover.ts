@@ -90,7 +90,7 @@ async function request(
   if (!flags.yes && silent.length > 0) await confirm(terminal, silent);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
-  const hasDatabase = (await readRecord(stores.stable, DATABASES)) !== 'none';
+  const hasDatabase = (await readRecord(stores.stable, DATABASES)).length > 0;
   const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
   for (const line of [...outcome, ...NEXT_STEPS]) terminal.print(line);
 }

@@ -1,11 +1,21 @@
 import { HeldReader } from '../../internal/held-reader.ts';
-import { objectOf, orNull, readBytes, readNumber, readText } from '../../internal/readers.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import {
+  objectOf,
+  orNull,
+  readBytes,
+  readFlag,
+  readNumber,
+  readString,
+  readText,
+} from '../../internal/readers.ts';
 import { openState } from '../../raft/durable/open-state.ts';
 import { ErrNothingNewToSnapshot, hasCode } from '../../raft/errors.ts';
 import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { RaftState } from '../../raft/state.ts';
 import { readNothing, readShown } from './bodies.ts';
-import { expectCluster } from './members.ts';
-import { type AdminRequest, type AdminTarget, type Handler, handlerOf, nodeOf } from './request.ts';
+import { BEGIN_TIMEOUT_MS, expectCluster } from './members.ts';
+import { type AdminTarget, adminRequest, type Handler, handlerOf, nodeOf } from './request.ts';
 import { inChunks, type Stream, type StreamSlot, streamError } from './stream-slot.ts';
 
 /** How long a server may need to apply the leader's barrier. */
@@ -15,46 +25,32 @@ const CATCH_UP_MS = 30_000;
 export type OpenedBackup = Pick<SnapshotMeta, 'version' | 'id' | 'index' | 'term' | 'size'>;
 
 /** Asks the leader of the cluster with this ID to commit a barrier. Answers with its index. */
-export const BARRIER: AdminRequest<string, number> = {
-  kind: 50,
-  name: 'barrier',
-  right: 'admin',
-  question: readShown,
-  answer: readNumber,
-};
+export const BARRIER = adminRequest(50, 'barrier', readShown, readNumber);
 
 /** Takes a snapshot that has the entry `index`; for `null`, of whatever the server has. */
-export const OPEN_BACKUP: AdminRequest<{ stream: string; index: number | null }, OpenedBackup> = {
-  kind: 51,
-  name: 'backup',
-  right: 'admin',
-  question: objectOf({ stream: readText, index: orNull(readNumber) }),
-  answer: objectOf<OpenedBackup>({
+export const OPEN_BACKUP = adminRequest(
+  51,
+  'backup',
+  objectOf({ stream: readText, index: orNull(readNumber) }),
+  objectOf<OpenedBackup>({
     version: readNumber,
     id: readShown,
     index: readNumber,
     term: readNumber,
     size: readNumber,
   }),
-};
+);
 
 /** Asks for the next chunk of the state. An empty one is its end. */
-export const READ_BACKUP: AdminRequest<{ stream: string; offset: number }, Uint8Array> = {
-  kind: 52,
-  name: 'read backup',
-  right: 'admin',
-  question: objectOf({ stream: readText, offset: readNumber }),
-  answer: readBytes,
-};
+export const READ_BACKUP = adminRequest(
+  52,
+  'read backup',
+  objectOf({ stream: readText, offset: readNumber }),
+  readBytes,
+);
 
 /** Ends the download or upload of this name. */
-export const END_STREAM: AdminRequest<string, null> = {
-  kind: 53,
-  name: 'end stream',
-  right: 'admin',
-  question: readText,
-  answer: readNothing,
-};
+export const END_STREAM = adminRequest(53, 'end stream', readText, readNothing);
 
 class Download implements Stream {
   readonly meta: OpenedBackup;
@@ -116,4 +112,28 @@ export function backupHandlers(target: AdminTarget, slot: StreamSlot): Handler[]
     ),
     handlerOf(END_STREAM, (stream) => slot.end(stream).then(() => null)),
   ];
+}
+
+const readTaken = objectOf({ index: readNumber, size: readNumber, isCheckpoint: readFlag });
+
+/** Asks a server of the cluster with this ID to take a snapshot. It needs no leader. */
+export const TAKE_SNAPSHOT = adminRequest(42, 'snapshot', readString, readTaken);
+
+/** Answers {@link TAKE_SNAPSHOT}. */
+export function takeSnapshotHandler(target: AdminTarget): Handler {
+  return handlerOf(TAKE_SNAPSHOT, async (clusterID, caller) => {
+    target.logger.info({ caller: caller.name }, 'an operator asks for a snapshot');
+    const raft = nodeOf(target);
+    expectCluster(target.status(), clusterID);
+    // A snapshot needs an applied entry after the newest configuration. An idle cluster has none.
+    if (raft.state() === RaftState.Leader) await raft.barrier(BEGIN_TIMEOUT_MS).error();
+    await raft.snapshot();
+    const [newest] = await target.snapshots.list();
+    if (newest === undefined) throw new RaftError('ERR_NO_SNAPSHOT', 'there is no snapshot');
+    return {
+      index: newest.index,
+      size: newest.size,
+      isCheckpoint: Boolean(raft.access.fullSnapshots),
+    };
+  });
 }

@@ -1,6 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { defaultConfig } from '../../raft/config.ts';
 import { newInmemSnapshotStore } from '../../snapshot/inmem-snapshot-store.ts';
 import { newInmemStore } from '../../store/inmem-store.ts';
 import { newTCPStreamLayer } from '../../transport/stream/tcp-stream-layer.ts';
@@ -41,7 +40,13 @@ const newStore = () => Object.assign(newInmemStore(), { snapshots: newInmemSnaps
 
 /** A cluster of one, in memory, with whatever JavaScript can pass. */
 async function start(more: object = {}, starter = startReplica): Promise<Replica> {
-  const options = { id: 'a', peers: { a: '127.0.0.1:0' }, logger: silentLogger, config };
+  const options = {
+    cluster: 'test',
+    id: 'a',
+    peers: { a: '127.0.0.1:0' },
+    logger: silentLogger,
+    config,
+  };
   const all = { ...options, machine: new Words(), store: newStore(), ...more };
   const replica = await starter(all);
   onTestFinished(() => replica.close());
@@ -50,7 +55,8 @@ async function start(more: object = {}, starter = startReplica): Promise<Replica
 
 /** The same, on a port that is free. */
 async function startOnPort(more: object = {}): Promise<Replica> {
-  return start({ peers: undefined, stream: await newTCPStreamLayer('127.0.0.1:0', null), ...more });
+  const stream = await newTCPStreamLayer('127.0.0.1:0', null);
+  return start({ peers: { a: stream.addr() }, stream, ...more });
 }
 
 function refusal(code: string, text: string): object {
@@ -66,6 +72,8 @@ describe.each([
 
   it.each<[string, object]>([
     ['options has no key "peer", did you mean peers?', { peer: {} }],
+    ["cluster must be a name such as 'orders'", { cluster: undefined }],
+    ['digits and _.:/-, got ""', { cluster: '' }],
     ['id must be a string, got 1', { id: 1 }],
     ['peers must be a plain object, got an array', { peers: ['a:1'] }],
     ['peers["b"] must be a string, got undefined', { peers: { a: 'a:1', b: undefined } }],
@@ -101,15 +109,17 @@ describe.each([
 
   it.each<[string, object]>([
     ['expected data or store, got both', { data: 'data' }],
+    ['expected peers, join or discover, got none', { peers: undefined, address: 'a:1' }],
+    ['expected peers or join, got both', { join: [] }],
+    ['expected peers or discover, got both', { discover: {} }],
+    ['expected peers or address, got both', { address: 'a:1' }],
+    ['expected join or discover, got both', { peers: undefined, join: [], discover: {} }],
+    ['expected an id and an address, got "a" and undefined', { peers: undefined, join: [] }],
     ['got a:1 twice', { peers: { a: 'a:1', b: 'a:1' } }],
     ['config has no key "timeout"', { config: { timeout: 1 } }],
-    ['noSnapshotRestoreOnStart must be false', { config: { noSnapshotRestoreOnStart: true } }],
-    ['preVoteDisabled must be false', { config: { preVoteDisabled: true } }],
-    ['shutdownOnRemove must be true', { config: { shutdownOnRemove: false } }],
-    ['protocolVersion must be 3', { config: { protocolVersion: 2 } }],
-    ['localID must be the id, "a", got "b"', { config: { localID: 'b' } }],
+    ['config has no key "preVoteDisabled"', { config: { preVoteDisabled: true } }],
     ['maxCommandSize must be at least 4096', { config: { maxCommandSize: 10 } }],
-    ['preVoteDisabled must be true or false', { config: { preVoteDisabled: 'false' } }],
+    ['trailingLogs must be a whole number', { config: { trailingLogs: '1' } }],
   ])('refuses the configuration: %s', async (text, wrong) => {
     const starting = start({ voter: true, ...wrong }, starter);
     await expect(starting).rejects.toMatchObject(refusal('ERR_INVALID_CONFIG', text));
@@ -121,7 +131,6 @@ describe('the options of a replica', () => {
     const [list, key] = [['b:1'], Buffer.of(1)];
     const options = readReplicaOptions({
       machine: new Words(),
-      join: list,
       cluster: 'orders',
       discover: { seeds: list, secretKeys: [key] },
       config: { skipEntries: list },
@@ -129,35 +138,28 @@ describe('the options of a replica', () => {
     list.pop();
     key.fill(0);
     expect(options).toMatchObject({
-      join: ['b:1'],
       discover: { seeds: ['b:1'], secretKeys: [Buffer.of(1)] },
       config: { skipEntries: ['b:1'] },
     });
   });
 
-  it.each([{ peers: { a: '127.0.0.1:0', b: 'http://b:1' } }, { join: ['b'] }])(
-    'have only addresses that can be dialled: %j',
-    async (wrong) => {
-      await expect(start(wrong)).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
-    },
-  );
+  it.each([
+    { peers: { a: '127.0.0.1:0', b: 'http://b:1' } },
+    { peers: undefined, address: '127.0.0.1:0', join: ['b'] },
+  ])('have only addresses that can be dialled: %j', async (wrong) => {
+    await expect(start(wrong)).rejects.toMatchObject({ code: 'ERR_INVALID_ADDRESS' });
+  });
 
   it('cannot have tls beside a stream layer, which would not use it', async () => {
     const tls = { ca: 'ca', cert: 'cert', key: 'key' };
     await expect(startOnPort({ tls })).rejects.toThrow('expected tls or stream, got both');
   });
 
-  it('may be undefined, and may have all of defaultConfig() and a logOutput', async () => {
-    const write = vi.fn();
-    const settings = {
-      ...defaultConfig(),
-      ...config,
-      logOutput: { write },
-      trailingLogs: undefined,
-    };
-    const replica = await startOnPort({ logger: undefined, config: settings });
+  it('may be undefined', async () => {
+    const settings = { ...config, trailingLogs: undefined };
+    const replica = await startOnPort({ listen: undefined, config: settings });
     await replica.sync(0);
-    await expect.poll(() => write.mock.calls.join()).toContain('entering leader state');
+    expect(replica.raft?.reloadableConfig()).toMatchObject({ trailingLogs: 10_240 });
   });
 });
 
@@ -179,7 +181,7 @@ describe('the objects of a caller', () => {
     const [machine, store] = [new Words(), newStore()];
     const stream = await newTCPStreamLayer('127.0.0.1:0', null);
     const close = vi.spyOn(stream, 'close');
-    const replica = await start({ peers: undefined, machine, store, stream });
+    const replica = await start({ peers: { a: stream.addr() }, machine, store, stream });
     for (const again of [{ machine }, { machines: { machine } }, { store }, { stream }]) {
       await expect(start(again)).rejects.toThrow('got one that a replica uses');
     }
@@ -221,7 +223,7 @@ describe('a call of a replica', () => {
     ['index must be a whole number', 'snapshot', ['1']],
   ])('rejects at once, and changes nothing: %s', async (text, method, values) => {
     // It has no leader, so a call that is not refused at once waits.
-    const replica = await startOnPort({ join: [] });
+    const replica = await startOnPort({ peers: undefined, join: [] });
     const call = Reflect.apply(Object(replica)[method], replica, values);
     await expect(call).rejects.toMatchObject(refusal('ERR_INVALID_ARGUMENT', text));
     expect(replica.live).toBe(true);

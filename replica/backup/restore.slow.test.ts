@@ -25,7 +25,16 @@ beforeEach(async () => {
 
 async function start<M extends Machine>(id: string, machine: M, more: object = {}) {
   const [peers, data] = [{ [id]: await freeAddress() }, join(directory, id)];
-  const replica = await startReplica({ id, peers, data, machine, logger, config, ...more });
+  const replica = await startReplica({
+    cluster: 'test',
+    id,
+    peers,
+    data,
+    machine,
+    logger,
+    config,
+    ...more,
+  });
   onTestFinished(() => replica.close(1));
   return replica;
 }
@@ -71,14 +80,16 @@ it('a new cluster has values, deadlines and finished jobs, no locks, and higher 
 
 it('numbers rise and deadlines keep their distance if the old clock was a day ahead', async () => {
   const wallTime = () => new Timestamp(Math.floor(Date.now() / 1000) + 86_400, 0);
-  const clock = { ...systemClock, wallTime };
-  const old = await start('old', replicatedMap(), { config: { ...config, clock } });
+  const ahead = vi.spyOn(systemClock, 'wallTime').mockImplementation(wallTime);
+  onTestFinished(() => ahead.mockRestore());
+  const old = await start('old', replicatedMap());
   await old.apply({ set: ['ends', 1], ttl: 1000 }, GENEROUS_MS);
   const last = await old.apply({ changes: [{ set: ['kept', 1] }] });
   const lock = await old.lock('any');
   await lock.release();
   await writeFile(backup, await old.backup(GENEROUS_MS));
   await old.close();
+  ahead.mockRestore();
 
   const map = replicatedMap<string, number>();
   const fresh = await startRestored(map);

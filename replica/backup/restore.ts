@@ -1,7 +1,7 @@
 import { invalidConfig } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Random } from '../../internal/random.ts';
-import type { Backup } from '../../operator/archive/backup.ts';
+import type { Backup } from '../../operator/archive/archive.ts';
 import { hasExistingState } from '../../raft/bootstrap.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { type Future, rejectedFuture } from '../../raft/future.ts';

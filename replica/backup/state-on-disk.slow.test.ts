@@ -33,6 +33,7 @@ async function start(name: string, database: SimulatedDatabase | null, backup?: 
   if (backup !== undefined) await restoreReplica({ backup, data: join(directory, name) });
   const address = await freeAddress();
   const replica = await startReplica({
+    cluster: 'test',
     ...{ id: 'a', peers: { a: address }, data: join(directory, name), config },
     ...{ machine: database?.machine() ?? inMemory, logger: silentLogger },
   });

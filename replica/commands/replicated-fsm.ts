@@ -1,3 +1,4 @@
+import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { runSteps, type Steps } from '../../internal/steps.ts';
 import { FailureInBatch } from '../../raft/apply-failure.ts';
@@ -14,7 +15,8 @@ import {
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
 import type { StateItem } from '../../raft/typed/state-item.ts';
 import { encodeCommand, malformedCommand } from '../../raft/typed/typed-values.ts';
-import { ClusterClock, isTimed, type Tick, type TimedMachine } from '../time/cluster-clock.ts';
+import { ClusterClock, type Tick } from '../time/cluster-clock.ts';
+import { BuiltInMachine } from './built-in.ts';
 import type { CommandOutcome, MachineVersions } from './client-session.ts';
 import { CommandRun } from './command-run.ts';
 import {
@@ -31,7 +33,7 @@ import { SessionTable } from './session-table.ts';
 import { stateItemsOfReplica } from './state-items.ts';
 import { bytesOf, checkCommandOf, commandOf } from './state-machine.ts';
 import { type VersionList, versionIn } from './version-list.ts';
-import { nameOfMachine, VersionTable, validateCode } from './version-table.ts';
+import { nameOfMachine, VersionTable, whyTooOld } from './version-table.ts';
 
 /** The outcome of a command that a database had at the start. Its caller was an earlier process. */
 const APPLIED_EARLIER: CommandOutcome = { kind: 'applied', response: undefined };
@@ -46,10 +48,10 @@ const APPLIED_EARLIER: CommandOutcome = { kind: 'applied', response: undefined }
 export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions {
   /** The time by which values and leases end. */
   readonly time = new ClusterClock();
-  readonly code: VersionList;
+  readonly supportedVersions: VersionList;
   readonly [SHARES_ENTRIES] = true;
   readonly [DATABASES]: Databases | null;
-  readonly #timed: readonly TimedMachine[];
+  readonly #builtIn: readonly BuiltInMachine[];
   readonly #options: ReplicatedFSMOptions;
   readonly #machines: MachineSet;
   readonly #sessions = new SessionTable();
@@ -61,16 +63,18 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   constructor(options: ReplicatedFSMOptions) {
     this.#options = options;
     this.#machines = new MachineSet(options.server, options.machines);
-    this.code = this.#machines.code;
-    this.#timed = Object.values<object>(options.machines).filter(isTimed);
-    for (const machine of this.#timed) machine.useTime(this.time);
+    this.supportedVersions = this.#machines.supportedVersions;
+    this.#builtIn = Object.values<object>(options.machines).filter(
+      (one) => one instanceof BuiltInMachine,
+    );
+    for (const machine of this.#builtIn) machine.time = this.time;
     this.#snapshots = new ReplicaSnapshots({
       server: options.server,
       machines: this.#machines,
       sessions: this.#sessions,
       versions: this.#versions,
       time: this.time,
-      follow: (inForce) => this.#follow(inForce),
+      activate: (active) => this.#activate(active),
       refuse: (error) => this.#refuse(error),
       replaced: () => this.#replaced(),
     });
@@ -79,12 +83,12 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
 
   /** True while something waits for time to pass. */
   get hasDeadlines(): boolean {
-    return this.#timed.some((machine) => machine.hasDeadlines);
+    return this.#builtIn.some((machine) => machine.hasDeadlines);
   }
 
   /** The machines that have had a command, with their versions in force. */
-  get inForce(): VersionList {
-    return this.#versions.used;
+  get activeVersions(): VersionList {
+    return this.#versions.activeVersions;
   }
 
   /** False until its founders have voted. */
@@ -105,7 +109,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   encode(name: string, command: unknown): Uint8Array {
     const { machine } = this.#machines.get(name);
     const data = encodeCommand({ encode: bytesOf }, command);
-    const own = versionIn(this.code, name);
+    const own = versionIn(this.supportedVersions, name);
     // The version in force may still rise to that of this code: until then the leader decides.
     if (machine.parseCommand === undefined || (own > 1 && this.versionOf(name) < own)) return data;
     try {
@@ -125,8 +129,9 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     const entry = decodeEntry(data);
     if (entry.kind !== 'command') return;
     const { machine } = this.#machines.get(entry.machine);
-    const version = entry.version === 0 ? versionIn(this.code, entry.machine) : entry.version;
-    if (version > versionIn(this.code, entry.machine)) {
+    const version =
+      entry.version === 0 ? versionIn(this.supportedVersions, entry.machine) : entry.version;
+    if (version > versionIn(this.supportedVersions, entry.machine)) {
       throw new RaftError('ERR_MACHINE_VERSION', `the leader does not have version ${version} yet`);
     }
     checkCommandOf(machine, entry.data, version);
@@ -208,7 +213,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     if (refusal !== null) return { kind: 'not-applied', error: refusal };
     if (!this.#versions.isUsed(name)) {
       this.#versions.use(name);
-      this.#follow(this.inForce);
+      this.#activate(this.activeVersions);
     }
     const [target, version] = [this.#machines.get(name), this.versionOf(name)];
     if (target.database?.has(log)) return APPLIED_EARLIER;
@@ -221,7 +226,6 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       const failure = `version ${version} came into force, and refuses the command`;
       return { kind: 'not-applied', error: wrapError('ERR_INVALID_COMMAND', failure, thrown) };
     }
-    this.#machines.withState.add(name);
     run.add(target, version, { entry, log, command });
     return null;
   }
@@ -256,15 +260,10 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   *#tick(tick: Tick, log: Log): Steps {
     const fromMs = this.time.timeMs;
     if (!this.time.apply(tick)) return;
-    for (const { name, machine, database } of this.#machines.all) {
+    for (const { name, expire } of this.#machines.all) {
       // A machine without a command is in no snapshot, so a tick must not change it.
-      if (!isTimed(machine) || !this.#versions.isUsed(name)) continue;
-      if (database === null) {
-        if (machine.expire(fromMs, log)) this.#options.expired();
-      } else if (!database.has(log) && machine.endsSomething?.(fromMs)) {
-        const expiring = database.commit(log, (position) => machine.expire(fromMs, log, position));
-        if (yield expiring) this.#options.expired();
-      }
+      const result = this.#versions.isUsed(name) && expire(fromMs, log);
+      if (isPromiseLike(result) ? yield result : result) this.#options.expired();
     }
   }
 
@@ -278,7 +277,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   #raiseVersions(): void {
     const raised = this.#versions.raise();
     if (raised.length === 0) return;
-    this.#follow(this.inForce);
+    this.#activate(this.activeVersions);
     for (const [machine, version] of raised) {
       this.#options.logger.info(
         { machine: nameOfMachine(machine), version },
@@ -288,11 +287,12 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   }
 
   /** Reports new versions in force. Throws if this code is too old to apply anything under them. */
-  #follow(inForce: VersionList): void {
-    // A start tries older snapshots, and a full one among them would set the databases back.
+  #activate(active: VersionList): void {
+    // After one refusal, refuse all snapshots. Otherwise the start falls back to an older full one,
+    // and overwrites newer databases.
     if (this.#refusal !== null) throw this.#refusal;
-    this.#options.versionsChanged(inForce);
-    const error = validateCode(this.#options.server, this.code, inForce);
+    this.#options.versionsChanged(active);
+    const error = whyTooOld(this.#options.server, this.supportedVersions, active);
     if (error !== null) this.#refuse(error);
   }
 

@@ -4,7 +4,6 @@ import type { Logger } from '../../internal/log/logger.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { type Configuration, inConfiguration } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
 import type { Observation } from '../../raft/observation.ts';
 import type { Log } from '../../raft/ports/log.ts';
 import type { OpenSnapshot } from '../../raft/ports/snapshot.ts';
@@ -12,10 +11,9 @@ import type { RPC } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
+import { BuiltInMachine } from '../commands/built-in.ts';
 import { type AnyMachine, commandOf } from '../commands/state-machine.ts';
-import { LOCKS } from '../locks/lock-command.ts';
-import { MapMachine } from '../map/map-machine.ts';
-import { repeat } from '../repeat.ts';
+import { within } from '../retry.ts';
 import {
   ReplicaEventHub,
   type ReplicaEvents,
@@ -37,7 +35,7 @@ const SLOW_LISTENER =
 
 /** What {@link NodeEvents} need. */
 export interface NodeEventsOptions {
-  /** By name; `''` for the main one. */
+  /** The user's, by name; `''` for the main one. Commands of other machines are no events. */
   readonly machines: Readonly<Record<string, AnyMachine>>;
   readonly listeners: ReplicaListeners;
   readonly logger: Logger;
@@ -131,14 +129,15 @@ export class NodeEvents {
     { index, data }: Pick<Log, 'index' | 'data'>,
     version: number,
   ): Promise<void> | undefined {
-    if (name === LOCKS) return undefined;
-    this.changed();
     const machine = this.#machines[name];
-    if (!this.#hub.has('apply') || data === null || machine === undefined) return undefined;
-    if (this.#closing.aborted) return undefined;
+    if (machine === undefined) return undefined;
+    this.changed();
+    if (!this.#hub.has('apply') || data === null || this.#closing.aborted) return undefined;
     // What a map makes of a command is internal: listeners get the command as it was given.
     const decode = () =>
-      machine instanceof MapMachine ? msgpackCodec.decode(data) : commandOf(machine, data, version);
+      machine instanceof BuiltInMachine
+        ? msgpackCodec.decode(data)
+        : commandOf(machine, data, version);
     const event = () => ({ index, machine: name, command: decode() });
     const stored = this.#store(index, event);
     // No Promise.race with a promise for the closing: that promise would keep every race, and so
@@ -159,7 +158,7 @@ export class NodeEvents {
     try {
       await this.#raft?.access.untilDurable(index);
     } catch {
-      return; // The node stops, and applies the command again when it is started.
+      return; // The node stops, and replays the command when it is started.
     }
     if (this.#closing.aborted) return;
     await Promise.all(this.#hub.emitEach('apply', event).filter(isPromiseLike));
@@ -169,19 +168,10 @@ export class NodeEvents {
    * Gets a snapshot from the listeners. Rejects if they take too long; the leader then sends its
    * own.
    */
-  async #loadSnapshot(index: number): Promise<OpenSnapshot | null> {
-    const found = await repeat(
-      {
-        clock: this.#clock,
-        closing: this.#closing,
-        timeout: REFRESH_TIMEOUT_MS,
-        everyMs: REFRESH_TIMEOUT_MS,
-        failure: 'the listeners of "refresh" gave no snapshot',
-      },
-      () => this.#askForSnapshot(index).catch(asError),
-    );
-    if (found instanceof Error) throw found;
-    return found;
+  #loadSnapshot(index: number): Promise<OpenSnapshot | null> {
+    const failure = 'the listeners of "refresh" gave no snapshot';
+    const limit = { clock: this.#clock, closing: this.#closing, timeout: REFRESH_TIMEOUT_MS };
+    return within({ ...limit, failure }, () => this.#askForSnapshot(index));
   }
 
   /** Asks the listeners for a snapshot that reaches up to `index`. */

@@ -11,7 +11,7 @@ import type { LockRunner } from './lock-runner.ts';
 
 /** A lock that is held or waited for. */
 export interface LockInfo {
-  /** Its name. Those of jobs are `-leader/NAME` and `-once/NAME`. */
+  /** Its name. Those of jobs are `-singleton/NAME` and `-once/NAME`. */
   name: string;
   /** Its mode. */
   mode: LockMode;
@@ -40,15 +40,15 @@ export interface LockManager {
    * @returns what the callback returned or threw, once the lock is released. Without a majority it
    *   waits for the release for `ttl` or 10 seconds, whichever is less. Rejects with a `TypeError`
    *   (code `ERR_INVALID_ARGUMENT`) or a `NotSupportedError` for wrong arguments,
-   *   `ERR_TOO_MANY_LOCKS`, or the reason for which the replica closes while the request waits
+   *   `ERR_NOT_APPLIED` if too many requests or commands wait, or `ERR_RAFT_SHUTDOWN`
    *
    * @example
    * ```ts
    * import { replicatedMap, startReplica } from 'quorate/replica';
    *
    * const counts = replicatedMap<string, number>();
-   * const peers = { a: '127.0.0.1:7411' };
-   * const replica = await startReplica({ id: 'a', peers, data: 'locks', machine: counts });
+   * const place = { cluster: 'invoices', id: 'a', peers: { a: '127.0.0.1:7411' } };
+   * const replica = await startReplica({ ...place, data: 'locks', machine: counts });
    * const nextInvoice = () =>
    *   replica.locks.request('invoices', async (lock) => {
    *     const number = (counts.get('invoices') ?? 0) + 1;

@@ -7,12 +7,12 @@ import type { Random } from '../../internal/random.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
 import type { ServerID } from '../../raft/configuration.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { CommandOutcome } from '../commands/client-session.ts';
-import { repeat } from '../repeat.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
+import { within } from '../retry.ts';
 import type { Lock } from './lock.ts';
 import { type LockCall, LockClient, type LockEffect, type LockInput } from './lock-client.ts';
 import type { LockCommand } from './lock-command.ts';
@@ -144,7 +144,7 @@ export class LockRunner {
     const all = (what: 'settled' | 'ended') => Promise.all(callers.map((one) => one[what].promise));
     try {
       const closing = this.#stopped.signal;
-      await repeat({ clock, closing, timeout, everyMs: 0, failure: '' }, () => all('settled'));
+      await within({ clock, closing, timeout, failure: 'jobs did not end' }, () => all('settled'));
       await isWithin(clock, CLOSE_RELEASE_MS, all('ended'));
     } catch {
       const running = callers.filter((caller) => caller.running !== null);
@@ -175,7 +175,8 @@ export class LockRunner {
     if (this.#callers.size < maxRequests) return null;
     // Limit: requests for locks
     const text = `expected at most ${maxRequests} locks held or waited for at a time, got more`;
-    return new RaftError('ERR_TOO_MANY_LOCKS', text);
+    const cause = new RaftError('ERR_TOO_MANY_LOCKS', text);
+    return wrapError('ERR_NOT_APPLIED', 'the lock was not requested', cause);
   }
 
   #add(call: HoldCall): Caller {

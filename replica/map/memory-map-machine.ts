@@ -20,7 +20,7 @@ export class MemoryMapMachine
     return this.#store;
   }
 
-  /** Makes it as new: the replica applies its log again. */
+  /** Makes it as new: the replica replays its log. */
   open(): void {
     this.history.reopen();
     if (this.#store.revision > 0) this.#replace(new MemoryStore(), '');
@@ -34,7 +34,7 @@ export class MemoryMapMachine
   }
 
   snapshot(): SnapshotItems<MapItem> {
-    const header = { revision: this.#store.revision, position: this.history.position };
+    const header = { revision: this.#store.revision, cursor: this.history.cursor };
     const entries = this.#store.snapshot();
     return { [Symbol.iterator]: () => itemsOf(header, entries), release: () => entries.release() };
   }
@@ -49,8 +49,8 @@ export class MemoryMapMachine
     this.history.add(change);
   }
 
-  #replace(store: MemoryStore, position: string): void {
+  #replace(store: MemoryStore, cursor: string): void {
     this.#store = store;
-    this.history.reset(position);
+    this.history.reset(cursor);
   }
 }

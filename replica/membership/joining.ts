@@ -155,7 +155,7 @@ export class Joining {
       isVoter,
       expect: expect ?? 0,
       process,
-      code: fsm.code,
+      code: fsm.supportedVersions,
     };
     if (kind === 'requestAdmission') {
       return { kind: 'admitted', admission: await requests.requestAdmission(leader, applicant) };

@@ -16,7 +16,7 @@ import { encodeEntry, openedFor } from '../commands/entry.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import type { VersionList } from '../commands/version-list.ts';
-import { validateCode } from '../commands/version-table.ts';
+import { whyTooOld } from '../commands/version-table.ts';
 import type { Introduction } from './introduction.ts';
 import type { Admission, PhaseSettings } from './phase-types.ts';
 import type { VoterWatch } from './voter-watch.ts';
@@ -196,7 +196,7 @@ export class LeaderDuties {
     const { fsm, peers, expect } = this.#options;
     if (this.#raft.state() !== RaftState.Leader) throw ErrNotLeader;
     // It would get its vote and then stop, and the majority would be one voter short.
-    const tooOld = validateCode(id, code, fsm.inForce);
+    const tooOld = whyTooOld(id, code, fsm.activeVersions);
     if (tooOld !== null) throw tooOld;
     // Only a founder knows when to open the cluster, so no other replica may lead before.
     const isFounder = expect === null ? peers.has(id) : applicant.expect === expect;

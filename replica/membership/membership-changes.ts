@@ -6,11 +6,11 @@ import {
   type ServerAddress,
   votersOf,
 } from '../../raft/configuration.ts';
-import { asError, hasCode } from '../../raft/errors.ts';
+import { asError, hasCode, wrapError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Timeout } from '../../raft/timeout.ts';
 import type { PeerRequests } from '../peers/peer-requests.ts';
-import { repeat } from '../repeat.ts';
+import { retry } from '../retry.ts';
 import type { Joining } from './joining.ts';
 
 /** Time between two attempts. */
@@ -23,6 +23,15 @@ const PERMANENT = new Set<RaftErrorCode>([
   'ERR_NO_MAJORITY',
   'ERR_NOT_MEMBER',
 ]);
+
+/** Errors that end the wait for a change, which may still happen. */
+const UNDECIDED: readonly RaftErrorCode[] = ['ERR_TIMEOUT', 'ERR_ABORTED', 'ERR_RAFT_SHUTDOWN'];
+
+/** Throws the error of a change as users get it: a refusal is the cause of `ERR_NOT_APPLIED`. */
+export function throwForUser(error: unknown): never {
+  if (UNDECIDED.some((code) => hasCode(error, code))) throw error;
+  throw wrapError('ERR_NOT_APPLIED', 'the change of the members was refused', error);
+}
 
 /** What {@link MembershipChanges} need. */
 export interface MembershipChangesOptions {
@@ -48,10 +57,10 @@ export class MembershipChanges {
   async join(address: ServerAddress, timeout: Timeout): Promise<void> {
     const { isReady, joining } = this.#options;
     if (isReady()) {
-      return this.#repeat(timeout, `${address} did not join`, () => this.#invite(address));
+      return this.#retry(timeout, `${address} did not join`, () => this.#invite(address));
     }
     joining.phases.invite(address);
-    await this.#repeat(timeout, 'this replica did not join', async () => {
+    await this.#retry(timeout, 'this replica did not join', async () => {
       if (!isReady())
         throw new RaftError('ERR_NOT_STARTED', joining.phases.waitsFor ?? 'it starts');
       // It may have become ready in a cluster that the other one is no member of.
@@ -97,13 +106,13 @@ export class MembershipChanges {
     } catch (error) {
       const members = this.#options.raft()?.getConfiguration().configuration();
       const isRemoved = members !== undefined && !inConfiguration(members, server.id);
-      if (!isRemoved || !hasCode(error, 'ERR_MACHINE_VERSION')) throw error;
+      if (!isRemoved || !hasCode(asError(error).cause, 'ERR_MACHINE_VERSION')) throw error;
     }
   }
 
   #remove(server: Pick<Server, 'id' | 'address'>, timeout: Timeout): Promise<void> {
     const remove = (): Promise<void> => this.#options.peerRequests.remove(server);
-    return this.#repeat(timeout, `${server.id} was not removed`, remove);
+    return this.#retry(timeout, `${server.id} was not removed`, remove);
   }
 
   /** Asks the replica at an address to join. Rejects until it is a member. */
@@ -123,10 +132,10 @@ export class MembershipChanges {
     throw new RaftError('ERR_NOT_STARTED', `${other.id} has not joined yet`);
   }
 
-  async #repeat(timeout: Timeout, failure: string, attempt: () => Promise<void>): Promise<void> {
+  async #retry(timeout: Timeout, failure: string, attempt: () => Promise<void>): Promise<void> {
     const { clock, closing } = this.#options;
     const options = { clock, closing, timeout, everyMs: ROUND_MS, failure };
-    const refusal = await repeat(options, async () => {
+    const refusal = await retry(options, async () => {
       try {
         await attempt();
         return null;

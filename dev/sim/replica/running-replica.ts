@@ -1,4 +1,5 @@
 import { randomInteger } from '../../../internal/random.ts';
+import type { Config } from '../../../raft/config.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
 import { Raft } from '../../../raft/raft.ts';
@@ -6,7 +7,7 @@ import { newReplicaAdmin } from '../../../replica/admin/admin-server.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
 import type { Discovery } from '../../../replica/membership/gossip-founders.ts';
-import type { ReplicaOptions } from '../../../replica/options.ts';
+import type { AllReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
 import { ReplicaRunner } from '../../../replica/runner.ts';
@@ -26,8 +27,10 @@ export type OpenDiscovery = Discovery & { close(): Promise<void> };
 
 /** How a process starts its replica. */
 export interface ReplicaStart {
-  /** As for `startReplica`. The node gives the id, and its profile the rest of `config`. */
-  readonly options: Omit<ReplicaOptions<Machine, Record<string, Machine>>, 'id'>;
+  /** As for `startReplica`. The node gives the id. */
+  readonly options: Omit<AllReplicaOptions<Machine, Record<string, Machine>>, 'id' | 'config'>;
+  /** Any settings of Raft. Default: those of the node's profile. */
+  readonly config?: Partial<Config>;
   readonly limits: ReplicaLimits;
   /** In place of gossip on real sockets; `null` for a replica that does not gossip. */
   readonly discovery: OpenDiscovery | null;
@@ -74,14 +77,10 @@ export class RunningReplica implements Running, StartedReplica {
   ): Promise<RunningReplica> {
     process.jump(randomInteger(node.random, -12 * HOUR_MS, 12 * HOUR_MS));
     const { options, discovery } = start;
-    const { localID: _, logger: __, ...tuned } = configOf(node.profile);
-    const own = { clock: process, random: node.newRandom() };
     const all = {
-      ...(discovery && { cluster: 'simulated' }),
       ...options,
       id: node.id,
       logger: node.newLogger(process),
-      config: { ...tuned, eagerCommit: true, ...options.config, ...own },
       ...(discovery && { discover: discovery.expect > 0 ? { expect: discovery.expect } : {} }),
     };
     const platform = new SimulatedPlatform(node, process, start);
@@ -111,15 +110,18 @@ class SimulatedPlatform implements Platform {
   readonly #node: SimNode;
   readonly #process: SimProcess;
   readonly #start: ReplicaStart;
+  readonly #config: Partial<Config>;
   #transport: WatchedTransport | null = null;
 
   constructor(node: SimNode, process: SimProcess, start: ReplicaStart) {
     this.#node = node;
     this.#process = process;
     this.#start = start;
+    const { localID: _, logger: __, ...tuned } = configOf(node.profile);
+    this.#config = { ...tuned, ...start.config, clock: process, random: node.newRandom() };
   }
 
-  config: Platform['config'] = () => ({});
+  config: Platform['config'] = () => this.#config;
 
   readonly writeArchive: Platform['writeArchive'] = ({ state }) => state;
 

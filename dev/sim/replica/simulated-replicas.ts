@@ -59,8 +59,8 @@ export class SimulatedReplica<M extends AnyMachine> {
   readonly join: readonly ServerAddress[] | null;
   /** Called at each start: what gossip tells it; `null` for a replica that does not gossip. */
   discover: (() => OpenDiscovery) | null = null;
-  /** The option `cluster` at its next start; `null` for none. */
-  clusterName: string | null = null;
+  /** The option `cluster` at its next start. */
+  clusterName = 'simulated';
   isVoter = true;
   priority = 0;
   removal: Partial<RemovalPolicy> = {};
@@ -273,20 +273,20 @@ export class SimulatedReplicas<M extends AnyMachine> {
     const { machine, machines, config = {}, limits = REPLICA_LIMITS, opened } = this.#options;
     const { address, peers, join } = replica;
     replica.newestMachine = machine(node.id);
+    const discovery = replica.discover?.() ?? null;
+    const members = join === null ? { peers: Object.fromEntries(peers) } : { address, join };
     const options = {
-      ...(peers.size === 1 ? { address } : { peers: Object.fromEntries(peers) }),
-      ...(join !== null && { join }),
-      ...(replica.clusterName !== null && { cluster: replica.clusterName }),
+      ...(discovery === null ? members : { address }),
+      cluster: replica.clusterName,
       voter: replica.isVoter,
       priority: replica.priority,
       removal: replica.removal,
       machine: replica.newestMachine,
       machines: machines?.(node.id) ?? {},
       on: replica.listeners,
-      config,
     };
-    const discovery = replica.discover?.() ?? null;
-    const running = await RunningReplica.start(node, process, { options, limits, discovery });
+    const start = { options, config, limits, discovery };
+    const running = await RunningReplica.start(node, process, start);
     opened?.(running);
     return running;
   }

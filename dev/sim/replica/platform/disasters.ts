@@ -1,6 +1,6 @@
 /** The walks that make a new cluster from what is left of the old one. @module */
 import { utf8ToString } from '../../../../internal/bytes.ts';
-import type { Backup as Archive } from '../../../../operator/archive/backup.ts';
+import type { Backup as Archive } from '../../../../operator/archive/archive.ts';
 import type { ServerID } from '../../../../raft/configuration.ts';
 import { damageSnapshot } from '../../../../testing/sim/disk/damage.ts';
 import { serves } from '../faults.ts';
