@@ -154,8 +154,6 @@ function loggerOf({ logger }: AnyOptions): PartLogger {
   return new PartLogger('replica', own ?? newLineLogger('replica'));
 }
 
-}
-
 /** What the runner gets from options and platform, without anything to open. */
 function givenParts(options: AnyOptions, { writeArchive }: Platform) {
   const { cluster, join = null, priority = 0, removal, on: listeners = {} } = options;

@@ -3,8 +3,8 @@ import { bytesEqual } from '../../internal/bytes.ts';
 import { parseRecord, RECOVERY, type StableRecord } from '../../raft/ports/stable.ts';
 import { decodeValue } from '../../store/entry-codec.ts';
 import { PageReader } from '../../store/lmdb/page-reader.ts';
-import { throwUnlessDamage } from './findings.ts';
-import type { Places } from './places.ts';
+import { throwUnlessDamage } from '../stored/findings.ts';
+import type { Places } from '../stored/places.ts';
 
 /** What waits in a directory for the next start, and what an operator does about it. */
 export interface Pending {

@@ -2,6 +2,7 @@ import { dirname } from 'node:path';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { DAMAGE_ADVICE } from '../../raft/errors.ts';
+import { DATABASES } from '../../raft/ports/stable.ts';
 import { type Finding, REMEDIES, remedyFor } from '../stored/findings.ts';
 import {
   findPlaces,
@@ -14,7 +15,6 @@ import { readLog, type StoredLog } from '../stored/read-log.ts';
 import { readSnapshots, type StoredSnapshots } from '../stored/read-snapshots.ts';
 import { readFailure } from './read-failure.ts';
 import { readPending, readStoredRecord, UNFINISHED_RESTORE } from './read-pending.ts';
-import { DATABASES } from '../../raft/ports/stable.ts';
 
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =
@@ -222,7 +222,7 @@ export async function verify(directory: string): Promise<Verdict> {
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
   if (pending !== null) facts.push(pending.what, ...pending.advice.map((step) => `do: ${step}`));
-  const good = (await readStoredRecord(places, DATABASES)) === 'none' ? 'ok' : UNCHECKED;
+  const good = (await readStoredRecord(places, DATABASES)).length === 0 ? 'ok' : UNCHECKED;
   const lines = [...facts, ...linesOf(judged), ...(isGood ? [good] : [])];
   const mayStart = judged.every(({ remedy }) => remedy === 'none');
   return { isGood, mayStart, lines: store === null ? [NO_STORE, ...lines] : lines };

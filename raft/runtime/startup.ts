@@ -128,7 +128,10 @@ export async function readInitialState(sources: Sources): Promise<InitialState> 
     clusterID,
     proposedClusterID,
     formerMembers,
-    campaignIndex: Math.max(await readRecord(stable, CAMPAIGN_INDEX), identity.admitted?.index ?? 0),
+    campaignIndex: Math.max(
+      await readRecord(stable, CAMPAIGN_INDEX),
+      identity.admitted?.index ?? 0,
+    ),
     admitted: identity.admitted,
   };
 }

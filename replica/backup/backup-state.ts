@@ -32,7 +32,9 @@ export async function* backupState(
     // A snapshot has no locks before their first use.
     const addsLocks = tokensAbove > 0 && !header.machines.some(([name]) => name === LOCKS);
     const machines = addsLocks ? [...header.machines, [LOCKS, 1]] : header.machines;
-    yield* listOf([{ ...header, isOpen: false, sessions: [], voters: [], replacing: [], machines }]);
+    yield* listOf([
+      { ...header, isOpen: false, sessions: [], voters: [], replacing: [], machines },
+    ]);
     for (const [name] of header.machines) {
       yield* listOf(name === LOCKS ? lastingLockItems(frames.list(), tokensAbove) : frames.list());
     }

@@ -3,7 +3,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { silentLogger as logger } from '../../internal/log/logger.ts';

@@ -45,7 +45,7 @@ class Process {
   /** The replicas commit an entry. */
   commit(entry: SessionEntry): void {
     const read = decodeEntry(encodeEntry(entry));
-    if (read.kind === 'tick') throw new Error('expected an entry of a session');
+    if (read.kind !== 'open' && !('session' in read)) throw new Error('expected a session');
     if (read.kind === 'open') {
       this.table.open(read);
       this.tellSession(read.session);

@@ -113,7 +113,14 @@ export class ReplicaSnapshots {
     const { sessions, versions, time } = this.#state;
     const { voters, activeVersions: machines } = versions;
     const [{ isOpen }, replacing] = [sessions, [...versions.replacing]];
-    return { isOpen, sessions: sessions.entries(), voters, replacing, time: time.snapshot(), machines };
+    return {
+      isOpen,
+      sessions: sessions.entries(),
+      voters,
+      replacing,
+      time: time.snapshot(),
+      machines,
+    };
   }
 
   #databasesOf(active: VersionList): Database[] {

@@ -1,5 +1,10 @@
 import { RaftError } from '../../internal/raft-error.ts';
-import { type Configuration, inConfiguration, type ServerID, votersOf } from '../../raft/configuration.ts';
+import {
+  type Configuration,
+  inConfiguration,
+  type ServerID,
+  votersOf,
+} from '../../raft/configuration.ts';
 import type { SessionTable } from './session-table.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 

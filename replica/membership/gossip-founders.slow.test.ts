@@ -16,7 +16,7 @@ class Discovering {
   /** Whether gossip has told the first one of the second one. */
   knows: (id: ServerID, other: ServerID) => boolean = () => true;
   readonly #expected = new Map<ServerID, number>();
-  readonly #members = new Set<ServerID>();
+  readonly #members = new Map<ServerID, string>();
 
   constructor(seed: number, ids: readonly ServerID[], founders = 3) {
     this.all = new SimulatedReplicas({ seed, ids: [], machine: () => new Register() });
@@ -35,8 +35,11 @@ class Discovering {
       isAlive: (other) =>
         this.all.replicas.some((one) => one.id === other && one.process !== null) &&
         this.knows(id, other),
-      members: () => [...this.#othersOf(id).keys()].filter((other) => this.#members.has(other)),
-      entered: () => void this.#members.add(id),
+      members: () =>
+        [...this.#othersOf(id).keys()]
+          .filter((other) => this.#members.has(other))
+          .map((other) => ({ id: other, clusterID: this.#members.get(other) ?? '' })),
+      entered: (clusterID) => void this.#members.set(id, clusterID),
       close: async () => {},
     });
     return replica;

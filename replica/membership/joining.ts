@@ -25,7 +25,7 @@ import { Phases } from './phases.ts';
 export interface JoiningOptions extends Omit<PhaseSettings, 'expect'> {
   /** How this replica finds the others, if `peers` has only this one; or `null`. */
   readonly discovery: Discovery | null;
-  readonly fsm: Pick<ReplicatedFSM, 'code' | 'isOpen'>;
+  readonly fsm: Pick<ReplicatedFSM, 'supportedVersions' | 'isOpen'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Aborted when this replica closes. */
@@ -112,10 +112,7 @@ export class Joining {
         return { kind: 'answered', answers: await this.#identify(effect.addresses) };
       case 'requestAdmission':
       case 'requestJoin':
-        return await this.#ask(effect).catch((error) => ({
-          kind: 'refused',
-          error: asError(error),
-        }));
+        return await this.#ask(effect).catch(refused);
       case 'start':
         await options.start(effect.origin);
         return { kind: 'started' };
@@ -189,6 +186,10 @@ export class Joining {
       this.#timers.add(timer);
     });
   }
+}
+
+function refused(error: unknown): PhaseInput {
+  return { kind: 'refused', error: asError(error) };
 }
 
 function viewOf(raft: Raft, isOpen: boolean): NodeView {

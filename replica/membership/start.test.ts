@@ -8,7 +8,7 @@ import { ServerSuffrage } from '../../raft/configuration.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { LogType } from '../../raft/ports/log.ts';
 
-type Member = SimulatedReplica<Register>;
+type Member = SimulatedReplica<Register & { version: number }>;
 
 function newReplicas(ids: string, versionOf = (_id: string) => 1) {
   const machine = (id: string) => Object.assign(new Register(), { version: versionOf(id) });

@@ -40,7 +40,10 @@ function discover(all: Replicas, id: string, left: readonly string[]): void {
     founders: () => new Map(founders.filter((other) => other !== id).map((other) => [other, 3])),
     isAlive: (other) => others().some((one) => one.id === other && one.process !== null),
     hasLeft: (other) => left.includes(other),
-    members: () => others().flatMap((other) => (other.isReady ? [other.id] : [])),
+    members: () =>
+      others().flatMap((other) =>
+        other.isReady ? [{ id: other.id, clusterID: other.running?.raft?.clusterID() ?? '' }] : [],
+      ),
     entered: () => {},
     close: async () => {},
   });

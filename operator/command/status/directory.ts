@@ -1,8 +1,8 @@
 import { shownDuration } from '../../../internal/log/units.ts';
+import { findPlaces } from '../../stored/places.ts';
 import { command } from '../../verdict/advice.ts';
 import { failureFinding } from '../../verdict/failure-finding.ts';
 import type { Finding } from '../../verdict/verdict-types.ts';
-import { findPlaces } from '../places.ts';
 import { readFailure } from '../read-failure.ts';
 import { readPending, UNFINISHED_RESTORE } from '../read-pending.ts';
 

@@ -1,11 +1,11 @@
 import { statSync } from 'node:fs';
 import process from 'node:process';
-import { isAddress, refuseBareHost } from '../../stored/places.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { asError, hasCode } from '../../../raft/errors.ts';
+import { MAX_TOKEN } from '../../../replica/backup/restore-replica.ts';
 import { readArchive } from '../../archive/archive.ts';
 import { readArchiveFile } from '../../archive/archive-file.ts';
-import { MAX_TOKEN } from '../../../replica/backup/restore-replica.ts';
+import { isAddress, refuseBareHost } from '../../stored/places.ts';
 import { download, reach } from '../backup/download.ts';
 import { backUp } from '../backup/from-disk.ts';
 import { inspect, linesOf } from '../backup/inspect.ts';
@@ -67,7 +67,6 @@ export function addBackup({ command, terminal }: Program): void {
     });
 }
 
-
 /** Adds `quorate restore`. */
 export function addRestore({ command, terminal }: Program): void {
   const verb = addVerb(
@@ -102,7 +101,8 @@ export function addRestore({ command, terminal }: Program): void {
             restoreCluster(open, terminal, path, target, flags),
           );
         } else
-          for (const line of await restoreDirectory(path, target, tokensAbove)) terminal.print(line);
+          for (const line of await restoreDirectory(path, target, tokensAbove))
+            terminal.print(line);
       };
       await failOnDamage(file, 'Nothing was changed.', withFile(file, restore));
     });

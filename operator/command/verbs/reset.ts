@@ -37,7 +37,7 @@ async function durableMachines(data: StoredData): Promise<string[]> {
 async function nextSteps(data: StoredData): Promise<string[]> {
   const start = (await data.record(CLUSTER_NAME)) === '' ? START_ANY : START_REPLICA;
   const names = await durableMachines(data);
-  if (names.length === 0 && (await data.record(DATABASES)) === 'none') return [start];
+  if (names.length === 0 && (await data.record(DATABASES)).length === 0) return [start];
   const which = names.length === 0 ? '' : ` (${names.join(', ')})`;
   return [
     `do: empty the database of each state machine on disk${which} that is no durableMap`,
