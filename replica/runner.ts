@@ -333,17 +333,13 @@ export class ReplicaRunner {
       const requested = (id: ServerID) => this.#peerRequests.duties?.addressOf(id);
       const raft = await openRaft(this.#parts, this.#fsm, requested, this.events);
       this.#raft = raft;
-      const identify = (address: ServerAddress) => this.#peerRequests.identify(address);
-      const own = { raft, process, clock: this.#clock, closing: this.#closing.signal };
       const [requests, isReady] = [this.#peerRequests, () => this.isReady];
-      const voters = new VoterWatch({ ...this.#parts, ...own, requests, isReady });
+      const own = { raft, process, clock: this.#clock, closing: this.#closing.signal, requests };
+      const voters = new VoterWatch({ ...this.#parts, ...own, isReady });
       this.#voters = voters;
       const { peers, discovery } = this.#parts;
-      const expect = discovery?.expect ?? null;
-      requests.use(
-        new LeaderDuties({ raft, fsm: this.#fsm, voters, identify, peers, expect }),
-        raft,
-      );
+      const founders = { peers, expect: discovery?.expect ?? null };
+      requests.use(new LeaderDuties({ raft, fsm: this.#fsm, voters, requests, ...founders }), raft);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });

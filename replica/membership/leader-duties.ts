@@ -58,8 +58,7 @@ export interface LeaderDutiesOptions extends Pick<PhaseSettings, 'peers' | 'expe
   readonly raft: Raft;
   readonly fsm: ReplicatedFSM;
   readonly voters: VoterWatch;
-  /** Asks the replica at an address who it is. */
-  readonly identify: (address: ServerAddress) => Promise<Introduction>;
+  readonly requests: { identify(address: ServerAddress): Promise<Introduction> };
 }
 
 /** What a leader does for the other replicas, and for its own process. */
@@ -222,7 +221,7 @@ export class LeaderDuties {
     applicant: Applicant,
     isEmpty: boolean,
   ): Promise<void> {
-    const found = await this.#options.identify(address).catch(asError);
+    const found = await this.#options.requests.identify(address).catch(asError);
     if (hasCode(found, 'ERR_NOT_STARTED')) throw found;
     if (found instanceof Error || found.id !== id) return;
     // A replica asks for admission only while it is empty. Otherwise the request is an old one, or
@@ -244,7 +243,11 @@ export class LeaderDuties {
     const members = this.#raft.getConfiguration();
     const { servers } = members.configuration();
     const former = servers.find((server) => server.address === address && server.id !== id);
-    if (former === undefined || (await this.#options.identify(address)).process !== process) return;
+    if (
+      former === undefined ||
+      (await this.#options.requests.identify(address)).process !== process
+    )
+      return;
     const nowhere = `${encodeURIComponent(former.id)}.moved.invalid:0`;
     const how = { timeout: CHANGE_TIMEOUT_MS, unchecked: true };
     const isVoter = former.suffrage === ServerSuffrage.Voter;

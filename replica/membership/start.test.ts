@@ -103,23 +103,21 @@ describe('an empty replica', () => {
   });
 
   it('gives no vote to a paused server in whose configuration its id still votes', async () => {
-    const { replicas, leader, write, all } = await running('abcde');
-    const [paused, lost, other] = all.filter((one) => one !== leader());
-    if (!paused || !lost || !other) throw new Error('expected three followers');
+    const { replicas, leader, write, all } = await running('abc');
+    const [paused, lost] = all.filter((one) => one !== leader());
+    if (!paused || !lost) throw new Error('expected two followers');
     replicas.crash(paused);
-    replicas.wipe(lost);
+    const later = ['d', 'e'].map((id) => replicas.add(id, [leader().address]));
+    replicas.start(later);
+    await replicas.until('two more voters', () => later.every(({ isReady }) => isReady));
     await write(leader());
+    replicas.wipe(lost);
     replicas.start([lost]);
     await replicas.until('its node', () => Boolean(lost.node?.raft));
-    replicas.crash(lost);
-    replicas.wipe(other);
-    await write(leader());
-    replicas.start([other]);
-    await replicas.until('its node', () => Boolean(other.node?.raft));
-    for (const one of all) replicas.crash(one);
-    replicas.start([paused, lost, other]);
+    for (const one of replicas.replicas) replicas.crash(one);
+    replicas.start([paused, lost]);
     await replicas.run(30_000);
-    expect([paused, lost, other].map(({ node }) => node?.raft?.leader())).toEqual(['', '', '']);
+    expect([paused, lost].map(({ node }) => node?.raft?.leader())).toEqual(['', '']);
   });
 });
 

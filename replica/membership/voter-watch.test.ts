@@ -16,7 +16,10 @@ const config = {
 const newReplicas = (ids: readonly string[]): Replicas =>
   new SimulatedReplicas({ seed: 1, ids, machine: () => new Register(), config });
 const statusOf = (all: Replicas, id: string) => all.get(id).replica?.status();
-const membersOf = (all: Replicas, id: string) => statusOf(all, id)?.members.map((one) => one.id);
+const membersOf = (all: Replicas, id: string) =>
+  statusOf(all, id)
+    ?.members.map((one) => one.id)
+    .sort();
 
 function runnerOf(all: Replicas, id: string) {
   const { node } = all.get(id);

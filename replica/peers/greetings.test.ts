@@ -34,7 +34,7 @@ describe('the name of a cluster', () => {
     expect(replicas.get('a').replica?.status().members).toHaveLength(1);
   });
 
-  it('keeps a leader of another name from giving a term or entries to an empty node', async () => {
+  it('keeps a leader of another name from giving a term or entries to a node without entries', async () => {
     const replicas = await running(['a'], 'orders');
     const founder = replicas.add('p', null);
     const empty = replicas.add('x', ['sim:p']);
@@ -42,12 +42,18 @@ describe('the name of a cluster', () => {
     replicas.start();
     await replicas.until('the node of x', () => Boolean(empty.node?.raft));
     replicas.crash(founder);
+    const term = empty.node?.raft?.currentTerm();
+    for (let i = 0; i < 3; i += 1) {
+      replicas.crash(replicas.get('a'));
+      replicas.start([replicas.get('a')]);
+      await replicas.until('a later term of a', () => replicas.get('a').isReady);
+    }
     await replicas.call(replicas.get('a'), async ({ raft }) => {
       await raft?.addNonvoter('x', 'sim:x', 0, { timeout: 2000, unchecked: true }).error();
     });
     await replicas.run(1000);
     expect(replicas.get('a').replica?.status().members).toHaveLength(2);
-    expect([empty.node?.raft?.currentTerm(), empty.node?.raft?.lastIndex()]).toEqual([0, 0]);
+    expect([empty.node?.raft?.currentTerm(), empty.node?.raft?.lastIndex()]).toEqual([term, 0]);
   });
 });
 

@@ -4,6 +4,7 @@ import {
   type SimulatedReplica,
   SimulatedReplicas,
 } from '../../dev/sim/replica/simulated-replicas.ts';
+import { ServerSuffrage } from '../../raft/configuration.ts';
 import { RaftState } from '../../raft/state.ts';
 import { decodeEntry, encodeEntry } from '../commands/entry.ts';
 import { encodeVersions } from '../commands/version-list.ts';
@@ -20,40 +21,46 @@ async function running() {
   const leader = replicas.replicas.find(({ node }) => node?.raft?.state() === RaftState.Leader);
   const follower = replicas.replicas.find((replica) => replica !== leader);
   if (leader === undefined || follower === undefined) throw new Error('expected a leader');
-  return { replicas, leader, follower };
+  const clusterID = leader.node?.clusterID;
+  const applicant = (id: string, address: string, process = '') => {
+    return { id, address, clusterID, expect: 0, isVoter: true, process, code };
+  };
+  return { replicas, leader, follower, clusterID, applicant };
 }
 
-const membersOf = ({ node }: SimulatedReplica<Register>) =>
+const votersOf = ({ node }: SimulatedReplica<Register>) =>
   node?.raft
     ?.getConfiguration()
     .configuration()
-    .servers.map(({ id }) => id)
+    .servers.flatMap(({ id, suffrage }) => (suffrage === ServerSuffrage.Voter ? id : []))
     .sort();
 
 describe('a program that reaches the port of a replica', () => {
   it('cannot open a session for a server that is no member, and so block commands', async () => {
-    const { replicas, leader } = await running();
+    const { replicas, leader, clusterID } = await running();
     const ghost = { kind: 'open', server: 'ghost', session: 'x', replaces: '' } as const;
     const entry = encodeEntry({ ...ghost, machines: [] });
-    const opening = replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, ['', entry]));
+    const opening = replicas.asStranger((ask) =>
+      ask(leader.id, RequestKind.Propose, [clusterID, entry]),
+    );
     await expect(opening).rejects.toMatchObject({ code: 'ERR_NOT_MEMBER' });
     expect(await replicas.call(leader, (node) => node.apply('', 'one', 10_000))).toBe(1);
   });
 
   it('gets nothing into the log behind its first bad command', async () => {
-    const { replicas, leader } = await running();
+    const { replicas, leader, clusterID } = await running();
     const before = leader.node?.raft?.lastIndex();
     const bad = Uint8Array.of(1);
     const good = encodeEntry({ kind: 'nothing', server: 'x', session: 'x', number: 1 });
     const proposing = replicas.asStranger((ask) =>
-      ask(leader.id, RequestKind.Propose, ['', bad, good]),
+      ask(leader.id, RequestKind.Propose, [clusterID, bad, good]),
     );
     expect(await proposing).toMatchObject({ place: 0 });
     expect(leader.node?.raft?.lastIndex()).toBe(before);
   });
 
   it('cannot put a large session into the state', async () => {
-    const { replicas, leader, follower } = await running();
+    const { replicas, leader, follower, clusterID } = await running();
     const session = 'x'.repeat(70_000);
     const entry = encodeEntry({
       kind: 'open',
@@ -62,18 +69,22 @@ describe('a program that reaches the port of a replica', () => {
       replaces: '',
       machines: [],
     });
-    const opening = replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, ['', entry]));
+    const opening = replicas.asStranger((ask) =>
+      ask(leader.id, RequestKind.Propose, [clusterID, entry]),
+    );
     await expect(opening).rejects.toMatchObject({ code: 'ERR_COMMAND_TOO_LARGE' });
   });
 
   it('is refused before a request with millions of parts is decoded or quoted', async () => {
-    const { replicas, leader } = await running();
+    const { replicas, leader, clusterID } = await running();
     const propose = (...body: unknown[]) =>
       replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, body));
     // An entry that is an array of 100,000 empty objects; of more, only the header would differ.
     const objects = new Uint8Array(100_007).fill(0x80);
     objects.set([0xc1, 1, 0xdd, 0, 0x01, 0x86, 0xa0]);
-    await expect(propose('', objects)).rejects.toMatchObject({ code: 'ERR_MALFORMED_COMMAND' });
+    await expect(propose(clusterID, objects)).rejects.toMatchObject({
+      code: 'ERR_MALFORMED_COMMAND',
+    });
     expect(() => decodeEntry(objects)).toThrow(
       expect.objectContaining({
         cause: expect.objectContaining({ message: expect.stringMatching(/at most \d+ parts/) }),
@@ -82,59 +93,48 @@ describe('a program that reaches the port of a replica', () => {
     await expect(propose(objects)).rejects.toThrow(
       /the ID of a cluster must be a string, got a Uint8Array$/,
     );
-    await expect(propose('', ...Array(60).fill(objects))).rejects.toThrow(
+    await expect(propose(clusterID, ...Array(60).fill(objects))).rejects.toThrow(
       'before the last command',
     );
   });
 
-  it('cannot remove a member that runs by a request to join', async () => {
-    const { replicas, leader, follower } = await running();
+  it('cannot remove a member that runs by a request in its name', async () => {
+    const { replicas, leader, follower, applicant } = await running();
     const removing = replicas.asStranger(async (ask) => {
       const { process } = Object(await ask(follower.id, RequestKind.Hello, { process: '' }));
       const address = replicas.addressOf(follower.id);
-      const applicant = {
-        id: follower.id,
-        address,
-        isRunning: false,
-        isVoter: true,
-        process,
-        code,
-      };
-      await ask(leader.id, RequestKind.Join, applicant);
+      await ask(leader.id, RequestKind.Admit, applicant(follower.id, address, process));
     });
     await expect(removing).rejects.toMatchObject({ code: 'ERR_ID_IN_USE' });
-    expect(membersOf(leader)).toEqual(IDS);
+    expect(votersOf(leader)).toEqual(IDS);
   });
 
-  it('can remove a member that is down, which joins again when it starts', async () => {
-    const { replicas, leader, follower } = await running();
+  it('can take the vote of a member that is down, which gets it back when it starts', async () => {
+    const { replicas, leader, follower, applicant } = await running();
     replicas.crash(follower);
-    const down = { isRunning: false, isVoter: true, process: '', code };
-    const applicant = { id: follower.id, address: 'x', ...down };
-    await replicas.asStranger((ask) => ask(leader.id, RequestKind.Join, applicant));
-    expect(membersOf(leader)).toHaveLength(2);
+    const request = applicant(follower.id, 'x');
+    await replicas.asStranger((ask) => ask(leader.id, RequestKind.Admit, request));
+    expect(votersOf(leader)).toHaveLength(2);
     replicas.start();
     await replicas.allReady();
-    expect(membersOf(leader)).toEqual(IDS);
+    expect(votersOf(leader)).toEqual(IDS);
   });
 
   it('cannot keep a server from joining by a bad request for it', async () => {
-    const { replicas, leader } = await running();
-    const starting = { isRunning: true, isVoter: true, process: '', code };
-    const applicant = { id: 'd', address: 'x'.repeat(1000), ...starting };
-    const joining = replicas.asStranger((ask) => ask(leader.id, RequestKind.Join, applicant));
+    const { replicas, leader, applicant } = await running();
+    const request = applicant('d', 'x'.repeat(1000));
+    const joining = replicas.asStranger((ask) => ask(leader.id, RequestKind.Join, request));
     await expect(joining).rejects.toThrow('address');
     replicas.start([replicas.add('d', [replicas.addressOf('a')])]);
     await replicas.allReady();
-    expect(membersOf(leader)).toEqual([...IDS, 'd']);
+    expect(votersOf(leader)).toEqual([...IDS, 'd']);
   });
 
   it('cannot have the leader call many addresses at once', async () => {
-    const { replicas, leader } = await running();
-    const applicants = Array.from({ length: MAX_ADDING + 1 }, (_, i) => ({
-      ...{ id: `x${i}`, address: `sim:x${i}` },
-      ...{ isRunning: true, isVoter: true, process: '', code },
-    }));
+    const { replicas, leader, applicant } = await running();
+    const applicants = Array.from({ length: MAX_ADDING + 1 }, (_, i) =>
+      applicant(`x${i}`, `sim:x${i}`),
+    );
     const results = await replicas.asStranger((ask) =>
       Promise.allSettled(applicants.map((each) => ask(leader.id, RequestKind.Join, each))),
     );
