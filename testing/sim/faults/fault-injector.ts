@@ -186,7 +186,8 @@ export class FaultInjector {
     });
   }
 
-  #strike({ number, kind, random }: Drawn, target: FaultTarget, why: string): void {
+  #strike({ number, kind, random }: Drawn, target: FaultTarget | null, why: string): void {
+    if (target === null) return;
     const whileMs = randomInteger(random, 5, this.#maxFaultMs);
     const later = this.#later.bind(this);
     if (!strike(kind, { ...target, cluster: this.#cluster, random, whileMs, later })) return;
@@ -200,18 +201,17 @@ export class FaultInjector {
     this.#struck.set(what, (this.#struck.get(what) ?? 0) + 1);
   }
 
-  /** Any server, the leader as often as all others together, and all its links. */
-  #anybody(random: Random): FaultTarget {
+  /** Any server, the leader as often as all others together, and all its links; or none. */
+  #anybody(random: Random): FaultTarget | null {
     const { nodes } = this.#cluster;
     const leader = this.#cluster.someLeader(random);
     if (leader !== undefined && random.next() < 0.5) return this.#withAllLinks(leader);
     const node = oneOf(random, nodes);
-    if (node === undefined) throw new Error('a cluster has at least one node');
-    return this.#withAllLinks(node);
+    return node === undefined ? null : this.#withAllLinks(node);
   }
 
   /** The server to which something happened or its counterpart, and all its links or one. */
-  #oneConcerned({ node, other }: Moment, random: Random): FaultTarget {
+  #oneConcerned({ node, other }: Moment, random: Random): FaultTarget | null {
     const [one, two] = random.next() < 0.5 ? [node, other] : [other, node];
     const struck = this.#nodeOf(one ?? node);
     if (struck === undefined) return this.#anybody(random);

@@ -59,8 +59,8 @@ export class SimNode<R extends Running = Running> implements NodeView {
   readonly random: Random;
   /** The state machine that the rules read, if the program has put one here; `null` while down. */
   fsm: SimFSM | null = null;
-  /** True if its program starts on a damaged disk, so that no operator has to replace that. */
-  repairsItself = false;
+  /** True if it is started again and again on a damaged disk, until an operator resets that. */
+  restartsIfDamaged = false;
   readonly #program: Program<R>;
   #process: SimProcess | null = null;
   #running: R | null = null;
@@ -163,7 +163,7 @@ export class SimNode<R extends Running = Running> implements NodeView {
 
   /** Checks whether the damage has stopped the node. */
   lookForDamage(): void {
-    if (this.hasStopped && this.isDamaged && !this.repairsItself) this.#isLost = true;
+    if (this.hasStopped && this.isDamaged && !this.restartsIfDamaged) this.#isLost = true;
   }
 
   /** Starts a new process, unless one lives. It runs the node's own program, or another one. */

@@ -2,13 +2,14 @@ import { hasVote } from '../../../../raft/configuration.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { serves } from '../faults.ts';
-import { commandsOf, type Host, type Service } from './service.ts';
+import { Ledger, type Violated } from './ledger.ts';
+import { clusterOf, commandsOf, type Host, type Service } from './service.ts';
 
 /** How often the client looks whether it can write, and after how long it asks another replica. */
 const LOOK_MS = 100;
-const ATTEMPT_MS = 2000;
+const ATTEMPT_MS = 1000;
 /** From an answer to the next write. */
-const PAUSE_MS = 700;
+const PAUSE_MS = 400;
 /** No wait is longer while a majority has its data: faults and stale names end much earlier. */
 const MAX_WAIT_MS = 60_000;
 
@@ -17,18 +18,18 @@ const MAX_WAIT_MS = 60_000;
  * balancer, and judges the service by what it sees.
  */
 export class Judge {
-  /** The longest wait for a write in milliseconds, by what the operator did meanwhile. */
+  readonly ledger: Ledger;
+  /** The longest wait for a write in milliseconds, by the walk that the operator took. */
   readonly longestWaitsMs = new Map<string, number>();
-  /** What the operator does. */
-  walk = '';
+  /** The walk that the operator takes; `null` if it may keep the service from working. */
+  walk: string | null = null;
   writes = 0;
-  /** A majority of a former cluster. It may go on by itself, so the client does not use it. */
-  readonly formerCluster = new Set<Host>();
   readonly #service: Service;
-  /** What every replica must have. */
-  #kept: string[] = [];
-  /** The ID of the one cluster; '' until a replica of it is ready. */
-  #clusterID = '';
+  readonly #violated: Violated;
+  /** What a restored or recovered directory must have when its replica is ready. */
+  readonly #promised = new Map<Host, readonly string[]>();
+  /** The cluster whose data was seen in a directory, and must stay there. */
+  readonly #owners = new Map<Host, string>();
   /** The process of each host that was seen ready with a vote, and must keep the vote. */
   readonly #voters = new Map<Host, SimProcess | null>();
   /** Since when the client wants to write; in the future during a pause. */
@@ -36,14 +37,11 @@ export class Judge {
   /** The process that has the present write. */
   #asked: { readonly process: SimProcess; readonly atMs: number } | null = null;
 
-  constructor(service: Service) {
+  constructor(service: Service, violated: Violated) {
     this.#service = service;
+    this.#violated = violated;
+    this.ledger = new Ledger(violated);
     this.#look();
-  }
-
-  /** The writes that were acknowledged so far. */
-  get acknowledged(): readonly string[] {
-    return [...this.#kept];
   }
 
   /** True while the client waits for a write. */
@@ -55,15 +53,30 @@ export class Judge {
     return this.#service.cluster.world.scheduler.nowMs;
   }
 
+  /** What the cluster of a host has acknowledged so far. */
+  acknowledged(host: Host): readonly string[] {
+    return [...this.promised(host), ...this.ledger.commandsOf(clusterOf(host))];
+  }
+
+  /** What a restored or recovered directory must have, until its replica is ready. */
+  promised(host: Host): readonly string[] {
+    return this.#promised.get(host) ?? [];
+  }
+
+  /** True if a directory has data that a replica has been ready with. */
+  hasRun(host: Host): boolean {
+    return this.#owners.has(host);
+  }
+
   /** The client waits from now on: the time before does not count. */
   beginWait(): void {
     this.#wantedAtMs = this.#nowMs;
   }
 
-  /** The operator makes a new cluster, which must have these commands. */
-  expectNewCluster(commands: readonly string[]): void {
-    this.#kept = [...commands];
-    this.#clusterID = '';
+  /** A command of the operator has changed a directory, which must now have these commands. */
+  commanded(host: Host, commands: readonly string[]): void {
+    this.#owners.delete(host);
+    this.#promised.set(host, commands);
   }
 
   /** The operator or a fault gives a replica a reason to lose its vote. */
@@ -85,16 +98,13 @@ export class Judge {
   #look(): void {
     const { hosts, random, cluster } = this.#service;
     cluster.world.scheduler.schedule(LOOK_MS, () => this.#look());
-    const ready = hosts.filter((host) => serves(host) && !this.formerCluster.has(host));
-    for (const host of ready) this.#checkCluster(host);
-    this.#checkVotes(ready);
-    if (this.#nowMs - this.#wantedAtMs > MAX_WAIT_MS) {
-      this.#violated('writes-go-on', `no write for ${MAX_WAIT_MS} ms in "${this.walk}"`);
-    }
+    const ready = hosts.filter(serves);
+    for (const host of hosts) this.#checkDirectory(host);
+    for (const host of ready) this.#checkPromise(host);
+    if (this.walk !== null) this.#checkWalk(ready);
     const asked = this.#asked;
-    if (!this.isWaiting || (asked?.process.isAlive && this.#nowMs < asked.atMs + ATTEMPT_MS))
-      return;
-    const host = oneOf(random, ready);
+    const isAsking = asked?.process.isAlive === true && this.#nowMs < asked.atMs + ATTEMPT_MS;
+    const host = this.isWaiting && !isAsking ? oneOf(random, ready) : undefined;
     if (host !== undefined) this.#write(host);
   }
 
@@ -102,8 +112,8 @@ export class Judge {
     if (host.running === null) return;
     const { process, replica } = host.running;
     const asked = { process, atMs: this.#nowMs };
-    const command = `${this.#service.name} at ${Math.round(this.#nowMs)} ms`;
-    const before = this.acknowledged;
+    const command = `${this.#service.site} at ${Math.round(this.#nowMs)} ms`;
+    const before = this.acknowledged(host);
     const end = (isDone: boolean): void => {
       if (isDone) this.#acknowledge(host, command, before);
       if (this.#asked === asked) this.#asked = null;
@@ -118,33 +128,46 @@ export class Judge {
   }
 
   #acknowledge(host: Host, command: string, before: readonly string[]): void {
-    this.#checkCluster(host);
     this.checkData(host, before);
-    this.#kept.push(command);
+    this.ledger.acknowledge(clusterOf(host), command);
     this.writes += 1;
-    const longestMs = this.longestWaitsMs.get(this.walk) ?? 0;
-    this.longestWaitsMs.set(this.walk, Math.max(longestMs, this.#nowMs - this.#wantedAtMs));
+    if (this.walk !== null) {
+      const longestMs = this.longestWaitsMs.get(this.walk) ?? 0;
+      this.longestWaitsMs.set(this.walk, Math.max(longestMs, this.#nowMs - this.#wantedAtMs));
+    }
     this.#wantedAtMs = this.#nowMs + PAUSE_MS;
   }
 
-  #checkCluster(host: Host): void {
-    const { name } = this.#service;
-    const foreign = commandsOf(host).find((command) => !command.startsWith(name));
+  #checkDirectory(host: Host): void {
+    const { site } = this.#service;
+    const foreign = commandsOf(host).find((command) => !command.startsWith(site));
     if (foreign !== undefined) {
-      this.#violated('one-cluster-for-one-name', `${host.id} of ${name} serves "${foreign}"`);
+      this.#violated('services-stay-apart', `${host.id} of ${site} has applied "${foreign}"`);
     }
-    const id = host.raft?.clusterID() ?? '';
-    this.#clusterID ||= id;
-    if (id === this.#clusterID) return;
-    const text = `${host.id} serves the cluster ${id}, but ${name} is ${this.#clusterID}`;
-    this.#violated('one-cluster-for-one-name', text);
+    const owner = this.#owners.get(host);
+    if (owner === undefined) return;
+    const { lastIndex, snapshotIndex } = host.disk.issued;
+    if (clusterOf(host) !== owner || (lastIndex + snapshotIndex === 0 && !host.isDamaged)) {
+      this.#violated('no-data-goes-unasked', `${host.id} has lost its data of ${owner}`);
+    }
   }
 
-  /** No fault lasts so long that the leader may remove a process that goes on running. */
-  #checkVotes(ready: readonly Host[]): void {
-    const leader = this.#service.cluster.newestLeader();
-    if (leader === undefined || this.formerCluster.has(leader)) return;
-    const members = leader.raft?.getConfiguration().configuration();
+  /** The cluster of a restored or recovered directory takes over what that had to have. */
+  #checkPromise(host: Host): void {
+    this.#owners.set(host, clusterOf(host));
+    const promised = this.#promised.get(host);
+    if (promised === undefined) return;
+    this.#promised.delete(host);
+    this.checkData(host, promised);
+    this.ledger.add(clusterOf(host), promised);
+  }
+
+  /** No fault in a walk lasts so long that the leader may remove a process that goes on running. */
+  #checkWalk(ready: readonly Host[]): void {
+    if (this.#nowMs - this.#wantedAtMs > MAX_WAIT_MS) {
+      this.#violated('writes-go-on', `no write for ${MAX_WAIT_MS} ms in "${this.walk}"`);
+    }
+    const members = this.#service.cluster.newestLeader()?.raft?.getConfiguration().configuration();
     if (members === undefined) return;
     for (const host of this.#service.hosts) {
       const known = this.#voters.get(host);
@@ -155,9 +178,5 @@ export class Judge {
         this.#violated('only-the-dead-are-removed', `${host.id} was removed, but runs`);
       }
     }
-  }
-
-  #violated(rule: string, message: string): void {
-    this.#service.cluster.world.checker.violated(rule, message);
   }
 }

@@ -7,7 +7,8 @@ import { serves } from '../faults.ts';
 import { describeReplica } from '../run-result.ts';
 import type { Judge } from './judge.ts';
 import { type NetworkWithNames, NOWHERE } from './names.ts';
-import type { Host, Manifest, Service } from './service.ts';
+import type { Neighbour } from './neighbour.ts';
+import { clusterOf, type Host, type Manifest, type Service } from './service.ts';
 
 /** Every wait of the operator ends within this time. */
 const PATIENCE_MS = 90_000;
@@ -21,11 +22,13 @@ export interface Site {
   readonly judge: Judge;
   readonly network: NetworkWithNames;
   /** The other service, if there is one. */
-  readonly neighbour: Service | null;
+  readonly neighbour: Neighbour | null;
   /** True if replicas find each other by gossip, and get an address at each start. */
   readonly discovers: boolean;
   /** The share of the starts after which names are out of date for a while. */
   readonly staleShare: number;
+  /** Adds one to a number in the summary of the search. */
+  readonly count: (what: string) => void;
   /** Lets time pass until `isDone` (true), at most `ms`. Throws when a rule is broken. */
   readonly until: (isDone: () => boolean, ms: number) => Promise<boolean>;
 }
@@ -38,6 +41,8 @@ export class Operator {
   readonly dismissed = new Set<ServerID>();
   /** False once a cluster was made from what is left of another one. */
   hasFirstCluster = true;
+  /** Every machine that the service has had. */
+  readonly machines: Host[] = [];
   #addresses = 0;
   #ids = 0;
   /** Addresses that machines have had, and none has now. */
@@ -75,14 +80,29 @@ export class Operator {
     return `r${this.#ids}`;
   }
 
+  /** A new machine with an empty disk. It is off until {@link regain}. */
+  provide(id: ServerID, manifest: Manifest): Host {
+    const { service } = this.site;
+    const host = service.cluster.add(id);
+    service.setManifest(host, manifest);
+    service.cluster.lose(host);
+    this.machines.push(host);
+    // So the rules of Raft forget what a former machine with this id has promised.
+    host.emptyDisks();
+    return host;
+  }
+
   /** Starts a replica on a new machine. */
   add(id: ServerID, manifest: Manifest): Host {
-    const host = this.site.service.cluster.add(id);
-    if (this.site.discovers) host.address = this.#takeAddress();
-    // So the rules of Raft forget what a former machine with this id has promised.
-    host.wipe('kill');
-    this.start(host, manifest);
+    const host = this.provide(id, manifest);
+    this.regain(host);
     return host;
+  }
+
+  /** The operator says that every cluster so far is lost for good. */
+  giveUpAll(): void {
+    this.hasFirstCluster = false;
+    for (const host of this.machines) this.site.judge.ledger.giveUp(clusterOf(host));
   }
 
   /** Starts a new process, in place of one that the platform may have started meanwhile. */
@@ -113,23 +133,22 @@ export class Operator {
     host.crash('kill');
   }
 
-  /** A machine is gone for good, with its disk. */
+  /** Takes a machine out of the service, with its disk. */
   lose(host: Host): void {
     const { cluster } = this.site.service;
-    cluster.world.write?.(host.id, 'is lost for good');
+    cluster.world.write?.(host.id, 'is switched off');
     cluster.lose(host);
     if (this.site.discovers) this.#free.push(host.address);
   }
 
-  /** A machine that was taken for lost starts with its disk, and its address if that is free. */
-  regain(host: Host): void {
+  /** A machine that was off starts with its disk, and its address if that is free. */
+  regain(host: Host, manifest?: Manifest): void {
     const { cluster } = this.site.service;
     const at = this.#free.indexOf(host.address);
     if (at >= 0) this.#free.splice(at, 1);
     else if (this.site.discovers) host.address = this.#takeAddress();
-    cluster.world.write?.(host.id, 'is back with its old disk');
     cluster.regain(host);
-    this.start(host);
+    this.start(host, manifest);
   }
 
   /** Lets up to so many milliseconds pass. */
@@ -147,9 +166,8 @@ export class Operator {
     return this.expect(`${hosts.map(({ id }) => id)} to be ready`, () => hosts.every(serves));
   }
 
-  /** Calls a replica once it is ready. Gives an error if the call fails, or the process ends. */
+  /** Calls a replica. Gives an error if the call fails, or the process ends. */
   async call<T>(host: Host, act: (replica: Replica) => Promise<T>): Promise<T | Error> {
-    await this.untilReady([host]);
     const { running } = host;
     const results: (T | Error)[] = [];
     running?.process.deliver(0, () => {
@@ -162,11 +180,20 @@ export class Operator {
   }
 
   /** Repeats a call on any of these replicas, until it succeeds. */
-  async insist<T>(hosts: readonly Host[], act: (replica: Replica) => Promise<T>): Promise<T> {
+  insist<T>(hosts: readonly Host[], act: (replica: Replica) => Promise<T>): Promise<T> {
+    return this.repeat(async () => {
+      const host = this.anyOf(hosts);
+      await this.untilReady([host]);
+      return this.call(host, act);
+    });
+  }
+
+  /** Repeats something until it gives no error. */
+  async repeat<T>(attempt: () => Promise<T | Error>): Promise<T> {
     const { scheduler } = this.site.network;
     const untilMs = scheduler.nowMs + PATIENCE_MS;
     for (;;) {
-      const result = await this.call(this.anyOf(hosts), act);
+      const result = await attempt();
       if (!(result instanceof Error)) return result;
       if (scheduler.nowMs > untilMs) throw result;
       await this.pause(1000);
@@ -184,12 +211,11 @@ export class Operator {
    * does the host by theirs. The other service may take the host for a member that it has lost.
    */
   #outdateNames(host: Host): void {
-    const { network, neighbour, service, discovers } = this.site;
+    const { network, service, discovers } = this.site;
+    const neighbour = this.site.neighbour?.service;
     const strangers = neighbour?.hosts.map(({ address }) => address) ?? [];
     const forMs = (): number => randomInteger(this.random, 0, MAX_STALE_MS);
-    for (const from of strangers) {
-      network.mislead(from, neighbour?.nameOf(host.id) ?? NOWHERE, host.address, 2 * forMs());
-    }
+    if (this.chance(0.3)) this.site.neighbour?.giveAddressTo(host);
     if (discovers) service.sockets.listLate(host.address, MAX_STALE_MS);
     const others = this.hosts.filter((other) => other !== host);
     const own = others.map(({ address }) => address);

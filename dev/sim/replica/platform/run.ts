@@ -1,29 +1,30 @@
 import { type Random, randomInteger } from '../../../../internal/random.ts';
 import { asError } from '../../../../raft/errors.ts';
-import { REPLICA_LIMITS } from '../../../../replica/replica-limits.ts';
-import {
-  type Invariant,
-  InvariantChecker,
-} from '../../../../testing/sim/checker/invariant-checker.ts';
+import type { Invariant } from '../../../../testing/sim/checker/invariant-checker.ts';
 import { FaultInjector } from '../../../../testing/sim/faults/fault-injector.ts';
 import { type Strike, strike } from '../../../../testing/sim/faults/strike.ts';
 import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld, randomsOf, type TracedWorld } from '../../../../testing/sim/world/world.ts';
-import { drawFaults, faultsOfReplicas, serves } from '../faults.ts';
+import { drawFaults, faultsOfReplicas } from '../faults.ts';
 import { drawReplicaProfile } from '../profiles.ts';
 import { replicaRules } from '../rules.ts';
 import { describeReplica, type RunOptions, type RunResult, resultOf } from '../run-result.ts';
 import { drawReplicaLimits } from '../small-limits.ts';
+import { followAdvice } from './advice.ts';
+import { takeSteps } from './careless.ts';
 import { DISASTERS } from './disasters.ts';
 import { Judge } from './judge.ts';
 import { NetworkWithNames } from './names.ts';
+import { Neighbour } from './neighbour.ts';
 import { Operator } from './operator.ts';
 import { Service } from './service.ts';
-import { IDS, startAll, WALKS } from './walks.ts';
+import { startAll, WALKS } from './walks.ts';
 
 const WALKS_A_RUN = 3;
-/** That of `startReplica`, so that waits are those of a real cluster. */
+/** The share of the runs whose operator keeps to the walks. */
+const ORDERLY_SHARE = 0.2;
+/** That of `startReplica`, so that the waits in a walk are those of a real cluster. */
 const HEARTBEAT_TIMEOUT_MS = 1000;
 /** Faults strike for so long in a walk. If they went on, a leader would seldom last. */
 const FAULTS_MS = 4000;
@@ -37,34 +38,39 @@ class PlatformRun {
   readonly #world: TracedWorld & { readonly network: NetworkWithNames };
   readonly #random: Random;
   readonly #service: Service;
-  readonly #neighbour: Service | null;
+  readonly #neighbour: Neighbour | null;
   readonly #judge: Judge;
   readonly #operator: Operator;
   readonly #injector: FaultInjector;
+  readonly #isOrderly: boolean;
   readonly #hasFaults: boolean;
   #faultsFromMs = Number.POSITIVE_INFINITY;
-  #walks = 0;
+  readonly #counts: Record<string, number> = {};
 
   constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
     const random = randomsOf(seed)('setup');
+    this.#isOrderly = random.next() < ORDERLY_SHARE;
+    const heartbeatTimeoutMs = this.#isOrderly ? HEARTBEAT_TIMEOUT_MS : HEARTBEAT_TIMEOUT_MS / 2;
     // With `memberChanges` no fault damages a disk: a walk does, when the cluster can bear it.
-    const fixed = { nodes: 3, heartbeatTimeoutMs: HEARTBEAT_TIMEOUT_MS, memberChanges: true };
+    const fixed = { nodes: 3, heartbeatTimeoutMs, memberChanges: true };
     const profile = drawReplicaProfile(random, fixed);
-    const plain = newWorld({ seed, profile, rules: this.#rulesOfRaft(), traceLines });
+    const rules = this.#isOrderly ? this.#rulesOfRaft() : [];
+    const plain = newWorld({ seed, profile, rules, traceLines });
     const network = new NetworkWithNames(plain.scheduler, plain.randomFor('names'), plain.checker);
     this.#world = { ...plain, network };
     this.#random = random;
     this.#hasFaults = random.next() < 0.6;
     this.#service = new Service('orders', this.#world, drawReplicaLimits(seed));
-    this.#neighbour = random.next() < 0.3 ? this.#newNeighbour() : null;
-    this.#judge = new Judge(this.#service);
+    this.#neighbour = random.next() < 0.3 ? new Neighbour(this.#service, network) : null;
+    this.#judge = new Judge(this.#service, (rule, text) => plain.checker.violated(rule, text));
     this.#operator = new Operator({
       service: this.#service,
       judge: this.#judge,
       network,
       neighbour: this.#neighbour,
-      discovers: random.next() < 0.5,
+      discovers: random.next() < 0.35,
       staleShare: oneOf(random, [0, 0.3, 0.8]),
+      count: (what) => this.#count(what),
       until: (isDone, ms) => this.#until(isDone, ms),
     });
     this.#injector = this.#newInjector(strikes ?? null);
@@ -73,22 +79,39 @@ class PlatformRun {
   async run(): Promise<RunResult> {
     const { checker } = this.#world;
     try {
-      await this.#takeWalks();
+      await (this.#isOrderly ? this.#takeWalks() : this.#takeSteps());
     } catch (error) {
-      checker.violated('every-walk-ends', `${this.#judge.walk}: ${asError(error).message}`);
+      checker.violated(
+        'every-walk-ends',
+        `${this.#judge.walk ?? 'steps'}: ${asError(error).message}`,
+      );
     }
     const { writes, longestWaitsMs } = this.#judge;
-    const result = resultOf(this.#world, this.#injector, { walks: this.#walks, writes });
+    const result = resultOf(this.#world, this.#injector, { writes, ...this.#counts });
     return { ...result, longestWaitsMs };
+  }
+
+  async #startAll(): Promise<void> {
+    const operator = this.#operator;
+    if (this.#isOrderly || operator.chance(0.3)) this.#neighbour?.start();
+    this.#injector.start();
+    const sizes = operator.site.discovers ? ([3, 3, 3, 5] as const) : ([1, 2, 2, 3, 3, 5] as const);
+    await startAll(operator, oneOf(this.#random, sizes));
+  }
+
+  async #takeSteps(): Promise<void> {
+    if (this.#hasFaults) this.#disturb();
+    await this.#startAll();
+    const fleet = await takeSteps(this.#operator);
+    this.#injector.stop();
+    await followAdvice(fleet);
+    await this.#checkAll();
   }
 
   async #takeWalks(): Promise<void> {
     const operator = this.#operator;
     const { discovers } = operator.site;
-    await this.#startNeighbour();
-    this.#injector.start();
-    const size = oneOf(this.#random, discovers ? [3, 3, 3, 5] : [1, 1, 3, 3, 3, 5]);
-    await this.#take('first start', () => startAll(operator, size));
+    await this.#take('first start', () => this.#startAll());
     for (let count = 0; count < WALKS_A_RUN; count += 1) {
       const possible = [...WALKS, ...DISASTERS].filter(({ fits }) =>
         fits(operator.hosts.length, discovers),
@@ -108,13 +131,13 @@ class PlatformRun {
     await walk();
     await operator.untilReady();
     await operator.expect('a write', () => !judge.isWaiting);
-    this.#walks += 1;
+    this.#count('walks');
   }
 
   /** Every replica has each acknowledged command. */
   async #checkAll(): Promise<void> {
-    const expected = this.#judge.acknowledged;
     for (const host of this.#service.hosts) {
+      const expected = this.#judge.acknowledged(host);
       await this.#operator.insist([host], (replica) => replica.sync(READ_MS).then(() => true));
       this.#judge.checkData(host, expected);
     }
@@ -161,34 +184,14 @@ class PlatformRun {
     }));
   }
 
-  #newNeighbour(): Service {
-    const { scheduler, network, randomFor } = this.#world;
-    const checker = new InvariantChecker([], {}, () => scheduler.nowMs);
-    network.watchers.set('far', checker);
-    const own = { site: 'far', checker, write: null };
-    const world = { ...this.#world, ...own, randomFor: (what: string) => randomFor(`far ${what}`) };
-    return new Service('billing', world, REPLICA_LIMITS);
-  }
-
-  /** The other service has the same ids and its own data, and looks for a member that it lost. */
-  async #startNeighbour(): Promise<void> {
-    const neighbour = this.#neighbour;
-    if (neighbour === null) return;
-    const { cluster, name } = neighbour;
-    const peers = IDS.slice(0, 3);
-    for (const id of peers) neighbour.start(cluster.add(id), { peers });
-    await this.#operator.expect(`${name} to be ready`, () => neighbour.hosts.every(serves));
-    const leader = cluster.newestLeader();
-    const { process, replica } = leader?.running ?? {};
-    process?.deliver(0, () => void replica?.apply(`${name} has data`).catch(() => {}));
-    const followers = neighbour.hosts.filter((host) => host !== leader);
-    cluster.lose(this.#operator.anyOf(followers));
-    this.#judge.beginWait();
+  #count(what: string): void {
+    this.#counts[what] = (this.#counts[what] ?? 0) + 1;
   }
 
   async #until(isDone: () => boolean, ms: number): Promise<boolean> {
     const { cluster } = this.#service;
-    const stepped = (process: SimProcess): void => this.#neighbour?.cluster.stepped(process);
+    const stepped = (process: SimProcess): void =>
+      this.#neighbour?.service.cluster.stepped(process);
     const hasHappened = await cluster.until(isDone, ms, stepped);
     if (this.#world.checker.violation === null) return hasHappened;
     for (const host of cluster.nodes) this.#world.write?.('--', describeReplica(host));

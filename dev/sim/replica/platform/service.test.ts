@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
+import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
+import { randomName } from '../../../../replica/random-name.ts';
 import { REPLICA_LIMITS } from '../../../../replica/replica-limits.ts';
+import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import { newWorld } from '../../../../testing/sim/world/world.ts';
 import { serves } from '../faults.ts';
 import { PLAIN_PROFILE } from '../profiles.ts';
@@ -47,7 +50,14 @@ it('a recovery is refused on a replica that only joins, and holds on a founder',
   const oldID = survivor.raft?.clusterID();
 
   for (const host of service.hosts) if (host !== survivor) cluster.lose(host);
-  service.requestRecovery(survivor);
+  survivor.crash('kill');
+  const command = new SimProcess(world.scheduler, 'recover');
+  command.deliver(0, async () => {
+    const request = { clusterID: randomName(service.random), hasBegun: false };
+    await writeRecord(await survivor.openStore(command), RECOVERY, request);
+  });
+  await run(1000);
+  command.kill();
   for (const manifest of [{ expect: 0 }, { join: [] }]) {
     survivor.crash('kill');
     service.start(survivor, manifest);

@@ -1,10 +1,8 @@
 import type { Random } from '../../../../internal/random.ts';
 import type { Backup, BackupInfo } from '../../../../operator/archive/archive.ts';
 import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
-import { RECOVERY, writeRecord } from '../../../../raft/ports/stable.ts';
-import { restoreStore } from '../../../../replica/backup/restore.ts';
+import { IDENTITY, parseRecord, RECOVERY } from '../../../../raft/ports/stable.ts';
 import { GossipDiscovery, tagsOf } from '../../../../replica/membership/discovery.ts';
-import { randomName } from '../../../../replica/random-name.ts';
 import type { Replica } from '../../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../../replica/replica-limits.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
@@ -35,6 +33,13 @@ export function commandsOf({ running }: Host): readonly string[] {
   return machine instanceof Register ? machine.commands : [];
 }
 
+/** The ID of the cluster in the directory of a host; '' if that is empty. */
+export function clusterOf({ disk: { durable } }: SimNode): string {
+  const [request, identity] = [durable.bytes(RECOVERY.name), durable.bytes(IDENTITY.name)];
+  const next = request && parseRecord(RECOVERY, request);
+  return (next ?? (identity && parseRecord(IDENTITY, identity)))?.clusterID ?? '';
+}
+
 /** The machines that run replicas under one name of a cluster. */
 export class Service {
   readonly name: string;
@@ -42,10 +47,10 @@ export class Service {
   /** Each service has its own: the codec of gossip drops what has the label of another one. */
   readonly sockets: SocketsWithLateName;
   readonly random: Random;
+  /** The version of the code that a replica gets at its next start. Default: 1. */
+  readonly releases = new Map<ServerID, number>();
   readonly #limits: ReplicaLimits;
   readonly #manifests = new Map<SimNode, Manifest>();
-  readonly #survivors = new Set<SimNode>();
-  readonly #restored = new Map<SimNode, () => Backup>();
   /** What the newest backup says of itself. */
   #written: BackupInfo | null = null;
 
@@ -61,9 +66,14 @@ export class Service {
     return this.cluster.nodes;
   }
 
+  /** What its addresses and its commands begin with. */
+  get site(): string {
+    return this.cluster.world.site ?? 'sim';
+  }
+
   /** The name in DNS of a replica that is in a list of peers. */
   nameOf(id: ServerID): ServerAddress {
-    return `${this.cluster.world.site ?? 'sim'}:${id}`;
+    return `${this.site}:${id}`;
   }
 
   manifestOf(host: SimNode): Manifest {
@@ -72,21 +82,21 @@ export class Service {
     return manifest;
   }
 
+  setManifest(host: SimNode, manifest: Manifest): void {
+    this.#manifests.set(host, manifest);
+  }
+
+  /** True if its manifest lets a host found a cluster. */
+  isFounder(host: SimNode): boolean {
+    const manifest = this.manifestOf(host);
+    return 'peers' in manifest || ('expect' in manifest && manifest.expect > 0);
+  }
+
   /** Starts a process on a host; so do all later starts, until there is a new manifest. */
   start(host: Host, manifest: Manifest): void {
     this.#manifests.set(host, manifest);
-    host.repairsItself = true;
+    host.restartsIfDamaged = true;
     host.start();
-  }
-
-  /** The next start of a host finds what `quorate recover` leaves. */
-  requestRecovery(host: Host): void {
-    this.#survivors.add(host);
-  }
-
-  /** The next start of a host finds what `quorate restore` leaves. */
-  requestRestore(host: Host, backup: () => Backup): void {
-    this.#restored.set(host, backup);
   }
 
   /** Takes a backup, and keeps it in memory in place of an archive. */
@@ -101,31 +111,15 @@ export class Service {
     return () => ({ ...info, state: state() });
   }
 
-  async #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
-    if (this.#survivors.has(node)) {
-      const store = await node.openStore(process);
-      await writeRecord(store, RECOVERY, { clusterID: randomName(node.random), hasBegun: false });
-      this.#survivors.delete(node);
-      if ('close' in store) await store.close();
-    }
-    const backup = this.#restored.get(node);
-    if (backup !== undefined) {
-      const store = await node.openStore(process);
-      const snapshots = await node.openSnapshots(process);
-      // A crash may have ended the last process after its last write.
-      if ((await snapshots.list()).length === 0) {
-        await restoreStore(Object.assign(store, { snapshots }), backup(), node.random);
-      }
-      this.#restored.delete(node);
-      if ('close' in store) await store.close();
-    }
+  #boot(node: SimNode, process: SimProcess): Promise<RunningReplica> {
     const { address } = node;
     const manifest = this.manifestOf(node);
     const place =
       'peers' in manifest
         ? { peers: Object.fromEntries(manifest.peers.map((id) => [id, this.nameOf(id)])) }
         : { address, ...('join' in manifest && { join: manifest.join }) };
-    const options = { ...place, cluster: this.name, removal: REMOVAL, machine: new Register() };
+    const machine = Object.assign(new Register(), { version: this.releases.get(node.id) ?? 1 });
+    const options = { ...place, cluster: this.name, removal: REMOVAL, machine };
     const discovery = 'expect' in manifest ? this.#discover(node, process, manifest.expect) : null;
     return RunningReplica.start(node, process, {
       options,

@@ -5,13 +5,12 @@ import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { serves } from '../faults.ts';
 import type { Operator } from './operator.ts';
 import type { Host, Manifest } from './service.ts';
+import { CALL_MS, reset } from './tools.ts';
 
 /** The ids in a list of peers, as far as the cluster is large. */
 export const IDS = ['a', 'b', 'c', 'd', 'e'];
 /** So many replicas found a cluster by gossip. */
-const EXPECT = 3;
-/** The timeout of the operator's calls. */
-export const CALL_MS = 3000;
+export const EXPECT = 3;
 
 /** Something that an operator does to a cluster whose replicas are all ready. */
 export interface Walk {
@@ -84,8 +83,13 @@ async function damageDisk(operator: Operator): Promise<void> {
   const host = operator.anyOf(operator.hosts);
   host.crash('kill');
   oneOf(operator.random, [damageEntry, damageSnapshot, cutSegment])?.(host.disk);
-  if (host.disk.isDamaged) await loseDisk(operator, host);
-  else operator.start(host);
+  operator.start(host);
+  await operator.site.until(() => host.hasStopped || serves(host), CALL_MS);
+  // Also if it has started: the damage may show only later, when another disk is lost, too.
+  if (!host.isDamaged) return;
+  operator.lose(host);
+  await operator.repeat(() => reset(operator, host, false));
+  operator.regain(host);
 }
 
 /** Adds two replicas. */
@@ -97,7 +101,8 @@ async function grow(operator: Operator): Promise<void> {
   }
   const peers = IDS.slice(0, hosts.length + 2);
   const fresh = peers.slice(hosts.length);
-  if (operator.chance(0.3) && (await growByJoin(operator, fresh))) return;
+  const mayJoin = site.neighbour?.hasSameName !== true && operator.chance(0.3);
+  if (mayJoin && (await growByJoin(operator, fresh))) return;
   await update(operator, { peers });
   for (const id of fresh) await operator.untilReady([operator.add(id, { peers })]);
 }
@@ -149,6 +154,7 @@ async function leaveInOrder(operator: Operator, host: Host, staying: Host[]): Pr
   const isOut = (): boolean => staying.every((one) => isWithout(one, host));
   operator.dismissed.add(host.id);
   while (!isOut()) {
+    await operator.untilReady([host]);
     operator.site.judge.mayLoseVote(host);
     await operator.call(host, (replica) => replica.leave(undefined, CALL_MS));
   }
@@ -171,6 +177,7 @@ async function leave(operator: Operator): Promise<void> {
   const caller = operator.anyOf(operator.hosts);
   const others = operator.hosts.filter((host) => host !== caller);
   const named = operator.chance(0.6) ? operator.anyOf(others) : dead;
+  await operator.untilReady([caller]);
   operator.dismissed.add(named.id);
   judge.mayLoseVote(named);
   await operator.call(caller, (replica) => replica.leave(named.address, CALL_MS));
@@ -189,7 +196,7 @@ export const WALKS: readonly Walk[] = [
   { name: 'restart all', fits: always, take: restartAll },
   { name: 'lose a disk', fits: hasSpare, take: loseDisk },
   { name: 'damage a disk', fits: hasSpare, take: damageDisk },
-  { name: 'grow', fits: (size) => size < 5, take: grow },
-  { name: 'shrink', fits: (size, discovers) => size > (discovers ? EXPECT : 1), take: shrink },
+  { name: 'grow', fits: (size) => size < 4, take: grow },
+  { name: 'shrink', fits: (size, discovers) => size > (discovers ? EXPECT : 2), take: shrink },
   { name: 'leave', fits: hasSpare, take: leave },
 ];

@@ -1,0 +1,157 @@
+/**
+ * The end of a run with steps by chance: the operator starts every machine, and then does only what
+ * the replicas that wait tell it to. All of them must become ready.
+ *
+ * @module
+ */
+import { serves } from '../faults.ts';
+import { describeReplica } from '../run-result.ts';
+import type { Fleet } from './fleet.ts';
+import { clusterOf, type Host } from './service.ts';
+import { setPeers } from './steps.ts';
+import { recover, reset, restore } from './tools.ts';
+import { EXPECT } from './walks.ts';
+
+/** The operator reads what the replicas say after this time. An election takes less. */
+const ROUND_MS = 4000;
+/** So many rounds without a step that can be taken last longer than the removal of the dead. */
+const MAX_IDLE_ROUNDS = 6;
+const MAX_STEPS = 12;
+
+/** Does what a host has advised. Returns false if that changes nothing. */
+type Remedy = (fleet: Fleet, host: Host) => boolean | Promise<boolean>;
+
+function useNewerCode({ operator }: Fleet, { id }: Host): boolean {
+  operator.site.service.releases.set(id, 2);
+  return true;
+}
+
+function restartAll(fleet: Fleet): boolean {
+  for (const host of fleet.all) fleet.stop(host);
+  return true;
+}
+
+/** Gives all machines the same `peers`; or `expect` to this one, and to as many as it says. */
+function correctManifests(fleet: Fleet, host: Host): boolean {
+  const { service, discovers } = fleet.operator.site;
+  const all = [host, ...fleet.all.filter((other) => other !== host)];
+  if (!discovers) setPeers(fleet, all.map(({ id }) => id).sort());
+  for (const [place, one] of discovers ? all.entries() : []) {
+    service.setManifest(one, { expect: place < EXPECT ? EXPECT : 0 });
+  }
+  return restartAll(fleet);
+}
+
+function allowGrowth(fleet: Fleet, host: Host): boolean {
+  const { service, discovers } = fleet.operator.site;
+  if (!discovers) return correctManifests(fleet, host);
+  for (const one of fleet.all) service.setManifest(one, { expect: 0 });
+  return restartAll(fleet);
+}
+
+async function restoreAgain(fleet: Fleet, host: Host): Promise<boolean> {
+  const backup = fleet.backups.at(-1);
+  fleet.stop(host);
+  return backup !== undefined && (await restore(fleet.operator, host, backup)) === null;
+}
+
+/** Stops these hosts and empties them; with `givesUp`, also if that ends their cluster. */
+async function resetAll(fleet: Fleet, hosts: readonly Host[], givesUp: boolean): Promise<boolean> {
+  let hasChanged = false;
+  for (const host of hosts) {
+    fleet.stop(host);
+    hasChanged = (await reset(fleet.operator, host, givesUp)) === null || hasChanged;
+  }
+  return hasChanged;
+}
+
+function withData({ all }: Fleet): Host[] {
+  return all.filter((host) => clusterOf(host) !== '');
+}
+
+/** Keeps the cluster that has the writes, else one that works, else any. */
+function keepOne(fleet: Fleet): Promise<boolean> {
+  const hosts = withData(fleet);
+  const { live } = fleet.operator.site.judge.ledger;
+  const kept = hosts.find((host) => clusterOf(host) === live) ?? hosts.find(serves) ?? hosts[0];
+  const others = hosts.filter((host) => kept !== undefined && clusterOf(host) !== clusterOf(kept));
+  return resetAll(fleet, others, true);
+}
+
+/** Tries one host after the other, as each refusal names a better one. */
+async function recoverOne(fleet: Fleet): Promise<boolean> {
+  for (const host of withData(fleet)) {
+    fleet.stop(host);
+    if ((await recover(fleet.operator, host, [...fleet.all, ...fleet.old])) === null) {
+      // The command ends with: start the others with empty directories.
+      await resetAll(
+        fleet,
+        withData(fleet).filter((other) => other !== host),
+        true,
+      );
+      return true;
+    }
+    fleet.start(host);
+    await fleet.operator.site.until(() => host.raft !== null, ROUND_MS);
+  }
+  return false;
+}
+
+/** What replicas may say, and what the operator does then; the mildest step first. */
+const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
+  [/start it with newer code/, useNewerCode],
+  [/with other peers|the same peers|without that option/, correctManifests],
+  [/stop all replicas, also removed ones/, restartAll],
+  [/clusters of this name.*quorate reset|keep the one that has your data/, keepOne],
+  [/Run it again: npx quorate restore/, restoreAgain],
+  [/has stopped.*(quorate reset|resetReplica)/, (fleet, host) => resetAll(fleet, [host], false)],
+  [/before the cluster opened.*quorate reset/, (fleet) => resetAll(fleet, withData(fleet), false)],
+  [/keeps its vote for up to/, () => true],
+  [/all replicas as peers, with join, or without expect/, allowGrowth],
+  [/quorate recover/, recoverOne],
+];
+
+/** What the hosts say in a round, also one that stops and starts again; `null` if all get ready. */
+async function listen(fleet: Fleet): Promise<Map<Host, string> | null> {
+  for (const host of [...fleet.stopped]) fleet.start(host);
+  const { all } = fleet;
+  const stops = new Map<Host, string>();
+  const areReady = (): boolean => {
+    for (const host of all) if (host.stopCause !== null) stops.set(host, describeReplica(host));
+    return all.every(serves);
+  };
+  if (await fleet.operator.site.until(areReady, ROUND_MS)) return null;
+  return new Map(all.map((host) => [host, stops.get(host) ?? describeReplica(host)]));
+}
+
+/** Takes the first step that a replica names, and that changes something. */
+async function takeOneStep(fleet: Fleet, said: ReadonlyMap<Host, string>): Promise<boolean> {
+  for (const [pattern, remedy] of REMEDIES) {
+    for (const [host, text] of [...said].filter(([, one]) => pattern.test(one))) {
+      host.world.write?.('--', `the operator follows ${text}`);
+      if (await remedy(fleet, host)) return true;
+    }
+  }
+  return false;
+}
+
+/** Follows the advice of the replicas until all of them are ready. */
+export async function followAdvice(fleet: Fleet): Promise<void> {
+  const { service, count } = fleet.operator.site;
+  const join = fleet.all.map(({ address }) => address);
+  for (const host of fleet.all) {
+    // The members that it has named may all be gone.
+    if ('join' in service.manifestOf(host)) service.setManifest(host, { join });
+  }
+  let [steps, idleRounds] = [0, 0];
+  for (let said = await listen(fleet); said !== null; said = await listen(fleet)) {
+    if (steps === MAX_STEPS || idleRounds === MAX_IDLE_ROUNDS) {
+      const text = [`${steps} steps have not helped`, ...said.values()].join('\n  ');
+      service.cluster.world.checker.violated('a-wait-names-its-step', text);
+      return;
+    }
+    const hasActed = await takeOneStep(fleet, said);
+    if (hasActed) count('steps by advice');
+    [steps, idleRounds] = hasActed ? [steps + 1, 0] : [steps, idleRounds + 1];
+  }
+}

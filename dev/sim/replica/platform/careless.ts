@@ -1,0 +1,67 @@
+import { randomInteger } from '../../../../internal/random.ts';
+import { type MomentKind, RaftMoments } from '../../../../testing/sim/faults/moments.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { serves } from '../faults.ts';
+import { Fleet } from './fleet.ts';
+import type { Operator } from './operator.ts';
+import { COMMON_STEPS, STEPS, takeBackup } from './steps.ts';
+
+const STEPS_A_RUN = 14;
+/** The longest time between two steps. */
+const MAX_GAP_MS = 2000;
+/** A step may come when one of these has just happened. */
+const MOMENTS = ['configuration-change', 'promotion', 'election', 'term-or-vote'] as const;
+
+/** Waits until one of some things has happened to a server. False if none does. */
+async function untilMoment(
+  { random, site }: Operator,
+  moments: RaftMoments,
+  kinds: readonly [MomentKind, ...MomentKind[]],
+): Promise<boolean> {
+  let hasHappened = false;
+  moments.wait(oneOf(random, kinds), 1, () => (hasHappened = true));
+  return site.until(() => hasHappened, MAX_GAP_MS / 2);
+}
+
+/** Waits not at all, for a while, until the service works, or for a moment of Raft. */
+async function waitForNextStep(operator: Operator, moments: RaftMoments): Promise<void> {
+  const { judge, until } = operator.site;
+  const how = oneOf(operator.random, ['no', 'pause', 'write', 'write', 'moment']);
+  if (how === 'pause') await operator.pause(MAX_GAP_MS);
+  if (how === 'moment' && (await untilMoment(operator, moments, MOMENTS))) await operator.pause(10);
+  if (how !== 'write') return;
+  await until(() => operator.hosts.every(serves), MAX_GAP_MS);
+  const { writes } = judge;
+  await until(() => judge.writes > writes, MAX_GAP_MS / 2);
+}
+
+/** A machine goes down in the middle of a change of the members, and so knows only a part of it. */
+async function interruptChange(fleet: Fleet, moments: RaftMoments): Promise<void> {
+  const { operator } = fleet;
+  if (!(await untilMoment(operator, moments, ['configuration-change', 'promotion']))) return;
+  const host = oneOf(operator.random, operator.hosts);
+  if (host !== undefined) fleet.stop(host);
+}
+
+/** Takes steps by chance. A run has few kinds of them, so that these meet each other often. */
+export async function takeSteps(operator: Operator): Promise<Fleet> {
+  const { random, site } = operator;
+  const { checker, write } = site.service.cluster.world;
+  const fleet = new Fleet(operator);
+  const moments = new RaftMoments(checker);
+  const some = operator.shuffled(Object.entries(STEPS)).slice(0, randomInteger(random, 2, 6));
+  const steps = [...Object.entries(COMMON_STEPS), ...some];
+  const interruptedShare = oneOf(random, [0, 0.3, 0.8]);
+  if (operator.chance(0.8)) await site.until(() => site.judge.writes > 0, 3 * MAX_GAP_MS);
+  await takeBackup(fleet);
+  for (let count = 0; count < STEPS_A_RUN; count += 1) {
+    const [name, step] = oneOf(random, steps) ?? [];
+    const host = fleet.choose(fleet.all);
+    if (host === undefined) break;
+    write?.('--', `the operator's step: ${name}, with ${host.id}`);
+    await step?.(fleet, host);
+    if (operator.chance(interruptedShare)) await interruptChange(fleet, moments);
+    await waitForNextStep(operator, moments);
+  }
+  return fleet;
+}

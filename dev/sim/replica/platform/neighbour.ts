@@ -1,0 +1,72 @@
+import { type Random, randomInteger } from '../../../../internal/random.ts';
+import type { ServerID } from '../../../../raft/configuration.ts';
+import { REPLICA_LIMITS } from '../../../../replica/replica-limits.ts';
+import { InvariantChecker } from '../../../../testing/sim/checker/invariant-checker.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { Judge } from './judge.ts';
+import type { NetworkWithNames } from './names.ts';
+import { type Host, Service } from './service.ts';
+
+const MAX_RECYCLED_MS = 6000;
+
+/** A second service with a client of its own. It has another name, or other ids. */
+export class Neighbour {
+  readonly service: Service;
+  readonly #own: Service;
+  readonly #network: NetworkWithNames;
+  readonly #random: Random;
+  readonly #peers: readonly ServerID[];
+
+  constructor(own: Service, network: NetworkWithNames) {
+    const { scheduler, randomFor, checker: judging, write } = own.cluster.world;
+    const checker = new InvariantChecker([], {}, () => scheduler.nowMs);
+    network.watchers.set('far', checker);
+    const world = {
+      ...own.cluster.world,
+      site: 'far',
+      checker,
+      write: write && ((id: string, text: string) => write(`far:${id}`, text)),
+      randomFor: (what: string) => randomFor(`far ${what}`),
+    };
+    this.#own = own;
+    this.#network = network;
+    this.#random = randomFor('neighbour');
+    const name = oneOf(this.#random, [own.name, 'billing']);
+    const ids = name === own.name ? ['x', 'y', 'z'] : ['a', 'b', 'c'];
+    this.#peers = ids.slice(0, oneOf(this.#random, [1, 2, 3, 3]));
+    this.service = new Service(name, world, REPLICA_LIMITS);
+    new Judge(this.service, (rule, message) => judging.violated(rule, message));
+  }
+
+  /** With `join` or gossip, a replica knows no ids, and can tell its cluster only by the name. */
+  get hasSameName(): boolean {
+    return this.service.name === this.#own.name;
+  }
+
+  /** Starts all its replicas that are down, which are empty the first time. */
+  start(): void {
+    const { service } = this;
+    if (service.hosts.length === 0) for (const id of this.#peers) service.cluster.add(id);
+    for (const host of service.hosts) service.start(host, { peers: this.#peers });
+  }
+
+  /** For a while, one of its replicas has the address of a host that is down. */
+  takeAddressOf({ address }: Host): void {
+    this.start();
+    const taker = oneOf(this.#random, this.service.hosts);
+    const forMs = randomInteger(this.#random, 0, MAX_RECYCLED_MS);
+    for (const from of this.#own.hosts) {
+      this.#network.mislead(from.address, address, taker?.address ?? '', forMs);
+    }
+  }
+
+  /** One of its replicas is down for a while, and a host of the first service has its address. */
+  giveAddressTo({ address }: Host): void {
+    const { cluster, hosts } = this.service;
+    const giver = oneOf(this.#random, hosts);
+    if (giver === undefined) return;
+    const forMs = randomInteger(this.#random, 0, MAX_RECYCLED_MS);
+    cluster.crash(giver, 'kill', forMs);
+    for (const from of hosts) this.#network.mislead(from.address, giver.address, address, forMs);
+  }
+}

@@ -1,0 +1,203 @@
+/**
+ * What happens to a service whose operator keeps to no walk. Each step may follow any other, at any
+ * moment, on any machine.
+ *
+ * @module
+ */
+import { cutSegment, damageEntry, damageSnapshot } from '../../../../testing/sim/disk/damage.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
+import { serves } from '../faults.ts';
+import type { Fleet } from './fleet.ts';
+import { clusterOf, type Host } from './service.ts';
+import { backUp, CALL_MS, recover, reset, restore } from './tools.ts';
+import { successorID } from './walks.ts';
+
+const MAX_MACHINES = 5;
+
+/** Does something to a machine of the service, which runs or not; or nothing, if it cannot. */
+export type Step = (fleet: Fleet, host: Host) => void | Promise<void>;
+
+async function stop(fleet: Fleet, host: Host): Promise<void> {
+  if (fleet.operator.chance(0.3)) await fleet.operator.stop(host);
+  fleet.stop(host);
+}
+
+/** Starts some of the machines that are off. */
+export function startSome(fleet: Fleet): void {
+  const { operator } = fleet;
+  const share = oneOf(operator.random, [0.5, 1]);
+  for (const host of operator.shuffled([...fleet.stopped])) {
+    if (operator.chance(share)) fleet.start(host);
+  }
+}
+
+function restartAll(fleet: Fleet): void {
+  for (const host of fleet.all) fleet.stop(host);
+  startSome(fleet);
+}
+
+/** A new machine takes the place of one. Half of these only seem to be lost. */
+function replace(fleet: Fleet, host: Host): Host {
+  const { operator } = fleet;
+  fleet.retire(host, operator.chance(0.5));
+  return fleet.provide(successorID(operator, host), operator.site.service.manifestOf(host));
+}
+
+function loseDisk(fleet: Fleet, host: Host): void {
+  if (!fleet.canSpare(host)) return;
+  const successor = replace(fleet, host);
+  if (fleet.operator.chance(0.7)) fleet.start(successor);
+}
+
+function damageDisk(fleet: Fleet, host: Host): void {
+  if (!fleet.canSpare(host)) return;
+  fleet.stop(host);
+  oneOf(fleet.operator.random, [damageEntry, damageSnapshot, cutSegment])?.(host.disk);
+  fleet.start(host);
+}
+
+/** An old machine runs again, in place of the one that has its id. */
+function comeBack(fleet: Fleet): void {
+  const old = oneOf(fleet.operator.random, [...fleet.old]);
+  if (old === undefined) return;
+  const successor = fleet.all.find(({ id }) => id === old.id);
+  if (successor !== undefined && !fleet.canSpare(successor)) return;
+  if (successor !== undefined) fleet.retire(successor, true);
+  if (!fleet.old.delete(old)) return;
+  fleet.stopped.add(old);
+  fleet.start(old);
+}
+
+/** Gives all founders another list, which each reads at its next start. */
+export function setPeers(fleet: Fleet, peers: readonly string[]): void {
+  const { service } = fleet.operator.site;
+  for (const host of fleet.all) if (peers.includes(host.id)) service.setManifest(host, { peers });
+}
+
+/** The ids of the machines that have `peers`. */
+export function peersOf(fleet: Fleet): string[] {
+  const { service } = fleet.operator.site;
+  return fleet.all.filter((host) => service.isFounder(host)).map(({ id }) => id);
+}
+
+function grow(fleet: Fleet): void {
+  const { operator, all } = fleet;
+  const { discovers, neighbour } = operator.site;
+  if (all.length >= MAX_MACHINES) return;
+  const id = operator.newID();
+  if (discovers) fleet.start(fleet.provide(id, { expect: 0 }));
+  else if (neighbour?.hasSameName !== true && operator.chance(0.6)) {
+    fleet.start(fleet.provide(id, { join: all.map(({ address }) => address) }));
+  } else {
+    const host = fleet.provide(id, { peers: [] });
+    setPeers(fleet, peersOf(fleet));
+    for (const other of operator.hosts) if (operator.chance(0.7)) fleet.start(other);
+    fleet.start(host);
+  }
+}
+
+/** The operator takes a machine away only if the cluster has removed it. */
+async function shrink(fleet: Fleet, host: Host): Promise<void> {
+  const { operator, all } = fleet;
+  const { service, discovers } = operator.site;
+  const caller = fleet.choose(operator.hosts.filter(serves));
+  const founders = peersOf(fleet).filter((id) => id !== host.id);
+  const isNeeded = service.isFounder(host) && (discovers || 2 * founders.length < all.length);
+  if (caller === undefined || isNeeded || !fleet.canSpare(host)) return;
+  const failure = await operator.call(caller, (replica) => replica.leave(host.address, CALL_MS));
+  if (failure instanceof Error || !fleet.canSpare(host)) return;
+  fleet.retire(host, true);
+  if (!discovers) setPeers(fleet, founders);
+}
+
+/** Updates some machines to another release, or rolls them back. */
+function release(fleet: Fleet): void {
+  const { operator } = fleet;
+  const [version, share] = [oneOf(operator.random, [1, 2]), oneOf(operator.random, [0.5, 1])];
+  for (const host of fleet.all.filter(() => operator.chance(share))) {
+    operator.site.service.releases.set(host.id, version);
+    if (!fleet.stopped.has(host)) fleet.start(host);
+  }
+}
+
+/** Takes a backup, if a replica is ready. */
+export async function takeBackup(fleet: Fleet): Promise<void> {
+  const host = fleet.choose(fleet.operator.hosts.filter(serves));
+  const backup = host && (await backUp(fleet.operator, host));
+  if (backup !== undefined && !(backup instanceof Error)) fleet.backups.push(backup);
+}
+
+async function restoreInto(fleet: Fleet, host: Host): Promise<void> {
+  const backup = oneOf(fleet.operator.random, fleet.backups);
+  if (backup === undefined) return;
+  const { operator } = fleet;
+  fleet.stop(host);
+  if (clusterOf(host) !== '' && operator.chance(0.7)) await empty(fleet, host);
+  await restore(
+    operator,
+    host,
+    backup,
+    operator.chance(0.1) ? operator.random.next() * 20 : undefined,
+  );
+  if (operator.chance(0.5)) fleet.start(host);
+}
+
+/** A refusal mostly ends it, but sometimes the operator gives the cluster up. */
+async function empty(fleet: Fleet, host: Host): Promise<void> {
+  const { operator } = fleet;
+  fleet.stop(host);
+  await reset(operator, host, operator.chance(0.15));
+}
+
+async function resetAndStart(fleet: Fleet, host: Host): Promise<void> {
+  await empty(fleet, host);
+  if (fleet.operator.chance(0.7)) fleet.start(host);
+}
+
+/** The operator takes all machines for lost, and restores into some of the new ones. */
+async function startAnew(fleet: Fleet): Promise<void> {
+  const { operator } = fleet;
+  await takeBackup(fleet);
+  operator.giveUpAll();
+  const hosts = fleet.all.map((host) => replace(fleet, host));
+  do await restoreInto(fleet, operator.anyOf(hosts));
+  while (operator.chance(0.3));
+  startSome(fleet);
+}
+
+async function recoverOn(fleet: Fleet, host: Host): Promise<void> {
+  for (const other of fleet.all)
+    if (other === host || fleet.operator.chance(0.6)) fleet.stop(other);
+  await recover(fleet.operator, host, [...fleet.all, ...fleet.old]);
+  fleet.start(host);
+}
+
+/** The two services get each other's addresses. */
+function recycleAddress(fleet: Fleet, host: Host): void {
+  const { operator } = fleet;
+  const { neighbour } = operator.site;
+  if (operator.chance(0.3)) neighbour?.giveAddressTo(host);
+  else if (neighbour !== null) {
+    fleet.stop(host);
+    neighbour.takeAddressOf(host);
+  }
+}
+
+/** The steps of every run: without them, most others would have no effect. */
+export const COMMON_STEPS: Readonly<Record<string, Step>> = { stop, start: startSome };
+
+/** A run has some of these. */
+export const STEPS: Readonly<Record<string, Step>> = {
+  'restart all': restartAll,
+  'lose a disk': loseDisk,
+  'damage a disk': damageDisk,
+  'bring an old machine back': comeBack,
+  grow,
+  shrink,
+  release,
+  reset: resetAndStart,
+  restore: restoreInto,
+  'start anew': startAnew,
+  recover: recoverOn,
+  'recycle an address': recycleAddress,
+};

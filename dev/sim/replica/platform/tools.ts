@@ -1,0 +1,199 @@
+/** The operator's commands for a directory, and what the judge makes of each. @module */
+import { utf8ToString } from '../../../../internal/bytes.ts';
+import type { Backup as Archive } from '../../../../operator/archive/archive.ts';
+import { type Answer, validateRecovery } from '../../../../operator/command/recovery-checks.ts';
+import { readStoppedLog } from '../../../../raft/access.ts';
+import { asError } from '../../../../raft/errors.ts';
+import { EMPTY_STATUS } from '../../../../raft/node-status.ts';
+import { RECOVERY, readRecord, writeRecord } from '../../../../raft/ports/stable.ts';
+import { restoreStore } from '../../../../replica/backup/restore.ts';
+import type { ReplicaStore } from '../../../../replica/options.ts';
+import { randomName } from '../../../../replica/random-name.ts';
+import { resetStore } from '../../../../replica/reset/reset-store.ts';
+import { DiskStore } from '../../../../testing/sim/disk/disk-log-store.ts';
+import { SimStreamLayer } from '../../../../testing/sim/network/sim-stream-layer.ts';
+import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import { newInmemTransport } from '../../../../transport/inmem-transport.ts';
+import type { Operator } from './operator.ts';
+import { clusterOf, type Host } from './service.ts';
+
+/** The timeout of the operator's calls. */
+export const CALL_MS = 3000;
+/** The operator ends a command that takes longer. */
+const COMMAND_MS = 15_000;
+
+/** A backup, and the commands that it must have. */
+export interface Backup {
+  readonly open: () => Archive;
+  readonly commands: readonly string[];
+}
+
+/** Runs a command in a process of its own, on a host that is off. Gives its error, or `null`. */
+async function run(
+  { site }: Operator,
+  host: Host,
+  name: string,
+  command: (process: SimProcess) => Promise<void>,
+  limitMs = COMMAND_MS,
+): Promise<Error | null> {
+  const process = new SimProcess(site.network.scheduler, name);
+  const results: (Error | null)[] = [];
+  process.deliver(0, () => {
+    command(process).then(
+      () => results.push(null),
+      (error: unknown) => results.push(asError(error)),
+    );
+  });
+  await site.until(() => results.length > 0, limitMs);
+  process.kill();
+  host.disk.crash('power-loss');
+  const [result = new Error('it was killed')] = results;
+  host.world.write?.(host.id, `${name}: ${result?.message ?? 'ok'}`);
+  site.count(`${name} ${result === null ? 'done' : 'refused'}`);
+  return result;
+}
+
+async function openStore(host: Host, process: SimProcess): Promise<ReplicaStore> {
+  const store = await host.openStore(process);
+  return Object.assign(store, { snapshots: await host.openSnapshots(process) });
+}
+
+/** Takes a backup on a replica that is ready. */
+export async function backUp(operator: Operator, host: Host): Promise<Backup | Error> {
+  const { judge, service } = operator.site;
+  const commands = judge.acknowledged(host);
+  const open = await operator.call(host, (replica) => service.backUp(replica, CALL_MS));
+  return open instanceof Error ? open : { open, commands };
+}
+
+/** `quorate restore`, which is killed after `limitMs`. */
+export async function restore(
+  operator: Operator,
+  host: Host,
+  backup: Backup,
+  limitMs?: number,
+): Promise<Error | null> {
+  const before = clusterOf(host);
+  const command = async (process: SimProcess): Promise<void> =>
+    restoreStore(await openStore(host, process), backup.open(), host.random);
+  const failure = await run(operator, host, 'restore', command, limitMs);
+  const wasEmpty = before === '' || !operator.site.judge.hasRun(host);
+  if (wasEmpty && clusterOf(host) !== before) operator.site.judge.commanded(host, backup.commands);
+  return failure;
+}
+
+/** True if a command is in the log or in a snapshot of a host. */
+function holds({ disk: { visible } }: Host, command: string): boolean {
+  const parts = visible.snapshots.map(({ bytes }) => bytes);
+  for (let index = visible.firstIndex; index <= visible.lastIndex; index += 1) {
+    parts.push(visible.entry(index)?.data ?? new Uint8Array());
+  }
+  return parts.some((bytes) => utf8ToString(bytes).includes(command));
+}
+
+/** What a former member answers `quorate recover`. */
+function ask({ hosts }: Operator, member: Answer['member']): Answer {
+  const { id, address } = member;
+  const host = hosts.find((one) => one.id === id && one.address === address);
+  if (!host?.running || host.hasStopped || host.process?.isPaused) {
+    return { member, status: new Error('no answer') };
+  }
+  const waiting = { ...EMPTY_STATUS, id, hasData: clusterOf(host) !== '' };
+  return { member, status: host.running.raft?.status() ?? waiting };
+}
+
+/** The checks of `quorate recover`, and its request. Returns the members that have answered. */
+async function requestRecovery(operator: Operator, host: Host, store: ReplicaStore) {
+  if (host.isDamaged) throw new Error('the data are damaged');
+  if ((await readRecord(store, RECOVERY)) !== null) throw new Error('a recovery waits here');
+  const [snapshot = null] = await store.snapshots.list();
+  const { lastIndex, latest } = await readStoppedLog(store, snapshot, newInmemTransport('')[1]);
+  const members = latest.servers;
+  if (members.length === 0) throw new Error('this server has no data of a cluster');
+  const lastTerm = host.disk.visible.termAt(lastIndex) ?? 0;
+  const survivor = { id: host.id, clusterID: clusterOf(host), lastIndex, lastTerm, members };
+  const answers = members.map((member) => ask(operator, member));
+  const objection = validateRecovery(survivor, answers);
+  if (objection !== null) throw new Error(objection);
+  await writeRecord(store, RECOVERY, { clusterID: randomName(host.random), hasBegun: false });
+  return answers.filter(({ status }) => !(status instanceof Error)).map(({ member }) => member.id);
+}
+
+/**
+ * `quorate recover --yes`. The operator confirms that no data of the service is left, but on this
+ * host and on the members that answer. If that is true, the old cluster takes no more writes, and
+ * the new one has every write that one of these has.
+ *
+ * @param machines all that the service has had, and that still have a disk
+ */
+export async function recover(
+  operator: Operator,
+  host: Host,
+  machines: readonly Host[],
+): Promise<Error | null> {
+  const { judge } = operator.site;
+  const old = clusterOf(host);
+  let answered: readonly string[] = [];
+  const failure = await run(operator, host, 'recovery', async (process) => {
+    answered = await requestRecovery(operator, host, await openStore(host, process));
+  });
+  if (clusterOf(host) === old) return failure;
+  const others = machines.filter((one) => one !== host && clusterOf(one) !== '');
+  const heard = others.filter((one) => one.isUp && answered.includes(one.id));
+  const isHeld = (command: string): boolean => [host, ...heard].some((one) => holds(one, command));
+  const commands = [...judge.promised(host), ...judge.ledger.commandsOf(old)].filter(isHeld);
+  if (heard.length === others.length) judge.ledger.succeed(old);
+  else for (const one of [old, ...others.map(clusterOf)]) judge.ledger.giveUp(one);
+  operator.hasFirstCluster = false;
+  judge.commanded(host, commands);
+  return failure;
+}
+
+/** One `quorate reset`, which is told the addresses of all replicas that run. */
+async function tryReset(operator: Operator, host: Host, giveUp: string): Promise<Error | null> {
+  const { network, service, judge } = operator.site;
+  const addresses = operator.hosts.map(({ address }) => address);
+  let isAllowed = false;
+  const failure = await run(operator, host, 'reset', async (clock) => {
+    const stream = new SimStreamLayer(network, clock, service.nameOf('operator'), host.random);
+    // The command reads the files of a store that does not open, but a function needs a store.
+    const store = await openStore(host, clock).catch(() => openRemains(host, clock));
+    const moveAside = (): boolean => (isAllowed = true);
+    await resetStore({ id: host.id, addresses, giveUp, store, moveAside, stream, clock });
+  });
+  if (!isAllowed) return failure;
+  const clusterID = clusterOf(host);
+  if (giveUp !== '') for (const one of [giveUp, clusterID]) judge.ledger.giveUp(one);
+  else if (clusterID === judge.ledger.live) {
+    const isElsewhere = (command: string) =>
+      operator.machines.some((one) => one !== host && holds(one, command));
+    const last = judge.ledger
+      .commandsOf(clusterID)
+      .find((one) => holds(host, one) && !isElsewhere(one));
+    if (last !== undefined)
+      host.world.checker.violated('no-write-is-lost', `the reset of ${host.id} takes ${last}`);
+  }
+  host.emptyDisks();
+  judge.commanded(host, []);
+  return null;
+}
+
+/** The keys and the snapshots of a host, without its log. */
+async function openRemains(host: Host, process: SimProcess): Promise<ReplicaStore> {
+  const lastIndex = (): never => {
+    throw new Error('the log is damaged');
+  };
+  const snapshots = await host.openSnapshots(process);
+  return Object.assign(new DiskStore(host.disk, process, 0), { snapshots, lastIndex });
+}
+
+/** `quorate reset`. If `givesUp`, the operator repeats it with the ID that a refusal names. */
+export async function reset(
+  operator: Operator,
+  host: Host,
+  givesUp: boolean,
+): Promise<Error | null> {
+  const refusal = await tryReset(operator, host, '');
+  const [, named] = /--give-up (\w+)/.exec(refusal?.message ?? '') ?? [];
+  return givesUp && named !== undefined ? tryReset(operator, host, named) : refusal;
+}
