@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { seededRandom } from '../../internal/random.ts';
@@ -42,7 +42,7 @@ async function hasOnN3(terminals: Terminals, key: string): Promise<void> {
 }
 
 describe('docs/damaged-data.md', () => {
-  it('repairs a node by its own commands', async () => {
+  it('replaces a node by its own commands', async () => {
     const page = await readFile(new URL('../../docs/damaged-data.md', import.meta.url), 'utf8');
     const lines = await elsewhere(consoleLines(page), directory);
     const data = path.join(directory, 'n3');
@@ -59,7 +59,7 @@ describe('docs/damaged-data.md', () => {
         const { code, out } = await runVerify(line.slice(LOOK.length));
         expect(code).toBe(1);
         expect(out).toMatch(/^bad: .*index 3: log 3 is damaged on disk/m);
-        expect(out).toMatch(/^do: .*removeServer.*move the directory away.*addVoter/m);
+        expect(out).toMatch(/^do: .*quorate reset.*addVoter/m);
       } else if (line.includes('"op":"get"')) {
         const look = async () => (await terminals.type(line))?.value ?? undefined;
         values.push(await waitFor('the leader to have sent everything', look));
@@ -68,6 +68,6 @@ describe('docs/damaged-data.md', () => {
     expect(values).toEqual(['before the damage']);
     await terminals.type('n3> {"op":"shutdown"}');
     expect(await runVerify(data)).toMatchObject({ code: 0 });
-    expect((await runVerify(`${data}-damaged`)).code).toBe(1);
+    expect(await readdir(path.join(data, 'aside'))).toHaveLength(1);
   });
 });

@@ -6,6 +6,7 @@ import { STEADY } from '../processes/cluster/steady-cluster.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 
 const run = promisify(execFile);
+const QUORATE = 'node dist/bundle/operator/command/main.js';
 const PEER_COMMAND =
   /^(dev\/interop\/go\/bin\/peer|node dist\/dev\/processes\/peer\/main\.js) (.*)$/;
 
@@ -37,7 +38,7 @@ export class Terminals {
   async type(line: string): Promise<Line | undefined> {
     const [, name = '', mark, text = ''] = /^(\w+)([$>]) (.*)$/.exec(line) ?? [];
     if (mark === '>') return this.#ask(name, text);
-    if (name === 'sh') await run('sh', ['-c', text]);
+    if (name === 'sh') await run('sh', ['-c', text.replace('npx quorate', QUORATE)]);
     else await this.#start(name, text);
     return undefined;
   }

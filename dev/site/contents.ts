@@ -76,7 +76,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
   },
   'quorate/replica': {
     Start: 'startReplica Replica *ReplicaOptions DiscoverOptions ReplicaStore',
-    Restore: 'restoreReplica RestoreOptions',
+    'Restore and reset': 'restoreReplica RestoreOptions resetReplica needsReset Reset*',
     'Write and read': 'ApplyOptions CommandOf ResponseOf Applier',
     'What you implement': 'StateMachine Machine',
     'The map': 'replicatedMap ReplicatedMap Map* Transaction* ListOptions WatchOptions',

@@ -29,11 +29,11 @@ const NEW_CLUSTER = 'at its next start, this server becomes the only member of a
 /** No record says where a database is. A start without it fails before the recovery begins. */
 const WITH_DATABASE = [
   `not checked: the database. If it is there and whole, ${NEW_CLUSTER}`,
-  'do: keep the database of this server, and delete those of the others with their directories',
+  'do: keep the database of this server, and empty those of the others',
 ];
 
 const NEXT_STEPS = [
-  'do: start this server. Then start the others with empty directories: replicas join by themselves; without startReplica, call addVoter() for each',
+  'do: start this server. Then run "npx quorate reset DIR" for the others, and start them: replicas join by themselves; without startReplica, call addVoter() for each',
   'do: never start a server on the data of the old cluster again',
 ];
 

@@ -28,8 +28,8 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
   const { id, clusterID, leader, lastIndex, lastTerm } = status;
   if (!isSameCluster(survivor, status)) {
     return (
-      `${id} belongs to another cluster, ${clusterID}: if it was recovered, join it with an ` +
-      'empty directory; otherwise stop it'
+      `${id} belongs to another cluster, ${clusterID}: if it was recovered, join it after ` +
+      '"npx quorate reset DIR"; otherwise stop it'
     );
   }
   if (leader !== '') return `the cluster works, ${leader} leads it: start this server as it is`;

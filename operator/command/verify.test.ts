@@ -181,7 +181,7 @@ describe('verify', () => {
     await writeFile(dataFile(), whole);
     await damage(dataFile(), mark);
     expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 2"/m);
-    expect(await text()).toMatch(/^do: A replica .* repairs itself.* Do not start a plain node/m);
+    expect(await text()).toMatch(/^do: Do not start the server on this data: .*quorate reset/m);
   });
 
   it('finds a damaged list of tracked indexes, with which the store does not open', async () => {

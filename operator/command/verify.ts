@@ -19,7 +19,7 @@ import { readPending, readStoredRecord, UNFINISHED_RESTORE } from './read-pendin
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =
   'state: in a database, which only a start checks; the snapshots are checkpoints without its ' +
-  'data. Keep, move or delete the database together with the log';
+  'data. Keep the database with the log, and empty it after a reset';
 /** No record says where a database is. */
 const UNCHECKED = 'not checked: whether the database is there and whole. All else is good';
 

@@ -18,15 +18,14 @@ export interface Finding {
 }
 
 const REPLACE =
-  'remove the server from the cluster (removeServer), move the directory away, start the node on ' +
-  'an empty one and add it again (addVoter)';
+  'run "npx quorate reset DIR" while the others run, and start the server. A replica then joins ' +
+  'by itself; add a plain node again (addVoter)';
 
 /** Advice for an operator. */
 export const REMEDIES: Readonly<Record<Remedy, string>> = {
   'replace-node':
-    'A replica (startReplica) repairs itself: start it while the others run. ' +
-    `Do not start a plain node on this data: ${REPLACE}. The leader sends all that it needs. ` +
-    'Without a quorum of healthy nodes: restore a backup, or see recoverCluster.',
+    `Do not start the server on this data: ${REPLACE}. ` +
+    'Without a quorum of healthy nodes: see "npx quorate recover" or "npx quorate restore".',
   'drop-snapshot':
     'Move the directory of that snapshot away: the node starts from its log, and from an older ' +
     'snapshot if there is one.',

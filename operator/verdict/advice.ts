@@ -29,7 +29,7 @@ export function removal({ leader }: ClusterView, { id }: ServerView): string[] {
 export function replacement({ leader, reference }: ClusterView, server: ServerView): string[] {
   const { id } = server;
   if (leader === null) return [];
-  const restart = `stop ${id}, move its data directory away, and start it`;
+  const restart = `stop ${id}, run ${command('reset', 'DIR')} there, and start it`;
   if (reference?.isReplica) return [`${restart}: it joins by itself`];
   if (leader.status === null) return [`remove ${id} on ${leader.id}`, restart, 'add it again'];
   return [

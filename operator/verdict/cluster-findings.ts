@@ -43,8 +43,9 @@ function recovery({ servers, clusterID }: ClusterView): string[] {
   // One step, so that nobody follows a part of it without its condition.
   return [
     `ONLY if they are gone for good: stop ${id}, run ${command('recover', 'DIR')} there with its ` +
-      `data directory, and start it. Then stop ${namesOf(others)}, move any old data away, and ` +
-      `start with empty directories${newest.isReplica ? '' : `; then run ${adds}`}. ${id} has ` +
+      `data directory, and start it. Then stop ${namesOf(others)}, run ` +
+      `${command('reset', 'DIR')} for any old data, and start them` +
+      `${newest.isReplica ? '' : `; then run ${adds}`}. ${id} has ` +
       `the newest log, up to entry ${shownCount(newest.lastIndex)}; later writes are lost`,
   ];
 }

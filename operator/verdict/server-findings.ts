@@ -82,7 +82,7 @@ function otherCluster(cluster: ClusterView, server: ServerView): Problem {
       `if ${server.address} now belongs to another service, correct the address`,
       'otherwise send your clients to one cluster only, stop the servers of the other, and keep ' +
         'their data directories: they may have writes that the first one lacks',
-      'then start those servers with empty directories' +
+      `then run ${command('reset', 'DIR')} for those servers, and start them` +
         (cluster.reference?.isReplica ? '' : `, and add them by ${command('members', 'add')}`),
     ],
   };

@@ -158,8 +158,7 @@ export class ReplicaSnapshots {
       const error = new RaftError(
         'ERR_STARTUP',
         `expected ${nameOfMachine(name)} ${before}, as in the last checkpoint, got one ${now}: ` +
-          'to change it, delete the data directory and all databases of this replica, which ' +
-          'then gets everything from the others',
+          'to change it, run "npx quorate reset DIR", and empty all databases of this replica',
       );
       this.#state.refuse(error);
     }

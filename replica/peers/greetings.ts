@@ -100,7 +100,7 @@ export class Greetings implements Greeter {
       const text =
         `${other.id} at ${address} has data of another cluster, ${other.clusterID}; ${own.id} ` +
         `belongs to ${own.clusterID}, and both are cluster "${own.cluster}": keep the one that ` +
-        'has your data, and start the replicas of the other with empty directories';
+        'has your data, and run "npx quorate reset DIR" for the replicas of the other';
       return this.#report('there are two clusters of one name', text);
     }
     if (id === '' || id === other.id) return null;

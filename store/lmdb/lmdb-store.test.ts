@@ -180,7 +180,7 @@ describe('opening an LMDBStore', () => {
     await (await openStore()).close();
     await tamper('', (db) => db.put(utf8('format'), utf8('quorate store 3')));
     // A server that starts empty while it has a vote could vote twice in one term.
-    const other = /"quorate store 3", .* reads "quorate lmdb 2": use .*, or remove this server/;
+    const other = /"quorate store 3", .* reads "quorate lmdb 2": use .*, or .*quorate reset/;
     await expect(opening()).rejects.toEqual(coded('ERR_STORE_VERSION', other));
     await tamper('', (db) => db.put(utf8('format'), utf8('quorate wal 3')));
     await expect(opening()).rejects.toEqual(

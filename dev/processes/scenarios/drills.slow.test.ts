@@ -48,7 +48,7 @@ it('two of three disks lost', async () => {
   await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   await drill.cluster.start('a');
-  expect(said).toContain('stop b, c, move any old data away, and start with empty directories');
+  expect(said).toContain('stop b, c, run `npx quorate reset DIR` for any old data');
   await drill.loseDisk('b');
   for (const name of ['b', 'c']) await drill.cluster.start(name);
   expect(await drill.lostKeys()).toEqual([]);

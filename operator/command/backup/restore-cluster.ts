@@ -25,9 +25,9 @@ import { PIPE, withProgress } from './pipes.ts';
 
 const POLL_MS = 250;
 const STEPS_FOR_REPLICAS = `These are replicas: a restore makes a new cluster of them.
-do: 1. stop every replica, and move its data directory aside, with its database if it has one
-    2. on one of them, run: npx quorate restore FILE DIR   (DIR is its empty data directory)
-    3. start all of them, the others on empty directories, too`;
+do: 1. stop every replica, and run for each: npx quorate reset DIR   (it says what to add)
+    2. on one of them, run: npx quorate restore FILE DIR
+    3. start all of them`;
 
 /** The flags of a restore into a running cluster. */
 export interface RestoreFlags {

@@ -1,4 +1,3 @@
-import { rm } from 'node:fs/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import {
   AdminCluster,
@@ -104,7 +103,7 @@ it('names the key of a map, and the advice mends the replica', async () => {
   expect(out).toContain(`DIFFERENT  ${odd} differs from the majority (${majority}).`);
   expect(out).toMatch(new RegExp(`^${majority} +key "lost" = "é\\\\u001b"`, 'm'));
   expect(out).not.toContain('"same"');
-  expect(out).toContain(`do: stop ${odd}, move its data directory away`);
+  expect(out).toContain(`do: stop ${odd}, run npx quorate reset DIR`);
   expect(code).toBe(1);
   skipEntries = [];
   await cluster.stop(odd);
@@ -112,7 +111,7 @@ it('names the key of a map, and the advice mends the replica', async () => {
     code: 2,
     out: expect.stringMatching(/^INCOMPLETE/),
   });
-  await rm(cluster.directories[odd], { recursive: true });
+  expect(await quorate('reset', cluster.directories[odd])).toMatchObject({ code: 0 });
   const mended = await cluster.start(odd);
   await waitFor('the replica', async () => mended.replica.ready);
   expect(await quorate('compare', address)).toMatchObject({

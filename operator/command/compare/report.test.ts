@@ -21,7 +21,7 @@ function reportOn(...states: string[]): string {
 
 it('never advises to empty a majority of the voters', () => {
   expect(reportOn('Cde', 'AB').match(/stop \w,/g)).toEqual(['stop C,', 'stop d,', 'stop e,']);
-  expect(reportOn('Acd', 'B')).not.toContain('move its data');
+  expect(reportOn('Acd', 'B')).not.toContain('quorate reset');
 });
 
 it.each([[['AB', 'C']], [['A', 'B', 'C']]])('restores no backup older than a write: %j', (all) => {

@@ -66,12 +66,11 @@ function replaceAdvice({ members, isReplica }: Comparison, good: Server, odd: Se
   const steps = members
     .filter(({ id }) => odd.includes(id))
     .flatMap(({ id, address, suffrage }) => {
-      const empty = `do: stop ${id}, move its data directory away, and start it on an empty one`;
+      const empty = `do: stop ${id}, run npx quorate reset DIR there, and start it`;
       const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
-      const remove = `do: npx quorate members remove ${good.address} ${id}`;
       const add = `do: npx quorate members add ${good.address} ${id} ${address}${flag}`;
       const wait = `do: wait until npx quorate status ${good.address} says HEALTHY`;
-      return isReplica ? [empty, wait] : [remove, empty, add, wait];
+      return isReplica ? [empty, wait] : [empty, add, wait];
     });
   return [
     `do: save the state of the majority: npx quorate backup ${good.address} majority.snap`,

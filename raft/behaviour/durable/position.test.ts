@@ -9,7 +9,7 @@ import { InstallSnapshotRequest } from '../../ports/messages.ts';
 
 const damaged = (text: string) => ({
   code: 'ERR_STATE_DAMAGED',
-  message: expect.stringMatching(new RegExp(`${text}.*remove this server from the cluster`)),
+  message: expect.stringMatching(new RegExp(`${text}.*quorate reset`)),
 });
 
 describe('position and data are one transaction', () => {

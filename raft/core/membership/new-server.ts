@@ -19,6 +19,8 @@ import { replicate } from '../replication/replication.ts';
 import type { RequestID } from '../request-id.ts';
 import { type CatchUp, type Leadership, Progress } from '../state-parts.ts';
 
+const RESET = 'Empty it with "npx quorate reset DIR"';
+
 /** Rounds in which a new server must catch up. */
 const MAX_ROUNDS = 10;
 /** Election timeouts that a new server may stay silent, and failed log requests in a row. */
@@ -155,7 +157,7 @@ function validateNewServer(
   if (former === undefined && reply.term > input.peer.leadership.term) {
     return (
       `expected a server in term ${input.peer.leadership.term} or before, it is in term ` +
-      `${reply.term}: it may belong to another cluster. Start it with an empty data directory`
+      `${reply.term}: it may belong to another cluster. ${RESET}`
     );
   }
   if (reply.kind !== 'AppendEntriesResponse') return null;
@@ -205,14 +207,13 @@ function ofUnknownCluster({ peer }: NewServerReply, lastLog: number): string | n
   if (lastLog === 0 || (held !== undefined && lastLog >= held)) return null;
   return (
     `expected an empty server, found entries up to ${lastLog}, and no cluster ID that tells ` +
-    'whose they are. Start it with an empty data directory; if you are sure that its data are of ' +
+    `whose they are. ${RESET}; if you are sure that its data are of ` +
     'this cluster, add it with { unchecked: true }'
   );
 }
 
 function foreign(what: string): string {
-  const advice = 'Start it with an empty data directory';
-  return `expected ${what}: its data are not of this cluster. ${advice}`;
+  return `expected ${what}: its data are not of this cluster. ${RESET}`;
 }
 
 /**

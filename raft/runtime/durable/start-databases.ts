@@ -13,8 +13,7 @@ import type { DurableState } from './durable-state.ts';
 
 /** What an operator does when a database and the stores do not belong together. */
 export const JOIN_AFRESH =
-  'remove this server from the cluster, delete both its database and its data directory, and add ' +
-  'it again';
+  'run "npx quorate reset DIR", empty the database, and let this server join again';
 
 interface Starting {
   readonly stable: StableStore;
