@@ -92,6 +92,12 @@ async function running(onDisk = 'abc') {
   };
 }
 
+/** Isolates a replica until its connections have ended, which would deliver entries later. */
+async function cutOff(replicas: SimulatedReplicas<AnyMachine>, member: Member): Promise<void> {
+  replicas.isolate(member);
+  await replicas.run(2000);
+}
+
 describe('a replica with a database', () => {
   it.each([
     ['before', Infinity],
@@ -162,7 +168,7 @@ describe('a replica with a database', () => {
   ] as const)('installs all or nothing: a crash at %s, %s, %d kept', async (step, moment, kept) => {
     const { replicas, a, b, c, apply, checkpoint, ...more } = await running();
     await apply(1);
-    replicas.isolate(c);
+    await cutOff(replicas, c);
     for (const command of [2, 3]) await apply(command);
     await checkpoint(a, b);
     const isReached = more.hangAt(c, step, moment);
@@ -180,7 +186,7 @@ describe('a replica with a database', () => {
     const command = { ...own, number: 1, machine: '', version: 1, data, token: null };
     const append = (entry: Entry) =>
       replicas.call(leader() ?? a, async ({ raft }) => raft?.apply(encodeEntry(entry)));
-    replicas.isolate(c);
+    await cutOff(replicas, c);
     await append({ kind: 'open', ...own, replaces: '', machines: [['', 1]] });
     await apply(1);
     await more.checkpoint(a, b);
@@ -205,7 +211,7 @@ describe('a replica with a database', () => {
 
   it.each(['ab', 'c'])('is in one cluster with replicas in memory: %s on disk', async (onDisk) => {
     const { replicas, a, b, c, apply, checkpoint, expectEverywhere } = await running(onDisk);
-    replicas.isolate(c);
+    await cutOff(replicas, c);
     for (const command of [1, 2]) await apply(command);
     await checkpoint(a, b);
     replicas.network.heal();

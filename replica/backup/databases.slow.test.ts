@@ -110,7 +110,8 @@ it('a request for a recovery goes on from the position', async () => {
 
 it('an empty replica neither founds nor joins while a database has commands', async () => {
   const database = await filled('a', ['x']);
-  for (const options of [{}, { join: [await freeAddress()] }]) {
+  const address = await freeAddress();
+  for (const options of [{}, { peers: undefined, address, join: [await freeAddress()] }]) {
     const starting = start('new', database.machine(), options);
     await expect(starting).rejects.toThrow(/the log of this replica is missing.*empty it/);
   }

@@ -200,7 +200,7 @@ function responseOf({ outcome, reason }: Ending): unknown {
 
 const lostSession = new RaftError(
   'ERR_SESSION_LOST',
-  'this replica received the state from a snapshot meanwhile',
+  'this replica has received the state from a snapshot meanwhile, or was removed',
 );
 
 function notApplied(cause: Error): RaftError {

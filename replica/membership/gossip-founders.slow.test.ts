@@ -139,6 +139,7 @@ describe('replicas without a list of peers', () => {
     all.network.heal();
     discovering.knows = () => true;
     await all.until('c back', () => votersOf(c).length === 4);
+    await all.call(c, (node) => node.sync(10_000));
     await all.call(c, (node) => node.apply('', 'kept', 10_000));
   });
 
