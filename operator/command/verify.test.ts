@@ -103,7 +103,7 @@ describe('verify', () => {
     const { isGood, lines } = await verify(directory);
     expect([isGood, lines.length]).toEqual([false, 4]);
     expect(lines[2]).toMatch(/^bad: .*data\.mdb, index 77: .*expected checksum/);
-    expect(lines[3]).toMatch(/^do: .*removeServer.*addVoter/);
+    expect(lines[3]).toMatch(/^do: .*quorate reset.*addVoter/);
   });
 
   it('reads the files of a WAL store that a killed node left, and names damage there', async () => {
@@ -177,7 +177,7 @@ describe('verify', () => {
     const mark = utf8('quorate lmdb 2');
     await damage(dataFile(), mark, mark.length - 1);
     expect(await text()).toMatch(/^bad: .*its format is "quorate lmdb Z"/m);
-    expect(await text()).toMatch(/^do: Use the release that wrote it, .*removeServer.*addVoter/m);
+    expect(await text()).toMatch(/^do: Use the release that wrote it, .*quorate reset.*addVoter/m);
     await writeFile(dataFile(), whole);
     await damage(dataFile(), mark);
     expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 2"/m);
@@ -314,7 +314,7 @@ describe('verify', () => {
     const id = await snapshot(7, 1);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'state of 8');
     expect(await text()).toMatch(/bad: .*state\.bin: expected checksum/);
-    expect(await text()).toMatch(/do: .*removeServer/);
+    expect(await text()).toMatch(/do: .*quorate reset/);
     await snapshot(4, 1);
     expect(await text()).toMatch(/do: Move the directory of that snapshot away/);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'short');
