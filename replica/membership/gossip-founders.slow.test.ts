@@ -143,6 +143,20 @@ describe('replicas without a list of peers', () => {
     await all.call(c, (node) => node.apply('', 'kept', 10_000));
   });
 
+  it('take one back at a new address, of which gossip has not heard', async () => {
+    const discovering = new Discovering(1, ['a', 'b', 'c']);
+    const { all } = discovering;
+    const c = all.get('c');
+    all.start();
+    await all.allReady();
+    all.crash(c);
+    discovering.knows = (_, other) => other !== 'c';
+    c.peers = new Map([['c', 'sim:moved']]);
+    all.start();
+    await all.allReady();
+    await all.call(c, (node) => node.apply('', 'kept', 10_000));
+  });
+
   it('remove a dead one that gossip still knows', async () => {
     const discovering = new Discovering(1, ['a', 'b', 'c']);
     const { all } = discovering;
