@@ -4,6 +4,7 @@
  *
  * @module
  */
+import { votersOf } from '../../../../raft/configuration.ts';
 import { serves } from '../faults.ts';
 import { describeReplica } from '../run-result.ts';
 import type { Fleet } from './fleet.ts';
@@ -21,14 +22,14 @@ const MAX_STEPS = 12;
 /** Does what a host has advised. Returns false if that changes nothing. */
 type Remedy = (fleet: Fleet, host: Host) => boolean | Promise<boolean>;
 
-function useNewerCode({ operator }: Fleet, { id }: Host): boolean {
-  operator.site.service.releases.set(id, 2);
-  return true;
-}
-
 function restartAll(fleet: Fleet): boolean {
   for (const host of fleet.all) fleet.stop(host);
   return true;
+}
+
+function useNewerCode(fleet: Fleet): boolean {
+  for (const { id } of fleet.all) fleet.operator.site.service.releases.set(id, 2);
+  return restartAll(fleet);
 }
 
 /** Gives all machines the same `peers`; or `expect` to this one, and to as many as it says. */
@@ -79,8 +80,8 @@ function keepOne(fleet: Fleet): Promise<boolean> {
 }
 
 /** Tries one host after the other, as each refusal names a better one. */
-async function recoverOne(fleet: Fleet): Promise<boolean> {
-  for (const host of withData(fleet)) {
+async function recoverOne(fleet: Fleet, hosts: readonly Host[]): Promise<boolean> {
+  for (const host of hosts) {
     fleet.stop(host);
     if ((await recover(fleet.operator, host, [...fleet.all, ...fleet.old])) === null) {
       // The command ends with: start the others with empty directories.
@@ -97,6 +98,18 @@ async function recoverOne(fleet: Fleet): Promise<boolean> {
   return false;
 }
 
+/** What a refused reset says: without an intact majority, recover, or else give the data up. */
+async function overruleRefusal(fleet: Fleet, host: Host): Promise<boolean> {
+  const intact = fleet.all.filter((one) => clusterOf(one) === clusterOf(host) && !one.hasStopped);
+  const hasMajority = ({ raft }: Host): boolean => {
+    const voters = raft === null ? [] : votersOf(raft.getConfiguration().configuration());
+    const there = voters.filter(({ id }) => id !== host.id && intact.some((one) => one.id === id));
+    return there.length > voters.length / 2;
+  };
+  if (intact.some(hasMajority)) return false;
+  return (await recoverOne(fleet, intact)) || resetAll(fleet, [host], true);
+}
+
 /** What replicas may say, and what the operator does then; the mildest step first. */
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/start it with newer code/, useNewerCode],
@@ -104,11 +117,12 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/stop all replicas, also removed ones/, restartAll],
   [/clusters of this name.*quorate reset|keep the one that has your data/, keepOne],
   [/Run it again: npx quorate restore/, restoreAgain],
-  [/has stopped.*(quorate reset|resetReplica)/, (fleet, host) => resetAll(fleet, [host], false)],
+  [/has stopped.*resetReplica/, (fleet, host) => resetAll(fleet, [host], false)],
   [/before the cluster opened.*quorate reset/, (fleet) => resetAll(fleet, withData(fleet), false)],
   [/keeps its vote for up to/, () => true],
   [/all replicas as peers, with join, or without expect/, allowGrowth],
-  [/quorate recover/, recoverOne],
+  [/quorate recover/, (fleet) => recoverOne(fleet, withData(fleet))],
+  [/has stopped.*resetReplica/, overruleRefusal],
 ];
 
 /** What the hosts say in a round, also one that stops and starts again; `null` if all get ready. */

@@ -61,9 +61,11 @@ function comeBack(fleet: Fleet): void {
   const old = oneOf(fleet.operator.random, [...fleet.old]);
   if (old === undefined) return;
   const successor = fleet.all.find(({ id }) => id === old.id);
-  if (successor !== undefined && !fleet.canSpare(successor)) return;
-  if (successor !== undefined) fleet.retire(successor, true);
-  if (!fleet.old.delete(old)) return;
+  if (successor !== undefined) {
+    if (clusterOf(successor) === clusterOf(old) || !fleet.canSpare(successor)) return;
+    fleet.retire(successor, true);
+  }
+  fleet.old.delete(old);
   fleet.stopped.add(old);
   fleet.start(old);
 }
