@@ -167,7 +167,7 @@ export class Joining {
     if (fsm.isOpen) return null;
     const answers = await this.#identify(this.#phases.contacts(this.#view()));
     const [{ node, gossip }, leader] = [this.#view(), raft()];
-    const own = this.#phases.withoutStrangers(answers);
+    const own = this.#phases.withoutStrangers(answers, this.#view());
     const reason = node && whyClosed(this.#settings, node, own, gossip);
     if (reason === null && leader?.state() === RaftState.Leader) {
       // This entry follows the configuration in the log, so it is committed only with that.

@@ -88,6 +88,14 @@ describe('an empty replica', () => {
     expect(a.waitsFor).toMatch(reason);
   });
 
+  it('joins only through an id that gossip has told it for that address', () => {
+    const [a, x] = [replica('a', GOSSIPS), member('b', { id: 'x' })];
+    expect(meet(a, x, new Error(''), { node: null, gossip: GOSSIP })?.kind).toBe('pause');
+    expect(a.waitsFor).toMatch('b:1 should be b, but is x');
+    const gossip = { ...GOSSIP, others: new Map([['x', 'b:1'], ...GOSSIP.others]) };
+    expect(meet(a, x, new Error(''), { node: null, gossip })?.kind).toBe('requestAdmission');
+  });
+
   it('says the error of each address that gossip has told it', () => {
     const a = replica('a', GOSSIPS);
     const gossip = { ...GOSSIP, founders: new Map([['b', 3]]) };

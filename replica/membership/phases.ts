@@ -118,11 +118,12 @@ export class Phases {
 
   /**
    * Replaces the answers of strangers by errors. An empty replica knows its cluster only by the
-   * name, and by the ids of its `peers`.
+   * name, and by the ids that its `peers` or gossip give for an address.
    */
-  withoutStrangers(answers: Answers): Answers {
+  withoutStrangers(answers: Answers, { gossip }: View): Answers {
     const { cluster, peers } = this.#settings;
-    const ids = new Map(Array.from(this.isEmpty ? peers : [], ([id, address]) => [address, id]));
+    const places = new Map(this.isEmpty ? [...(gossip?.others ?? []), ...peers] : []);
+    const ids = new Map(Array.from(places, ([id, address]) => [address, id]));
     const check = (address: ServerAddress, answer: Introduction | Error): Introduction | Error => {
       if (answer instanceof Error) return answer;
       if (answer.clusterName !== cluster) {
@@ -130,7 +131,8 @@ export class Phases {
         return new RaftError('ERR_OTHER_CLUSTER', `${text}, got one of "${answer.clusterName}"`);
       }
       const id = ids.get(address) ?? answer.id;
-      if (id === answer.id) return answer;
+      // Gossip may remember several ids at one address.
+      if (id === answer.id || places.get(answer.id) === address) return answer;
       return new RaftError('ERR_WRONG_SERVER', `${address} should be ${id}, but is ${answer.id}`);
     };
     return new Map(Array.from(answers, ([address, answer]) => [address, check(address, answer)]));
@@ -143,7 +145,7 @@ export class Phases {
       case 'round':
         return this.#beginRound(view);
       case 'answered':
-        return this.#answered(this.withoutStrangers(input.answers), view);
+        return this.#answered(this.withoutStrangers(input.answers, view), view);
       case 'admitted':
         return this.#start(input.admission, 'no data here, but there is a cluster: joining it');
       case 'joined':
