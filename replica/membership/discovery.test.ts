@@ -57,6 +57,16 @@ it('says why gossip has not reached a seed', async () => {
   await expect.poll(message, { timeout: GENEROUS_MS }).toMatch(/127.0.0.1:1: .*refused/i);
 });
 
+it('does not count a member as alive that has been ready in another cluster', async () => {
+  const gossip = await createGossip({ name: 'a', bind: '127.0.0.1:0', logger: silentLogger });
+  onTestFinished(() => gossip.close());
+  const discovery = new GossipDiscovery(gossip, {}, 0);
+  const isAlive = () => ['old', 'new', undefined].map((id) => discovery.isAlive('a', id));
+  expect(isAlive()).toEqual([true, true, true]);
+  discovery.entered('new');
+  expect(isAlive()).toEqual([false, true, true]);
+});
+
 it('tells whether a member is alive without listing all, of which there may be thousands', async () => {
   const gossip = await createGossip({ name: 'a', bind: '127.0.0.1:0', logger: silentLogger });
   onTestFinished(() => gossip.close());

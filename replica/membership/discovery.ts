@@ -122,9 +122,11 @@ export class GossipDiscovery implements Discovery {
     return new Error(`gossip has not reached ${failures.join('; ')}`);
   }
 
-  isAlive(id: ServerID): boolean {
-    const status = this.#gossip.peer(id)?.status;
-    return status === 'alive' || status === 'suspect';
+  isAlive(id: ServerID, clusterID?: string): boolean {
+    const peer = this.#gossip.peer(id);
+    const joined = peer?.tags[TAGS.cluster];
+    if (joined !== undefined && joined !== (clusterID ?? joined)) return false;
+    return peer?.status === 'alive' || peer?.status === 'suspect';
   }
 
   hasLeft(id: ServerID): boolean {

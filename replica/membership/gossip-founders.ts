@@ -11,8 +11,8 @@ export interface Discovery {
   others(): ReadonlyMap<ServerID, ServerAddress>;
   /** The others that have `expect` and have not left, each with its number. */
   founders(): ReadonlyMap<ServerID, number>;
-  /** Whether one of the others seems to run. */
-  isAlive(id: ServerID): boolean;
+  /** Whether one of the others seems to run; with `clusterID`, and not in another cluster. */
+  isAlive(id: ServerID, clusterID?: string): boolean;
   /** Whether one of the others has said that it stops. */
   hasLeft?(id: ServerID): boolean;
   /** The others that have been ready, each with its cluster. */

@@ -215,7 +215,7 @@ export class VoterWatch {
     const elapsedMs = Math.min(this.#last.ms - before.ms, MAX_ROUND_MS);
     const reports = this.#leads ? await this.#askVoters() : null;
     const silenceOf = (id: ServerID): [ServerID, Silence] => {
-      const isAlive = id === this.#options.id || (discovery?.isAlive(id) ?? true);
+      const isAlive = id === this.#options.id || (discovery?.isAlive(id, raft.clusterID()) ?? true);
       const answered = reports?.has(id) ?? null;
       return [id, nextSilence(this.#silences.get(id), { elapsedMs, isAlive, answered })];
     };
