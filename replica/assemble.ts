@@ -3,7 +3,6 @@ import { checkObject, invalidConfig } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
-import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
@@ -35,8 +34,6 @@ import type { DiscoverOptions } from './membership/discovery.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
 import type { AllReplicaOptions, ReplicaStore } from './options.ts';
 import { keepClusterName } from './peers/cluster-name.ts';
-import { greetedLayer } from './peers/greeted-layer.ts';
-import { Greetings } from './peers/greetings.ts';
 import { RAFT_HEADER } from './peers/replica-protocol.ts';
 import { Replica } from './replica.ts';
 import { REPLICA_LIMITS } from './replica-limits.ts';
@@ -174,13 +171,12 @@ function givenParts(options: AnyOptions, { writeArchive }: Platform) {
 /** Opens Raft's transport on its layer of the port. */
 function transportOn(
   mux: Mux,
-  greetings: Greetings,
   hasDiscovery: boolean,
   { newTransport = newNetworkTransportWithConfig }: Platform,
 ): RunnerParts['openTransport'] {
   return (provider, snapshotHandler) =>
     newTransport({
-      stream: greetedLayer(mux.layer(RAFT_HEADER), greetings),
+      stream: mux.layer(RAFT_HEADER),
       exclusive: true,
       maxPool: MAX_POOL,
       timeout: TRANSPORT_TIMEOUT_MS,
@@ -236,8 +232,6 @@ export async function assembleReplica<
     const mux = newMux(stream);
     layer = mux.layer(PROTOCOL_HEADER);
     const config = { ...settings, ...platform.config(store) };
-    const { clock = systemClock } = config;
-    const greetings = new Greetings({ id, cluster, clock, logger: log });
     if (votes !== (options.voter ?? true)) log.info({}, NO_VOTE);
     Object.values(machines).forEach(markUsed);
     const node = await openRunner({
@@ -252,10 +246,9 @@ export async function assembleReplica<
       closeStores,
       ...givenParts(options, platform),
       layer,
-      greetings,
       machines,
       logger: log,
-      openTransport: transportOn(mux, greetings, discovery !== null, platform),
+      openTransport: transportOn(mux, discovery !== null, platform),
     });
     return new Replica<M, Others>(node, new Secrets(stream, discovery));
   } catch (error) {

@@ -13,7 +13,6 @@ import type { ReplicaListeners } from './events/listeners.ts';
 import type { SnapshotRequests } from './events/snapshot-requests.ts';
 import type { RemovalPolicy } from './membership/dead-replicas.ts';
 import type { Discovery } from './membership/gossip-founders.ts';
-import type { Greetings } from './peers/greetings.ts';
 import type { ReplicaLimits } from './replica-limits.ts';
 
 /** What a replica is made of. Tests and the simulator bring their own. */
@@ -47,8 +46,6 @@ export interface RunnerParts {
   readonly snapshots: SnapshotStore;
   /** Gives the bytes of the archive of a backup; `null` in a browser. */
   readonly writeArchive: ((backup: Backup) => AsyncIterable<Uint8Array>) | null;
-  /** Checks who is at the other end of each connection. */
-  readonly greetings: Greetings;
   /** Carries the protocol of the replicas. */
   readonly layer: StreamLayer;
   /** Opens the transport of Raft, when this replica may take part. */

@@ -87,7 +87,7 @@ describe('startReplica', () => {
     ]) {
       const layer = newMux(port).layer(PROTOCOL_HEADER);
       const client = new RequestClient({ layer, clock: systemClock });
-      const asking = client.call(peers['a'] ?? '', RequestKind.Hello, { process: '' }, GENEROUS_MS);
+      const asking = client.call(peers['a'] ?? '', RequestKind.Hello, null, GENEROUS_MS);
       await expect(asking).rejects.toThrow('without an answer');
       await client.close();
       await layer.close();

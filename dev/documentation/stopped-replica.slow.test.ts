@@ -104,10 +104,15 @@ it.each(Object.keys(SERVICES))('%s ends with code 1 when its replica has stopped
   const client = new RequestClient({ layer, clock: systemClock });
   onTestFinished(() => client.close().then(() => layer.close()));
   const address = `127.0.0.1:${port}`;
-  const ask = (kind: RequestKind, body: unknown) => client.call(address, kind, body, GENEROUS_MS);
-  await waitFor('the replica', () => ask(RequestKind.Hello, { process: '' }));
+  const ask = (kind: RequestKind, cluster: string, clusterID = '') =>
+    client.call(address, kind, [cluster, clusterID, 'a'], GENEROUS_MS);
+  const { cluster, clusterID } = await waitFor('the replica', async () => {
+    const refusal = await ask(RequestKind.Hello, '').catch(String);
+    const [, cluster = ''] = /got a of cluster "(.+?)"/.exec(String(refusal)) ?? [];
+    return { cluster, clusterID: Object(await ask(RequestKind.Hello, cluster)).clusterID };
+  });
   // The replica stops as one that was removed, maybe before it has answered.
-  await ask(RequestKind.Leave, { clusterID: '', id: 'a', address }).catch(() => {});
+  await ask(RequestKind.Leave, cluster, clusterID).catch(() => {});
   const [code, err] = [await program.ended, program.log];
   expect([code, err]).toEqual([1, expect.stringContaining('this replica stops')]);
   expect(err).not.toMatch(/^Node\.js v/m);

@@ -204,7 +204,7 @@ describe('a frame', () => {
   it.each([
     ['4 million empty objects', [0xdd, 0, 0x3d, 0x09, 0], 0x80, /at most 16384 parts/],
     ['an extension before them', [0xd4, 0x73, 0, 0xdd, 0, 0x3d, 0x09, 0], 0x80, /an extension/],
-    ['an array in an array', [0x91, 0x91], 0xc0, /at most 1 levels/],
+    ['arrays in arrays', [0x91], 0x91, /at most \d levels/],
     ['an object with too many keys', [0xdf, 0, 0x1e, 0x84, 0x80], 0xc0, /at most 16384 parts/],
   ])('with %s is refused before it is decoded', (_name, head, filling, text) => {
     const frame = new Uint8Array(9 + 4_000_005).fill(filling);

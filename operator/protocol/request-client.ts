@@ -3,7 +3,7 @@ import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import type {
   StreamConnection,
   StreamHandler,
@@ -33,8 +33,6 @@ interface PendingAnswer {
 
 /** Requests to one address; the first error ends the connection and all its requests. */
 class AskingConnection implements StreamHandler {
-  /** What the server has answered to the greeting. */
-  greeted: unknown = null;
   readonly #address: ServerAddress;
   readonly #stream: StreamConnection;
   readonly #clock: Clock;
@@ -174,14 +172,6 @@ function textOr(otherwise: string, value: unknown): string {
   return typeof value === 'string' ? shortened(value) : otherwise;
 }
 
-/** The first request on each connection, by which a client learns who answers. */
-export interface Greeter {
-  readonly kind: number;
-  body(): unknown;
-  /** The error if `answer` is not of the server `id`, or `null`. Called before each request. */
-  validate(answer: unknown, address: ServerAddress, id: ServerID): Error | null;
-}
-
 /** What a {@link RequestClient} needs. */
 export interface RequestClientOptions {
   /** Connections that begin with the header of the protocol. */
@@ -189,8 +179,6 @@ export interface RequestClientOptions {
   readonly clock: Clock;
   /** The request that asks a server who it is. Its answer closes an old idle connection. */
   readonly introductionKind?: number;
-  /** Checks which server answers a new connection. Default: no check. */
-  readonly greeter?: Greeter;
 }
 
 /** Limit for opening a connection, in milliseconds. */
@@ -218,8 +206,8 @@ export class RequestClient {
    * the request was handled.
    *
    * @param timeoutMs limit for the answer, in milliseconds above 0
-   * @param id who must answer, for the greeter. If another does, the request is not sent, and the
-   *   connection is closed, so that the next request looks the address up again
+   * @param id the server that `body` names. If another one refuses the request, the connection is
+   *   closed at once, so that the next request looks the address up again
    */
   async call(
     address: ServerAddress,
@@ -228,10 +216,14 @@ export class RequestClient {
     timeoutMs: number,
     id: ServerID = '',
   ): Promise<unknown> {
-    const connection = await this.#connect(address, id, timeoutMs);
-    const refusal = this.#options.greeter?.validate(connection.greeted, address, id) ?? null;
-    if (refusal !== null) connection.destroy(refusal);
-    return connection.call(kind, body, timeoutMs);
+    const connection = await this.#connect(address, id);
+    try {
+      return await connection.call(kind, body, timeoutMs);
+    } catch (error) {
+      const isOther = hasCode(error, 'ERR_WRONG_SERVER') || hasCode(error, 'ERR_OTHER_CLUSTER');
+      if (isOther && id !== '') connection.destroy(asError(error));
+      throw error;
+    }
   }
 
   /** Closes all connections. */
@@ -243,30 +235,17 @@ export class RequestClient {
     await Promise.all(Array.from(this.#established, (connection) => connection.closed));
   }
 
-  #connect(address: ServerAddress, id: ServerID, timeoutMs: number): Promise<AskingConnection> {
+  #connect(address: ServerAddress, id: ServerID): Promise<AskingConnection> {
     const key = `${address}\n${id}`;
     const known = this.#connections.get(key);
     if (known !== undefined) return known;
     const forget = (): void => {
       if (this.#connections.get(key) === opening) this.#connections.delete(key);
     };
-    const opening = this.#open(address, forget).then((open) => this.#greet(open, timeoutMs));
+    const opening = this.#open(address, forget);
     this.#connections.set(key, opening);
     opening.catch(forget);
     return opening;
-  }
-
-  async #greet(connection: AskingConnection, timeoutMs: number): Promise<AskingConnection> {
-    const { greeter } = this.#options;
-    if (greeter === undefined) return connection;
-    try {
-      const limitMs = Math.min(timeoutMs, DIAL_TIMEOUT_MS);
-      connection.greeted = await connection.call(greeter.kind, greeter.body(), limitMs);
-      return connection;
-    } catch (error) {
-      connection.destroy(asError(error));
-      throw error;
-    }
   }
 
   async #open(address: ServerAddress, ended: () => void): Promise<AskingConnection> {

@@ -2,7 +2,7 @@ import type { ServerAddress } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 
 /** What a replica says of itself. It is empty if it has no `clusterID`. */
-export interface Introduction extends Pick<NodeStatus, 'id' | 'clusterName' | 'clusterID'> {
+export interface Introduction extends Pick<NodeStatus, 'id' | 'clusterID'> {
   /** A random name of its process. */
   readonly process: string;
   /** The founders that its options or gossip name, as one text. */
@@ -13,6 +13,12 @@ export interface Introduction extends Pick<NodeStatus, 'id' | 'clusterName' | 'c
   readonly suffrage: 'none' | 'nonvoter' | 'voter';
   /** It has seen its cluster open. */
   readonly isOpen: boolean;
+}
+
+/** The leader that a replica asks to admit or add it. */
+export interface FoundLeader {
+  readonly address: ServerAddress;
+  readonly clusterID: string;
 }
 
 /** The answers of one round of questions, or why there is none. */

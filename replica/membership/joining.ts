@@ -7,9 +7,10 @@ import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { encodeEntry } from '../commands/entry.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
+import type { Addressee } from '../peers/addressee.ts';
 import { whyClosed } from './bootstrap.ts';
 import { type Discovery, gossipViewOf } from './gossip-founders.ts';
-import type { Answers, Introduction } from './introduction.ts';
+import type { Answers, FoundLeader, Introduction } from './introduction.ts';
 import type { Applicant } from './leader-duties.ts';
 import type {
   Admission,
@@ -34,9 +35,9 @@ export interface JoiningOptions extends Omit<PhaseSettings, 'expect'> {
   readonly raft: () => Raft | null;
   readonly start: (origin: Admission | 'founder' | null) => Promise<void>;
   readonly requests: {
-    identify(address: ServerAddress): Promise<Introduction>;
-    requestAdmission(leader: ServerAddress, applicant: Applicant): Promise<Admission>;
-    requestJoin(leader: ServerAddress, applicant: Applicant): Promise<void>;
+    identify(address: ServerAddress, who?: Partial<Addressee>): Promise<Introduction>;
+    requestAdmission(leader: FoundLeader, applicant: Applicant): Promise<Admission>;
+    requestJoin(leader: FoundLeader, applicant: Applicant): Promise<void>;
   };
   /** Resolves when this replica, as a member, has applied all that was committed. */
   readonly catchUp: () => Promise<void>;
@@ -131,9 +132,9 @@ export class Joining {
     }
   }
 
-  async #identify(addresses: readonly ServerAddress[]): Promise<Answers> {
+  async #identify(addresses: readonly ServerAddress[], who?: Partial<Addressee>): Promise<Answers> {
     const ask = async (address: ServerAddress) =>
-      [address, await this.#options.requests.identify(address).catch(asError)] as const;
+      [address, await this.#options.requests.identify(address, who).catch(asError)] as const;
     return new Map(await Promise.all(addresses.map(ask)));
   }
 
@@ -145,19 +146,13 @@ export class Joining {
     const { id, peers, process, isVoter, expect } = this.#settings;
     const { requests, fsm } = this.#options;
     const address = peers.get(id) ?? '';
-    const applicant = {
-      id,
-      address,
-      clusterID,
-      isVoter,
-      expect: expect ?? 0,
-      process,
-      code: fsm.supportedVersions,
-    };
+    const code = fsm.supportedVersions;
+    const applicant = { id, address, isVoter, expect: expect ?? 0, process, code };
+    const to = { address: leader, clusterID };
     if (kind === 'requestAdmission') {
-      return { kind: 'admitted', admission: await requests.requestAdmission(leader, applicant) };
+      return { kind: 'admitted', admission: await requests.requestAdmission(to, applicant) };
     }
-    await requests.requestJoin(leader, applicant);
+    await requests.requestJoin(to, applicant);
     return { kind: 'joined' };
   }
 
@@ -165,10 +160,10 @@ export class Joining {
   async #open(): Promise<string | null> {
     const { fsm, raft } = this.#options;
     if (fsm.isOpen) return null;
-    const answers = await this.#identify(this.#phases.contacts(this.#view()));
+    // Replicas of another cluster of this name must answer, too.
+    const answers = await this.#identify(this.#phases.contacts(this.#view()), { clusterID: '' });
     const [{ node, gossip }, leader] = [this.#view(), raft()];
-    const own = this.#phases.withoutStrangers(answers, this.#view());
-    const reason = node && whyClosed(this.#settings, node, own, gossip);
+    const reason = node && whyClosed(this.#settings, node, answers, gossip);
     if (reason === null && leader?.state() === RaftState.Leader) {
       // This entry follows the configuration in the log, so it is committed only with that.
       await leader.apply(encodeEntry({ kind: 'opened' })).error();

@@ -25,8 +25,6 @@ import type { VoterWatch } from './voter-watch.ts';
 export interface Applicant {
   readonly id: ServerID;
   readonly address: ServerAddress;
-  /** The cluster that it means to ask. */
-  readonly clusterID: string;
   /** Its `discover.expect`, or 0. */
   readonly expect: number;
   /** False for one that must count for no majority. */

@@ -67,7 +67,7 @@ describe('join', () => {
     replicas.start([alone]);
     await replicas.until('a cluster of its own', () => alone.isReady);
     const joining = replicas.call(a, (node) => node.membership.join(alone.address, 10_000));
-    await expect(joining).rejects.toThrow('alone at sim:alone has data of another cluster');
+    await expect(joining).rejects.toThrow('sim:alone: alone has data of another cluster');
     const founder = replicas.add('founder', null);
     founder.peers = new Map([...founder.peers, ['other', 'sim:other']]);
     replicas.start([founder]);
@@ -111,11 +111,10 @@ describe('leave', () => {
   });
 
   it('removes no member that has moved away from the address', async () => {
-    const { replicas, a, members } = await running();
+    const { replicas, members } = await running();
     const leader = replicas.replicas.find(({ node }) => node?.raft?.state() === RaftState.Leader);
-    const clusterID = a.node?.clusterID;
     const leaving = replicas.asStranger((ask) => {
-      return ask(leader?.id ?? '', RequestKind.Remove, { clusterID, id: 'b', address: 'sim:old' });
+      return ask(leader?.id ?? '', RequestKind.Remove, { id: 'b', address: 'sim:old' });
     });
     await expect(leaving).rejects.toThrow('b is at sim:b now, not at sim:old');
     expect(members()).toEqual(['a', 'b', 'c']);

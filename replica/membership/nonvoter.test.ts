@@ -86,7 +86,7 @@ describe('a replica without a vote', () => {
     await replicas.allReady();
     const members = () => replicas.get('a').node?.raft?.getConfiguration().configuration().servers;
     for (const isRestarted of [false, true]) {
-      await expect(invite('alone')).rejects.toThrow('page at sim:page has data of another cluster');
+      await expect(invite('alone')).rejects.toThrow('sim:page: page has data of another cluster');
       replicas.isolate(page);
       await replicas.until('its removal', () => members()?.length === 3, 90_000);
       if (isRestarted) replicas.crash(page);

@@ -23,8 +23,6 @@ export interface PhaseSettings {
   readonly id: ServerID;
   /** The random name of this process. */
   readonly process: string;
-  /** The name of its cluster. */
-  readonly cluster: string;
   /** False if it must count for no majority. */
   readonly isVoter: boolean;
   /** All replicas, with this one. */

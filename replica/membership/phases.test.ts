@@ -21,7 +21,7 @@ const GOSSIP: GossipView = {
 };
 
 function settingsOf(id: string, more: Partial<PhaseSettings> = {}): PhaseSettings {
-  const names = { id, process: `${id}1`, cluster: 'orders' };
+  const names = { id, process: `${id}1` };
   return { ...names, isVoter: true, hasData: false, peers, join: null, expect: null, ...more };
 }
 
@@ -79,8 +79,6 @@ describe('an empty replica', () => {
       'c was started with other peers: c=c:1, here a=',
     ],
     [said('b'), 'c:1 should be c, but is b'],
-    [said('c', { cluster: 'users' }), 'cluster "orders" at c:1, got one of "users"'],
-    [member('c', { clusterName: 'users' }), 'cluster "orders" at c:1, got one of "users"'],
     [member('a', { id: 'x' }), 'c:1 should be c, but is x'],
   ])('neither founds nor joins, and says why (%#)', (c, reason) => {
     const a = replica('a');

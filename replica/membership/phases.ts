@@ -83,7 +83,7 @@ export class Phases {
 
   /** What this replica says of itself. Throws while it has a cluster ID and no node. */
   introduce(view: View): Introduction {
-    const { id, process, cluster, isVoter, expect } = this.#settings;
+    const { id, process, isVoter, expect } = this.#settings;
     const { node } = view;
     if (node === null && !this.isEmpty) {
       throw new RaftError('ERR_NOT_STARTED', `${id} has not read its data yet`);
@@ -93,7 +93,6 @@ export class Phases {
     return {
       id,
       process,
-      clusterName: cluster,
       clusterID: node?.clusterID ?? '',
       founders: founders.map(([name, at]) => (expect === null ? `${name}=${at}` : name)).join(' '),
       leaderAddress: node?.leader ?? '',
@@ -120,16 +119,12 @@ export class Phases {
    * Replaces the answers of strangers by errors. An empty replica knows its cluster only by the
    * name, and by the ids that its `peers` or gossip give for an address.
    */
-  withoutStrangers(answers: Answers, { gossip }: View): Answers {
-    const { cluster, peers } = this.#settings;
+  #withoutStrangers(answers: Answers, { gossip }: View): Answers {
+    const { peers } = this.#settings;
     const places = new Map(this.isEmpty ? [...(gossip?.others ?? []), ...peers] : []);
     const ids = new Map(Array.from(places, ([id, address]) => [address, id]));
     const check = (address: ServerAddress, answer: Introduction | Error): Introduction | Error => {
       if (answer instanceof Error) return answer;
-      if (answer.clusterName !== cluster) {
-        const text = `expected a replica of the cluster "${cluster}" at ${address}`;
-        return new RaftError('ERR_OTHER_CLUSTER', `${text}, got one of "${answer.clusterName}"`);
-      }
       const id = ids.get(address) ?? answer.id;
       // Gossip may remember several ids at one address.
       if (id === answer.id || places.get(answer.id) === address) return answer;
@@ -145,7 +140,7 @@ export class Phases {
       case 'round':
         return this.#beginRound(view);
       case 'answered':
-        return this.#answered(this.withoutStrangers(input.answers, view), view);
+        return this.#answered(this.#withoutStrangers(input.answers, view), view);
       case 'admitted':
         return this.#start(input.admission, 'no data here, but there is a cluster: joining it');
       case 'joined':

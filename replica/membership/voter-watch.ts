@@ -69,7 +69,7 @@ export interface VoterWatchOptions {
   readonly closing: AbortSignal;
   readonly isReady: () => boolean;
   readonly requests: {
-    reportOf(id: ServerID, address: ServerAddress, tolerance: Tolerance): Promise<VoterReport>;
+    reportOf(voter: Pick<Server, 'id' | 'address'>, tolerance: Tolerance): Promise<VoterReport>;
     confirmSeat(id: ServerID): Promise<Tolerance>;
   };
 }
@@ -253,7 +253,7 @@ export class VoterWatch {
     const report =
       id === own
         ? this.report()
-        : await requests.reportOf(id, address, this.#tolerance).catch(() => null);
+        : await requests.reportOf({ id, address }, this.#tolerance).catch(() => null);
     if (report?.id !== id) return null;
     this.#founders.set(id, report.founders);
     return report;

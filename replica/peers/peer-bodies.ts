@@ -13,26 +13,19 @@ import {
   readText,
   withCode,
 } from '../../internal/readers.ts';
-import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { decodeVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/introduction.ts';
 import type { Applicant } from '../membership/leader-duties.ts';
 import type { Admission } from '../membership/phase-types.ts';
 import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
+import type { Addressee } from './addressee.ts';
 
 /**
  * Bytes of the entries of one request, without the last. The leader decodes them all in one turn of
  * the event loop. A replica adds no command once it has `inFlightBytes`; the rest is for headers.
  */
 const MAX_BATCH_BYTES = REPLICA_LIMITS.inFlightBytes + 1024 * 1024;
-
-/** A member that is to be removed. */
-export interface Removal {
-  readonly clusterID: string;
-  readonly id: ServerID;
-  readonly address: ServerAddress;
-}
 
 /** Reads what another replica has sent; throws `ERR_MALFORMED_MESSAGE`. */
 function bodyOf<T>(name: string, read: Reader<T>): (body: unknown) => T {
@@ -42,7 +35,10 @@ function bodyOf<T>(name: string, read: Reader<T>): (body: unknown) => T {
 
 export const addressOf = bodyOf('an address', readString);
 
-export const clusterIDOf = bodyOf('the ID of a cluster', readString);
+export const addresseeOf = bodyOf(
+  'addressee',
+  objectOf<Addressee>({ cluster: readString, clusterID: readString, id: readString }),
+);
 
 export const indexOf = bodyOf('an index', readIndex);
 
@@ -51,10 +47,7 @@ export const admissionOf = bodyOf(
   objectOf<Admission>({ clusterID: readText, term: readCount, index: readCount }),
 );
 
-export const removalOf = bodyOf(
-  'member',
-  objectOf<Removal>({ clusterID: readString, id: readString, address: readString }),
-);
+export const memberOf = bodyOf('member', objectOf({ id: readString, address: readString }));
 
 export const toleranceOf = bodyOf(
   'tolerance',
@@ -78,7 +71,6 @@ export const applicantOf = bodyOf(
   objectOf<Applicant>({
     id: readString,
     address: readString,
-    clusterID: readText,
     expect: readIndex,
     isVoter: readFlag,
     process: readString,
@@ -91,7 +83,6 @@ export const introductionOf = bodyOf(
   objectOf<Introduction>({
     id: readString,
     process: readString,
-    clusterName: readString,
     founders: readString,
     clusterID: readString,
     leaderAddress: readString,

@@ -1,3 +1,4 @@
+import { LimitedLogger } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -15,23 +16,22 @@ import {
 } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import { encodeVersions } from '../commands/version-list.ts';
-import type { Introduction } from '../membership/introduction.ts';
+import type { FoundLeader, Introduction } from '../membership/introduction.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import type { Admission } from '../membership/phase-types.ts';
 import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
 import type { ReplicaLimits } from '../replica-limits.ts';
-import type { Greetings } from './greetings.ts';
+import { type Addressee, whyNotFor } from './addressee.ts';
 import {
+  addresseeOf,
   addressOf,
   admissionOf,
   applicantOf,
-  clusterIDOf,
   entriesOf,
   indexOf,
   introductionOf,
-  type Removal,
+  memberOf,
   refusalOf,
-  removalOf,
   reportOf,
   toleranceOf,
 } from './peer-bodies.ts';
@@ -45,11 +45,14 @@ const ADMIT_TIMEOUT_MS = 60_000;
 /** How often a leader that takes long to answer is asked for a sign of life. */
 const LIFE_INTERVAL_MS = 1000;
 
+type Member = Pick<Server, 'id' | 'address'>;
+/** Where a request goes. Without `clusterID`, to the cluster of this replica. */
+type Target = Member & Partial<Pick<Addressee, 'clusterID'>>;
+
 /** What {@link PeerRequests} need. */
-export interface PeerRequestsOptions {
+export interface PeerRequestsOptions extends Pick<Addressee, 'id' | 'cluster'> {
   readonly admin: AdminServer;
   readonly layer: StreamLayer;
-  readonly greetings: Greetings;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: ReplicaLimits;
@@ -71,22 +74,22 @@ export class PeerRequests {
   readonly #options: PeerRequestsOptions;
   readonly #client: RequestClient;
   readonly #server: RequestServer;
+  readonly #log: LimitedLogger;
   #duties: LeaderDuties | null = null;
   #raft: Raft | null = null;
-  #clusterID = '';
   /** The request that all reads of this tick share. */
   #reading: Promise<number> | null = null;
 
   constructor(options: PeerRequestsOptions) {
     this.#options = options;
-    this.#client = new RequestClient({
-      ...options,
-      greeter: options.greetings,
-      introductionKind: RequestKind.Hello,
-    });
-    const { admin } = options;
+    const { admin, layer, clock, logger, limits } = options;
+    this.#log = new LimitedLogger(logger);
+    this.#client = new RequestClient({ layer, clock, introductionKind: RequestKind.Hello });
     this.#server = new RequestServer({
-      ...options,
+      layer,
+      clock,
+      logger,
+      limits,
       maxRequestBytes: (kind) =>
         kind < FIRST_ADMIN_KIND ? maxRequestBytes(kind) : admin.maxRequestBytes(kind),
       handle: (kind, body, stream) =>
@@ -106,22 +109,25 @@ export class PeerRequests {
     return this.#duties;
   }
 
+  /** '' until the node has started. */
+  get #clusterID(): string {
+    return this.#raft?.clusterID() ?? '';
+  }
+
   /** Uses the node, which has started. */
   use(duties: LeaderDuties, raft: Raft): void {
     this.#duties = duties;
     this.#raft = raft;
-    this.#options.greetings.use(() => this.#ownCluster());
   }
 
-  /** Asks the replica at an address who it is. Rejects if it is not `id`, unless that is ''. */
-  async identify(address: ServerAddress, id: ServerID = ''): Promise<Introduction> {
-    return introductionOf(await this.#ask({ id, address }, RequestKind.Hello, null));
+  /** Asks the replica at an address who it is. Rejects if it is not the one that `who` names. */
+  async identify(address: ServerAddress, who: Partial<Target> = {}): Promise<Introduction> {
+    return introductionOf(await this.#ask({ id: '', ...who, address }, RequestKind.Hello, []));
   }
 
-  /** Asks the replica at an address for its report, and tells it how many voters may fail. */
-  async reportOf(id: ServerID, address: ServerAddress, tolerance: Tolerance): Promise<VoterReport> {
-    const body = { clusterID: this.#ownCluster(), ...tolerance };
-    return reportOf(await this.#ask({ id, address }, RequestKind.Stats, body));
+  /** Asks a voter for its report, and tells it how many voters may fail. */
+  async reportOf(voter: Member, tolerance: Tolerance): Promise<VoterReport> {
+    return reportOf(await this.#ask(voter, RequestKind.Stats, [tolerance]));
   }
 
   /** See `VoterWatch.confirmSeat`. */
@@ -129,43 +135,39 @@ export class PeerRequests {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
     if (duties !== null) return await duties.voters.confirmSeat(id);
-    const body: Removal = { clusterID: this.#ownCluster(), id, address: this.address };
+    const body = [{ id, address: this.address }];
     return toleranceOf(await this.#askLeader(leader, RequestKind.Seat, body, PROPOSE_TIMEOUT_MS));
   }
 
   /** See `LeaderDuties.admit`. */
-  async requestAdmission(leader: ServerAddress, applicant: Applicant): Promise<Admission> {
-    const body = { ...applicant, code: encodeVersions(applicant.code) };
-    return admissionOf(await this.#askLeader(leader, RequestKind.Admit, body, ADMIT_TIMEOUT_MS));
+  async requestAdmission(leader: FoundLeader, applicant: Applicant): Promise<Admission> {
+    return admissionOf(await this.#askToEnter(leader, RequestKind.Admit, applicant));
   }
 
   /** See `LeaderDuties.add`. */
-  async requestJoin(leader: ServerAddress, applicant: Applicant): Promise<void> {
+  async requestJoin(leader: FoundLeader, applicant: Applicant): Promise<void> {
     const duties = this.#dutiesAt(leader);
-    if (duties !== null) return await duties.add(applicant);
-    const body = { ...applicant, code: encodeVersions(applicant.code) };
-    await this.#askLeader(leader, RequestKind.Join, body, ADMIT_TIMEOUT_MS);
+    if (duties !== null) await duties.add(applicant);
+    else await this.#askToEnter(leader, RequestKind.Join, applicant);
   }
 
   /** Asks the replica at an address to join this cluster, and who it is. */
   async invite(address: ServerAddress): Promise<Introduction> {
-    return introductionOf(await this.#ask({ id: '', address }, RequestKind.Invite, this.address));
+    return introductionOf(await this.#ask({ id: '', address }, RequestKind.Invite, [this.address]));
   }
 
   /** Tells a replica that it was removed for good. */
-  async tellToLeave({ id, address }: Pick<Server, 'id' | 'address'>): Promise<boolean> {
-    const removal: Removal = { clusterID: this.#ownCluster(), id, address };
-    await this.#ask({ id, address }, RequestKind.Leave, removal);
+  async tellToLeave({ id, address }: Member): Promise<boolean> {
+    await this.#ask({ id, address }, RequestKind.Leave, []);
     return true;
   }
 
   /** Asks the leader to remove a member. */
-  async remove({ id, address }: Pick<Server, 'id' | 'address'>): Promise<void> {
+  async remove({ id, address }: Member): Promise<void> {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
-    const removal: Removal = { clusterID: this.#ownCluster(), id, address };
-    if (duties !== null) await duties.remove(removal);
-    else await this.#askLeader(leader, RequestKind.Remove, removal, PROPOSE_TIMEOUT_MS);
+    if (duties !== null) await duties.remove({ id, address });
+    else await this.#askLeader(leader, RequestKind.Remove, [{ id, address }], PROPOSE_TIMEOUT_MS);
   }
 
   /** Asks the leader to propose entries. See `SessionRunnerOptions.propose`. */
@@ -173,9 +175,7 @@ export class PeerRequests {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
     if (duties !== null) return duties.propose(entries);
-    const body = [this.#ownCluster(), ...entries];
-    const id = this.#idOfLeaderAt(leader);
-    const answer = this.#client.call(leader, RequestKind.Propose, body, PROPOSE_TIMEOUT_MS, id);
+    const answer = this.#ask(leader, RequestKind.Propose, entries, PROPOSE_TIMEOUT_MS);
     const refusal = refusalOf(await answer);
     if (refusal === null) return null;
     const error = new RaftError('ERR_INVALID_COMMAND', shortened(refusal.message));
@@ -197,9 +197,23 @@ export class PeerRequests {
     await this.#client.close();
   }
 
-  /** Sends a request that is answered at once. */
-  #ask(to: Pick<Server, 'id' | 'address'>, kind: RequestKind, body: unknown): Promise<unknown> {
-    return this.#client.call(to.address, kind, body, IDENTIFY_TIMEOUT_MS, to.id);
+  /** Sends a request. The default limit is for one that is answered at once. */
+  #ask(
+    { id, address, clusterID = this.#clusterID }: Target,
+    kind: RequestKind,
+    items: readonly unknown[],
+    timeoutMs = IDENTIFY_TIMEOUT_MS,
+  ): Promise<unknown> {
+    const body = [this.#options.cluster, clusterID, id, ...items];
+    return this.#client.call(address, kind, body, timeoutMs, id);
+  }
+
+  /** The id of the leader is not known if only other replicas have named its address. */
+  #askToEnter(leader: FoundLeader, kind: RequestKind, applicant: Applicant): Promise<unknown> {
+    const known = this.#raft?.leaderWithID();
+    const id = known?.address === leader.address ? known.id : '';
+    const body = [{ ...applicant, code: encodeVersions(applicant.code) }];
+    return this.#askLeader({ ...leader, id }, kind, body, ADMIT_TIMEOUT_MS);
   }
 
   /**
@@ -211,20 +225,19 @@ export class PeerRequests {
    * which fails the request, too.
    */
   async #askLeader(
-    leader: ServerAddress,
+    leader: Target,
     kind: RequestKind,
-    body: unknown,
+    items: readonly unknown[],
     timeoutMs: number,
   ): Promise<unknown> {
-    const id = this.#idOfLeaderAt(leader);
     let isAnswered = false;
-    const ask = (): void => void this.identify(leader, id).then(wait, wait);
+    const ask = (): void => void this.identify(leader.address, leader).then(wait, wait);
     const wait = (): void => {
       if (!isAnswered) timer = this.#options.clock.setTimer(LIFE_INTERVAL_MS, ask);
     };
     let timer = this.#options.clock.setTimer(LIFE_INTERVAL_MS, ask);
     try {
-      return await this.#client.call(leader, kind, body, timeoutMs, id);
+      return await this.#ask(leader, kind, items, timeoutMs);
     } finally {
       isAnswered = true;
       timer.cancel();
@@ -235,28 +248,20 @@ export class PeerRequests {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
     if (duties !== null) return duties.readIndex();
-    const cluster = this.#ownCluster();
-    return indexOf(await this.#askLeader(leader, RequestKind.ReadIndex, cluster, READ_TIMEOUT_MS));
+    return indexOf(await this.#askLeader(leader, RequestKind.ReadIndex, [], READ_TIMEOUT_MS));
   }
 
-  /** Where the leader is. */
-  #leader(): ServerAddress {
-    const leader = this.#raft?.leader() ?? '';
-    if (leader !== '') return leader;
+  #leader(): Member {
+    const leader = this.#raft?.leaderWithID();
+    if (leader !== undefined && leader.address !== '') return leader;
     const reason =
       this.#options.waitsFor() ?? 'there is no leader: a majority of the replicas must run';
     throw new RaftError('ERR_NO_LEADER', reason);
   }
 
-  /** Who must answer at the address of a leader; '' if only other replicas have named it. */
-  #idOfLeaderAt(address: ServerAddress): ServerID {
-    const leader = this.#raft?.leaderWithID();
-    return leader?.address === address ? leader.id : '';
-  }
-
   /** The duties of this process, if it leads; `null` when somebody else must be asked. */
-  #dutiesAt(leader: ServerAddress): LeaderDuties | null {
-    const isHere = leader === this.address || this.#raft?.state() === RaftState.Leader;
+  #dutiesAt({ address }: Pick<Member, 'address'>): LeaderDuties | null {
+    const isHere = address === this.address || this.#raft?.state() === RaftState.Leader;
     return isHere ? this.#duties : null;
   }
 
@@ -264,71 +269,50 @@ export class PeerRequests {
     if (isReader(stream)) {
       throw new RaftError('ERR_NOT_ALLOWED', "a reader's certificate shows only the status");
     }
-    if (kind === RequestKind.Greet) return this.#options.greetings.answer(body);
-    if (kind === RequestKind.Hello) return this.#options.introduce();
-    if (kind === RequestKind.Invite) {
-      this.#options.invited(addressOf(body));
-      return this.#options.introduce();
-    }
-    if (kind === RequestKind.Leave) return this.#leave(removalOf(body));
+    const [cluster, clusterID, id, ...items] = Array.isArray(body) ? body : [];
+    this.#expectAddressee(addresseeOf({ cluster, clusterID, id }));
+    const [item] = items;
+    if (kind === RequestKind.Invite) this.#options.invited(addressOf(item));
+    if (kind === RequestKind.Invite || kind === RequestKind.Hello) return this.#options.introduce();
+    // An empty replica is no member yet, so no cluster can have removed it.
+    if (kind === RequestKind.Leave && clusterID === this.#clusterID) return this.#options.removed();
     const duties = this.#duties;
-    const raft = this.#raft;
-    if (duties === null || raft === null) {
-      throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
+    if (duties === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
+    switch (kind) {
+      case RequestKind.Propose: {
+        const refusal = await duties.propose(entriesOf(items));
+        return refusal && { place: refusal.place, message: shortened(refusal.error.message) };
+      }
+      case RequestKind.ReadIndex:
+        return duties.readIndex();
+      case RequestKind.Stats:
+        duties.voters.learn(toleranceOf(item));
+        return duties.voters.report();
+      case RequestKind.Seat:
+        return duties.voters.confirmSeat(memberOf(item).id);
+      case RequestKind.Admit:
+        return duties.admit(applicantOf(item));
+      case RequestKind.Join:
+        return duties.add(applicantOf(item));
+      case RequestKind.Remove:
+        return duties.remove(memberOf(item));
+      default:
+        throw new RaftError('ERR_MALFORMED_MESSAGE', `expected a known request, got ${kind}`);
     }
-    if (kind === RequestKind.Stats || kind === RequestKind.Seat) {
-      this.#checkCluster(Object(body).clusterID);
-      if (kind === RequestKind.Seat) return duties.voters.confirmSeat(removalOf(body).id);
-      duties.voters.learn(toleranceOf(body));
-      return duties.voters.report();
-    }
-    if (kind === RequestKind.Join || kind === RequestKind.Admit) {
-      const applicant = applicantOf(body);
-      this.#checkCluster(applicant.clusterID);
-      return kind === RequestKind.Join ? duties.add(applicant) : duties.admit(applicant);
-    }
-    if (kind === RequestKind.Remove) {
-      const removal = removalOf(body);
-      this.#checkCluster(removal.clusterID);
-      return duties.remove(removal);
-    }
-    if (kind === RequestKind.ReadIndex) {
-      this.#checkCluster(body);
-      return duties.readIndex();
-    }
-    if (kind !== RequestKind.Propose) {
-      throw new RaftError('ERR_MALFORMED_MESSAGE', `expected a known request, got ${kind}`);
-    }
-    const [cluster, ...entries] = Array.isArray(body) ? body : [];
-    this.#checkCluster(cluster);
-    const refusal = await duties.propose(entriesOf(entries));
-    return refusal && { place: refusal.place, message: shortened(refusal.error.message) };
   }
 
-  /** Stops this replica. Refuses a request for another server, which had this address before. */
-  #leave({ clusterID, id }: Removal): void {
-    this.#checkCluster(clusterID);
-    const own = this.#options.introduce().id;
-    if (id === own) return this.#options.removed();
-    throw new RaftError('ERR_NOT_MEMBER', `expected a request for ${own}, got one for ${id}`);
-  }
-
-  /** The ID of this cluster, which never changes; '' until the node has started. */
-  #ownCluster(): string {
-    this.#clusterID ||= this.#raft?.clusterID() ?? '';
-    return this.#clusterID;
-  }
-
-  /**
-   * Throws for a request from another cluster. Its leader had this address, then moved, and its
-   * followers still send here. With the read index of this cluster, they would miss their own
-   * newest writes.
-   */
-  #checkCluster(body: unknown): void {
-    const cluster = clusterIDOf(body);
-    const own = this.#ownCluster();
-    if (cluster === own) return;
-    const text = `expected a request of cluster ${own}, got one of cluster ${cluster}`;
-    throw new RaftError('ERR_OTHER_CLUSTER', text);
+  /** Throws for a request that is meant for another replica. Logs other clusters once a minute. */
+  #expectAddressee(to: Addressee): void {
+    const { id, cluster, clock } = this.#options;
+    const error = whyNotFor({ id, cluster, clusterID: this.#clusterID }, to);
+    if (error === null) return;
+    if (error.code === 'ERR_OTHER_CLUSTER') {
+      const message =
+        to.cluster === cluster
+          ? 'there are two clusters of one name'
+          : 'refusing a replica of another cluster';
+      this.#log.error(message, clock.monotonicMs(), { error }, message);
+    }
+    throw error;
   }
 }

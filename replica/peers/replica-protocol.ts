@@ -29,13 +29,11 @@ export const RequestKind = Object.freeze({
   Admit: 9,
   /** Is the member that I replace removed? */
   Seat: 12,
-  /** This is who I am; who are you? The first request of a replica on each connection. */
-  Greet: 16,
 } as const);
 /** One of the numbers of {@link RequestKind}. */
 export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];
 
-/** The largest request without commands: it has an id and an address of 512 bytes at most. */
+/** The largest request without commands: it has two ids and an address of 512 bytes at most. */
 const MAX_SMALL_REQUEST_BYTES = 4096;
 /** A request to join also lists state machines, and one for a report the silent voters. */
 const MAX_JOIN_BYTES = MAX_SMALL_REQUEST_BYTES + 64 * 1024;

@@ -21,11 +21,10 @@ async function running() {
   const leader = replicas.replicas.find(({ node }) => node?.raft?.state() === RaftState.Leader);
   const follower = replicas.replicas.find((replica) => replica !== leader);
   if (leader === undefined || follower === undefined) throw new Error('expected a leader');
-  const clusterID = leader.node?.clusterID;
   const applicant = (id: string, address: string, process = '') => {
-    return { id, address, clusterID, expect: 0, isVoter: true, process, code };
+    return { id, address, expect: 0, isVoter: true, process, code };
   };
-  return { replicas, leader, follower, clusterID, applicant };
+  return { replicas, leader, follower, applicant };
 }
 
 const votersOf = ({ node }: SimulatedReplica<Register>) =>
@@ -37,30 +36,26 @@ const votersOf = ({ node }: SimulatedReplica<Register>) =>
 
 describe('a program that reaches the port of a replica', () => {
   it('cannot open a session for a server that is no member, and so block commands', async () => {
-    const { replicas, leader, clusterID } = await running();
+    const { replicas, leader } = await running();
     const ghost = { kind: 'open', server: 'ghost', session: 'x', replaces: '' } as const;
     const entry = encodeEntry({ ...ghost, machines: [] });
-    const opening = replicas.asStranger((ask) =>
-      ask(leader.id, RequestKind.Propose, [clusterID, entry]),
-    );
+    const opening = replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, entry));
     await expect(opening).rejects.toMatchObject({ code: 'ERR_NOT_MEMBER' });
     expect(await replicas.call(leader, (node) => node.apply('', 'one', 10_000))).toBe(1);
   });
 
   it('gets nothing into the log behind its first bad command', async () => {
-    const { replicas, leader, clusterID } = await running();
+    const { replicas, leader } = await running();
     const before = leader.node?.raft?.lastIndex();
     const bad = Uint8Array.of(1);
     const good = encodeEntry({ kind: 'nothing', server: 'x', session: 'x', number: 1 });
-    const proposing = replicas.asStranger((ask) =>
-      ask(leader.id, RequestKind.Propose, [clusterID, bad, good]),
-    );
+    const proposing = replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, bad, good));
     expect(await proposing).toMatchObject({ place: 0 });
     expect(leader.node?.raft?.lastIndex()).toBe(before);
   });
 
   it('cannot put a large session into the state', async () => {
-    const { replicas, leader, follower, clusterID } = await running();
+    const { replicas, leader, follower } = await running();
     const session = 'x'.repeat(70_000);
     const entry = encodeEntry({
       kind: 'open',
@@ -69,20 +64,18 @@ describe('a program that reaches the port of a replica', () => {
       replaces: '',
       machines: [],
     });
-    const opening = replicas.asStranger((ask) =>
-      ask(leader.id, RequestKind.Propose, [clusterID, entry]),
-    );
+    const opening = replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, entry));
     await expect(opening).rejects.toMatchObject({ code: 'ERR_COMMAND_TOO_LARGE' });
   });
 
   it('is refused before a request with millions of parts is decoded or quoted', async () => {
-    const { replicas, leader, clusterID } = await running();
+    const { replicas, leader } = await running();
     const propose = (...body: unknown[]) =>
-      replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, body));
+      replicas.asStranger((ask) => ask(leader.id, RequestKind.Propose, ...body));
     // An entry that is an array of 100,000 empty objects; of more, only the header would differ.
     const objects = new Uint8Array(100_007).fill(0x80);
     objects.set([0xc1, 1, 0xdd, 0, 0x01, 0x86, 0xa0]);
-    await expect(propose(clusterID, objects)).rejects.toMatchObject({
+    await expect(propose(objects)).rejects.toMatchObject({
       code: 'ERR_MALFORMED_COMMAND',
     });
     expect(() => decodeEntry(objects)).toThrow(
@@ -90,18 +83,13 @@ describe('a program that reaches the port of a replica', () => {
         cause: expect.objectContaining({ message: expect.stringMatching(/at most \d+ parts/) }),
       }),
     );
-    await expect(propose(objects)).rejects.toThrow(
-      /the ID of a cluster must be a string, got a Uint8Array$/,
-    );
-    await expect(propose(clusterID, ...Array(60).fill(objects))).rejects.toThrow(
-      'before the last command',
-    );
+    await expect(propose(...Array(60).fill(objects))).rejects.toThrow('before the last command');
   });
 
   it('cannot remove a member that runs by a request in its name', async () => {
     const { replicas, leader, follower, applicant } = await running();
     const removing = replicas.asStranger(async (ask) => {
-      const { process } = Object(await ask(follower.id, RequestKind.Hello, { process: '' }));
+      const { process } = Object(await ask(follower.id, RequestKind.Hello));
       const address = replicas.addressOf(follower.id);
       await ask(leader.id, RequestKind.Admit, applicant(follower.id, address, process));
     });

@@ -1,14 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
-import { silentLogger } from '../../internal/log/logger.ts';
 import { PROTOCOL_HEADER } from '../../operator/protocol/frames.ts';
 import { RequestClient } from '../../operator/protocol/request-client.ts';
 import { openPort } from '../../testing/sim/network/sim-stream-layer.ts';
 import { SimProcess } from '../../testing/sim/world/scheduler.ts';
 import { newMux } from '../../transport/stream/mux.ts';
 import { addressOf } from '../open-raft.ts';
-import { Greetings } from './greetings.ts';
 import { RequestKind } from './replica-protocol.ts';
 
 function newReplicas(): SimulatedReplicas<Register> {
@@ -19,14 +17,8 @@ function newReplicas(): SimulatedReplicas<Register> {
 function clientOf({ scheduler, network, random }: SimulatedReplicas<Register>) {
   const process = new SimProcess(scheduler, 'x');
   const port = openPort(network, { process, address: 'sim:x', random, isSmooth: true });
-  const greeter = new Greetings({
-    id: 'x',
-    cluster: 'simulated',
-    clock: process,
-    logger: silentLogger,
-  });
   const layer = newMux(port).layer(PROTOCOL_HEADER);
-  return { process, client: new RequestClient({ layer, clock: process, greeter }) };
+  return { process, client: new RequestClient({ layer, clock: process }) };
 }
 
 it('takes the address of gossip only for a member that gossip hears', async () => {
@@ -63,7 +55,7 @@ describe('an address that has led to another replica for a moment', () => {
     await replicas.until('the follower', () => misled.isReady, 3000);
   });
 
-  it('gets no request that is meant for another replica', async () => {
+  it('refuses a request for another replica, and the next one finds the right one', async () => {
     const replicas = newReplicas();
     replicas.start();
     await replicas.allReady();
@@ -72,7 +64,7 @@ describe('an address that has led to another replica for a moment', () => {
     const answers: unknown[] = [];
     const ask = async (): Promise<void> => {
       process.deliver(0, () => {
-        client.call('sim:b', RequestKind.Hello, { process: '' }, 1000, 'b').then(
+        client.call('sim:b', RequestKind.Hello, ['simulated', '', 'b'], 1000, 'b').then(
           (answer) => answers.push(answer),
           (error) => errors.push(error),
         );
@@ -81,7 +73,7 @@ describe('an address that has led to another replica for a moment', () => {
     };
     replicas.network.lead('sim:x', 'sim:b', 'sim:c');
     await ask();
-    expect(errors).toMatchObject([{ message: 'sim:b should be b, but is c' }]);
+    expect(errors).toMatchObject([{ message: 'sim:b: expected b, got c' }]);
     replicas.network.heal();
     await ask();
     expect(answers).toMatchObject([{ id: 'b' }]);

@@ -47,7 +47,7 @@ export interface SimulatedReplicasOptions<M extends AnyMachine> {
 }
 
 /** Sends a request to a replica. */
-export type Ask = (to: ServerID, kind: RequestKind, body: unknown) => Promise<unknown>;
+export type Ask = (to: ServerID, kind: RequestKind, ...items: unknown[]) => Promise<unknown>;
 
 /** One replica: what it is started with, and what runs now. */
 export class SimulatedReplica<M extends AnyMachine> {
@@ -177,7 +177,8 @@ export class SimulatedReplicas<M extends AnyMachine> {
     const process = new SimProcess(this.scheduler, 'stranger');
     const layer = newMux(this.#openPort('sim:stranger', process)).layer(PROTOCOL_HEADER);
     const client = new RequestClient({ layer, clock: process });
-    const ask: Ask = (to, kind, body) => client.call(this.addressOf(to), kind, body, 20_000);
+    const ask: Ask = (to, kind, ...items) =>
+      client.call(this.addressOf(to), kind, [this.get(to).clusterName, '', to, ...items], 20_000);
     return this.#inProcess(process, () => act(ask));
   }
 

@@ -2,8 +2,6 @@ import { describe, expect, it, vi } from 'vitest';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { systemClock } from '../../internal/time/clock.ts';
-import { Greetings } from './greetings.ts';
 
 async function running(ids: readonly string[], name: string) {
   const replicas = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });
@@ -57,16 +55,16 @@ describe('the name of a cluster', () => {
   });
 });
 
-it('says once that two clusters have one name, and lets them exchange nothing', () => {
+it('says once that two clusters have one name, and lets them exchange nothing', async () => {
+  const replicas = new SimulatedReplicas({ seed: 1, ids: ['a'], machine: () => new Register() });
   const error = vi.fn();
-  const [one, other] = ['1111', '2222'].map((clusterID) => {
-    const logger = { ...silentLogger, error };
-    const greetings = new Greetings({ id: 'a', cluster: 'orders', clock: systemClock, logger });
-    greetings.use(() => clusterID);
-    return greetings;
-  });
+  vi.spyOn(replicas.get('a').host, 'newLogger').mockReturnValue({ ...silentLogger, error });
+  const other = replicas.add('x', null);
+  replicas.start();
+  await replicas.allReady();
   for (let round = 0; round < 3; round += 1) {
-    expect(one?.validate(other?.body(), 'a:1', 'a')?.code).toBe('ERR_OTHER_CLUSTER');
+    const inviting = replicas.call(other, ({ membership }) => membership.join('sim:a', 1000));
+    await expect(inviting).rejects.toThrow('a has data of another cluster');
   }
   expect(error.mock.calls).toEqual([[expect.anything(), 'there are two clusters of one name']]);
 });
