@@ -83,17 +83,14 @@ function keepOne(fleet: Fleet): Promise<boolean> {
 async function recoverOne(fleet: Fleet, hosts: readonly Host[]): Promise<boolean> {
   for (const host of hosts) {
     fleet.stop(host);
-    if ((await recover(fleet.operator, host, [...fleet.all, ...fleet.old])) === null) {
-      // The command ends with: start the others with empty directories.
-      await resetAll(
-        fleet,
-        withData(fleet).filter((other) => other !== host),
-        true,
-      );
-      return true;
-    }
+    const refusal = await recover(fleet.operator, host, [...fleet.all, ...fleet.old]);
     fleet.start(host);
-    await fleet.operator.site.until(() => host.raft !== null, ROUND_MS);
+    const runs = await fleet.operator.site.until(() => host.raft !== null, ROUND_MS);
+    if (refusal !== null) continue;
+    // The command says: start this server, then the others with empty directories.
+    const others = withData(fleet).filter((other) => other !== host);
+    if (runs) await resetAll(fleet, others, true);
+    return true;
   }
   return false;
 }
