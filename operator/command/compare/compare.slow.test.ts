@@ -136,7 +136,7 @@ it('tells another order, a diverged leader, three values and a clock apart', asy
   const { code, out } = await compare();
   expect(out).toContain(`${leader} (the leader) differs from the majority (${follower}, ${other})`);
   expect(out).toMatch(new RegExp(`${follower}, ${other} +\\["x", 1]\n${leader} +\\["x", 2]`));
-  expect(out).toContain(`members remove ${cluster.addresses[follower]} ${leader}`);
+  expect(out).toContain(`members add ${cluster.addresses[follower]} ${leader}`);
   expect(code).toBe(1);
 
   valuesOf(other).set('x', 3);

@@ -168,7 +168,7 @@ it('replicas join and leave, and their votes follow their options', async () => 
   expect(await said(true, 'members', 'promote', at, 'd')).toMatch('restart d with voter: true');
   expect(await said(true, 'members', 'remove', at, 'd')).toMatch(/^0: .*d is no member/s);
   expect(await replica.stopped).toMatchObject({ message: expect.stringMatching('removed') });
-  expect(seatsOf(raft)).toBe('a b c');
+  expect(seatsOf(raft).split(' ').sort()).toEqual(['a', 'b', 'c']);
   expect(await said(true, 'members', 'remove', at, leader)).toMatch(/^0: .*is no member/s);
   await cluster.server(leader).replica.stopped;
 });

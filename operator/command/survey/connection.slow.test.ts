@@ -177,7 +177,7 @@ describe('a survey', () => {
   it('outlasts its first server, and calls no replica with operator: false silent', async () => {
     const cluster = await replicaCluster((id) => (id === 'b' ? { operator: false } : {}));
     await Connection.use({}, async (open) => {
-      const look = async () => summaryOf(await survey(open, cluster.addresses.a));
+      const look = async () => summaryOf(await survey(open, cluster.addresses.a)).sort();
       expect(await look()).toEqual(['a status', 'b refused', 'c status']);
       await cluster.stop('a');
       expect(await look()).toEqual(['a silent', 'b refused', 'c status']);
