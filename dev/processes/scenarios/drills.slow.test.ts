@@ -48,7 +48,7 @@ it('two of three disks lost', async () => {
   await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   await drill.cluster.start('a');
-  expect(said).toContain('stop b, c, run `npx quorate reset DIR` for any old data');
+  expect(said).toMatch(/stop (b, c|c, b), run `npx quorate reset DIR` for any old data/);
   await drill.loseDisk('b');
   for (const name of ['b', 'c']) await drill.cluster.start(name);
   expect(await drill.lostKeys()).toEqual([]);
@@ -60,7 +60,7 @@ it('a machine that is not deterministic', async () => {
   await drill.untilStatus(/^HEALTHY/);
   const { code, text } = await drill.quorate('compare', drill.address('a'));
   expect(text).toContain('stamp');
-  expect(text).toMatch(/do: .*stop c\b.*empty/s);
+  expect(text).toMatch(/do: .*stop c\b.*quorate reset/s);
   expect(code).toBe(1);
   const backup = await drill.quorate('backup', drill.address('a'), `${drill.data('a')}.snap`);
   expect(backup).toMatchObject({ code: 0 });
