@@ -118,7 +118,7 @@ export class ReplicaRunner {
    */
   static async open(parts: RunnerParts, newAdmin: NewAdmin): Promise<ReplicaRunner> {
     const isEmpty = !(await hasData(parts));
-    if (isEmpty) await refuseFilledDatabases(parts);
+    await refuseFilledDatabases(parts, isEmpty);
     const node = new ReplicaRunner(parts, !isEmpty, newAdmin);
     if (isEmpty) return node;
     try {

@@ -8,6 +8,7 @@ import { silentLogger as logger } from '../../internal/log/logger.ts';
 import { RECOVERY, writeRecord } from '../../raft/ports/stable.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { type Machine, restoreReplica, startReplica } from '../index.ts';
+import { needsReset } from '../reset/damage.ts';
 
 const config = { heartbeatTimeout: 100, electionTimeout: 100, leaderLeaseTimeout: 100 };
 let directory = '';
@@ -59,8 +60,8 @@ async function restore(commands: readonly string[]): Promise<void> {
 
 it('a backup fills an empty database, and overwrites no other', async () => {
   const [, newer] = await Promise.all([restore(['a', 'b']), filled('old', ['x'])]);
-  const refusal = { code: 'ERR_STATE_DAMAGED' };
-  await expect(start('new', newer.machine())).rejects.toMatchObject(refusal);
+  const refusal = await start('new', newer.machine()).catch((error) => error);
+  expect([refusal.message, needsReset(refusal)]).toEqual([expect.stringMatching(/backup/), false]);
   expect(newer.items).toEqual(['x']);
   const database = new SimulatedDatabase();
   const machine = database.machine();

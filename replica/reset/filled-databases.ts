@@ -1,21 +1,27 @@
 import { RaftError } from '../../internal/raft-error.ts';
+import { RECOVERY, readRecord } from '../../raft/ports/stable.ts';
 import { MachineSet } from '../commands/machine-set.ts';
 import { MapMachine } from '../map/map-machine.ts';
 import type { RunnerParts } from '../runner-parts.ts';
 
 /**
- * For an empty replica: rejects with `ERR_STATE_DAMAGED` if a database has commands. Its node would
- * refuse that database, too, but only after the replica has founded a cluster, or has had itself
- * removed from one.
+ * Rejects if a database has commands, and the stores have no entry for them: they are empty, or have
+ * only a backup that no start has restored. The node would refuse that database, too, but only
+ * after the replica has founded a cluster, or has had itself removed from one.
  */
-export async function refuseFilledDatabases({ id, machines }: RunnerParts): Promise<void> {
+export async function refuseFilledDatabases(parts: RunnerParts, isEmpty: boolean): Promise<void> {
+  const { id, machines, stable } = parts;
+  const request = await readRecord(stable, RECOVERY);
+  if (!isEmpty && !(request?.isRestore && !request.hasBegun)) return;
   for (const { machine, database } of new MachineSet(id, machines).all) {
     await database?.open();
     if (database === null || database.position === null) continue;
+    const found = `${database} is at entry ${database.index}, but`;
+    // This is no damage: a reset would move the backup aside, and the replicas would start empty.
+    const advice = 'the data directory has a backup: give the machine an empty database';
+    if (!isEmpty) throw new RaftError('ERR_STARTUP', `${found} ${advice}`);
     const how = machine instanceof MapMachine ? 'give reset its directory as --map' : 'empty it';
-    const text =
-      `${database} is at entry ${database.index}, but the log of this replica is missing: ` +
-      `put the data directory back, or ${how}`;
-    throw new RaftError('ERR_STATE_DAMAGED', text);
+    const text = `the log of this replica is missing: put the data directory back, or ${how}`;
+    throw new RaftError('ERR_STATE_DAMAGED', `${found} ${text}`);
   }
 }
