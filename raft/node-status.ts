@@ -56,7 +56,10 @@ export interface NodeStatus {
   readonly commitIndex: number;
   /** The last entry that its state machine has finished. `appliedIndex()` also counts its queue. */
   readonly finishedIndex: number;
-  /** It has entries or a snapshot, even if it has not read them yet. */
+  /**
+   * It has entries or a snapshot, even if it has not read them yet. False for a replica that has
+   * started empty, until it has what was committed then.
+   */
   readonly hasData: boolean;
   /** The latest configuration that it has; a replica without one names those that it expects. */
   readonly members: readonly Server[];

@@ -33,7 +33,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     lastTerm: Math.max(node.terms.lastTerm, node.snapshotTerm),
     commitIndex: published.commitIndex,
     finishedIndex: fsm.finishedIndex,
-    hasData: published.lastIndex > 0,
+    hasData: published.lastIndex >= (node.admitted?.index || 1),
     members: node.configurations.latest.clone().servers,
     configurationIndex: node.configurations.latestIndex,
     followers: Array.from(leadership?.peers.values() ?? [], followerOf),
