@@ -6,8 +6,9 @@ import {
   type SimulatedReplica,
   SimulatedReplicas,
 } from '../../dev/sim/replica/simulated-replicas.ts';
+import { type Random, seededRandom } from '../../internal/random.ts';
 import { asError, codeOf } from '../../raft/errors.ts';
-import { IDENTITY, RECOVERY, readRecord } from '../../raft/ports/stable.ts';
+import { IDENTITY, KEY_CURRENT_TERM, RECOVERY, readRecord } from '../../raft/ports/stable.ts';
 import type { AnyMachine } from '../commands/state-machine.ts';
 import type { ReplicaStore } from '../options.ts';
 import { restoreStore } from './restore.ts';
@@ -56,15 +57,15 @@ async function onDisk(replicas: Replicas, one: One, work: Parameters<typeof star
   return results[0];
 }
 
-function restoring({ host }: One, bytes = saved) {
+function restoring(random: Random, bytes = saved) {
   async function* state(): AsyncGenerator<Uint8Array> {
     yield bytes;
   }
-  return (store: ReplicaStore) => restoreStore(store, { meta: META, state: state() }, host.random);
+  return (store: ReplicaStore) => restoreStore(store, { meta: META, state: state() }, random);
 }
 
 const restore = (replicas: Replicas, one: One, bytes = saved) =>
-  onDisk(replicas, one, restoring(one, bytes));
+  onDisk(replicas, one, restoring(one.host.random, bytes));
 
 /** Starts a replica, and gives the reason why it stops; `null` if it becomes ready. */
 async function failureOf(replicas: Replicas, one: One): Promise<Error | null> {
@@ -85,7 +86,7 @@ describe.each(['kill', 'power-loss'] as const)('after a %s at any moment', (kind
     for (let [events, isDone] = [0, false]; !isDone; events += 1) {
       const replicas = replicasOf('a');
       const a = replicas.get('a');
-      const results = startOnDisk(a, restoring(a));
+      const results = startOnDisk(a, restoring(a.host.random));
       await runEvents(replicas, events, () => results.length > 0);
       isDone = results.length > 0;
       replicas.crash(a, kind);
@@ -124,6 +125,22 @@ describe.each(['kill', 'power-loss'] as const)('after a %s at any moment', (kind
       expect(await onDisk(replicas, a, (store) => readRecord(store, IDENTITY))).toEqual(identity);
     }
   });
+});
+
+it('a restore takes a store in which a crash has left only the term of an admission', async () => {
+  const replicas = replicasOf('a');
+  const a = replicas.get('a');
+  await onDisk(replicas, a, (store) => store.setUint64(KEY_CURRENT_TERM, 2));
+  await restore(replicas, a);
+  expect([await failureOf(replicas, a), commandsOf(a)]).toEqual([null, ['saved']]);
+});
+
+it('copies of one restored directory stay closed, and say what to do', async () => {
+  const replicas = replicasOf('ab');
+  for (const one of replicas.replicas) await onDisk(replicas, one, restoring(seededRandom(1)));
+  replicas.start();
+  await replicas.run(2000);
+  expect(replicas.get('a').node?.waitsFor).toMatch(/a, b have copies .*quorate reset/);
 });
 
 it('a restore refuses a store with another restore, or with the data of a replica', async () => {

@@ -2,7 +2,6 @@ import { invalidConfig } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Random } from '../../internal/random.ts';
 import type { Backup } from '../../operator/archive/archive.ts';
-import { hasExistingState } from '../../raft/bootstrap.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { type Future, rejectedFuture } from '../../raft/future.ts';
 import { newestSnapshot, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
@@ -18,7 +17,6 @@ import type { ReplicaStore } from '../options.ts';
 import { randomName } from '../random-name.ts';
 import { backupState } from './backup-state.ts';
 
-/** `hasExistingState` is false for this term, so a restore that did not finish can be repeated. */
 const FIRST_TERM = 1;
 
 /**
@@ -40,7 +38,7 @@ export async function restoreStore(
     await readRecord(store, RECOVERY),
   ];
   const hasCluster = identity.clusterID !== '' || (request !== null && !request.isRestore);
-  if (hasCluster || (await hasExistingState(store, store, snapshots)))
+  if (hasCluster || (await store.lastIndex()) > 0 || (await snapshots.list()).length > 0)
     throw notEmpty('one with data');
   await writeRecord(store, RECOVERY, {
     clusterID: randomName(random),

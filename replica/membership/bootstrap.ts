@@ -132,6 +132,12 @@ export function whyClosed(
   const missing = [...peers.keys()].filter(
     (one) => !voters.includes(one) && !nonvoters.includes(one),
   );
+  const copies = members.filter((one) => missing.includes(one.id) && one.suffrage === 'voter');
+  if (copies.length > 0 && voters.length === 1) {
+    const names = [id, ...copies.map((one) => one.id)].join(', ');
+    const advice = 'stop all but one, and run "npx quorate reset DIR" for them';
+    return `${names} have copies of one restored directory: ${advice}`;
+  }
   const opens = `the cluster opens when its founders vote`;
   const errors = errorsOf(answers.values());
   if (missing.length > 0) return `${opens}: start ${missing.join(', ')}${errors}`;

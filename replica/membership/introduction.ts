@@ -61,8 +61,11 @@ export function findLeader(
   if (found !== undefined) return found;
   const reason = `there is no leader: a majority of the replicas must run${errorsOf(answers.values())}`;
   if (own.clusterID === '' && members.length === 0) return reason;
-  const remedy = [own, ...members].some(({ isOpen }) => isOpen)
-    ? 'a majority is lost for good, stop one that has data, and run "npx quorate recover DIR" for it'
-    : 'a disk was lost before the cluster opened, stop the others, and run "npx quorate reset DIR"';
+  // A replica that has started without a leader has not applied the entry that opens its cluster.
+  const joined = [own, ...members].filter(({ suffrage }) => suffrage !== 'none');
+  const remedy =
+    joined.length > 0 && !joined.some(({ isOpen }) => isOpen)
+      ? 'a disk was lost before the cluster opened, stop the others, and run "npx quorate reset DIR"'
+      : 'a majority is lost for good, stop one that has data, and run "npx quorate recover DIR" for it';
   return `${reason}. Start every other replica. Only if ${remedy}`;
 }

@@ -116,12 +116,13 @@ describe('an empty replica', () => {
     expect(a.waitsFor).toMatch(/b has one, c has two.*quorate reset/);
   });
 
-  it.each([
-    [true, /Start every other replica\. Only if .*quorate recover/],
-    [false, /Start every other replica\. Only if .*quorate reset/],
-  ])('names the way on in a cluster without a leader (open: %s)', (isOpen, reason) => {
+  it.each<[Partial<Introduction>, RegExp]>([
+    [{ suffrage: 'voter', isOpen: true }, /Start every other replica\. Only if .*quorate recover/],
+    [{ suffrage: 'voter', isOpen: false }, /Start every other replica\. Only if .*quorate reset/],
+    [{ suffrage: 'none', isOpen: false }, /Start every other replica\. Only if .*quorate recover/],
+  ])('names the way on in a cluster without a leader: %o', (more, reason) => {
     const a = replica('a');
-    meet(a, member('b', { leaderAddress: '', isOpen }), said('c'));
+    meet(a, member('b', { leaderAddress: '', ...more }), said('c'));
     expect(a.waitsFor).toMatch(reason);
   });
 });

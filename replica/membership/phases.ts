@@ -176,8 +176,10 @@ export class Phases {
       this.#phase = this.#phase === 'ready' ? 'rejoining' : 'joining';
     }
     if (leader !== '') return [{ kind: 'requestJoin', leader, clusterID }];
+    // The only voter elects itself. Another leader of its cluster has a copy of its directory.
+    if (view.node?.voters.join() === this.#settings.id) return [{ kind: 'pause', ms: ROUND_MS }];
     const addresses = this.contacts(view);
-    const isAlone = addresses.length === 0 && view.gossip === null && view.node === null;
+    const isAlone = addresses.length === 0 && view.gossip === null;
     if (!isAlone || isFounder(this.#settings)) return [{ kind: 'identify', addresses }];
     return this.#wait(`it knows no other replica: call join('${this.#address}') on a member`);
   }
