@@ -189,7 +189,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       else if (entry.kind === 'tick') yield* this.#tick(entry, log);
       else if (entry.kind === 'open') this.#open(entry);
       else if (entry.kind === 'opened') this.#sessions.isOpen = true;
-      else if (entry.kind === 'replacing') this.#versions.replacing.set(entry.server, false);
+      else if (entry.kind === 'replacing') this.#versions.replacing.set(entry.server, 'voter');
       else if (!this.#sessions.accept(entry)) {
         yield* run.flush();
         if (entry.server === this.#options.server) this.#tellSession(null);

@@ -11,6 +11,7 @@ import type { MachineSet } from './machine-set.ts';
 import type { Session } from './session-table.ts';
 import { isDurableMachine } from './state-machine.ts';
 import { isVersionList, type VersionList } from './version-list.ts';
+import type { Standing } from './version-table.ts';
 
 /** The replicated state that belongs to no state machine. */
 export interface SnapshotHeader {
@@ -19,7 +20,7 @@ export interface SnapshotHeader {
   readonly isOpen: boolean;
   readonly voters: readonly ServerID[];
   /** See `VersionTable.replacing`. */
-  readonly replacing: readonly [ServerID, boolean][];
+  readonly replacing: readonly [ServerID, Standing][];
   readonly time: ClockItem;
   /** The state machines whose items follow, in this order, with their versions in force. */
   readonly machines: VersionList;

@@ -8,6 +8,9 @@ import {
 import type { SessionTable } from './session-table.ts';
 import { type VersionList, versionIn } from './version-list.ts';
 
+/** How far the replacement of a voter has come. */
+export type Standing = 'voter' | 'removed' | 'nonvoter';
+
 /**
  * Decides which version of each state machine is in force. It is a part of the replicated state:
  * every replica decides the same, whatever its own code is.
@@ -19,11 +22,8 @@ import { type VersionList, versionIn } from './version-list.ts';
 export class VersionTable {
   readonly #sessions: Pick<SessionTable, 'get' | 'entries'>;
   #voters: readonly ServerID[] = [];
-  /**
-   * Voters that are removed because they have lost their disks, each with whether it is a nonvoter
-   * by now. They still count: their code will be back.
-   */
-  replacing = new Map<ServerID, boolean>();
+  /** Voters that are removed because they have lost their disks. Their code will be back. */
+  replacing = new Map<ServerID, Standing>();
   /** The machines that have had a command. */
   #active = new Map<string, number>();
 
@@ -69,13 +69,22 @@ export class VersionTable {
     this.#active.set(machine, this.of(machine));
   }
 
-  /** A configuration was applied. A replacement ends when its nonvoter gets a vote, or is removed. */
+  /**
+   * A configuration was applied. A replacement ends when its nonvoter gets a vote or is removed. If
+   * the leader has failed before it added that nonvoter, it ends with the next other change.
+   */
   configure(configuration: Configuration): void {
     const voters = votersOf(configuration).map(({ id }) => id);
-    for (const [id, wasNonvoter] of this.replacing) {
-      const isNonvoter = inConfiguration(configuration, id) && !voters.includes(id);
-      if (wasNonvoter && !isNonvoter) this.replacing.delete(id);
-      else this.replacing.set(id, isNonvoter);
+    const standingOf = (id: ServerID): Standing => {
+      if (voters.includes(id)) return 'voter';
+      return inConfiguration(configuration, id) ? 'nonvoter' : 'removed';
+    };
+    const isOtherChange = [...this.replacing].every(([id, before]) => standingOf(id) === before);
+    for (const [id, before] of this.replacing) {
+      const now = standingOf(id);
+      const isOver = isOtherChange ? now === 'removed' : before === 'nonvoter' && now !== before;
+      if (isOver) this.replacing.delete(id);
+      else this.replacing.set(id, now);
     }
     this.#voters = [...new Set([...voters, ...this.replacing.keys()])];
   }

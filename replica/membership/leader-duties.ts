@@ -111,7 +111,10 @@ export class LeaderDuties {
     const [raft, { fsm }] = [this.#raft, this.#options];
     return this.#alone(applicant, true, async (known) => {
       const term = raft.currentTerm();
-      if (isVoter && (known?.suffrage === ServerSuffrage.Voter || fsm.isReplacing(id))) {
+      const hasVote = known?.suffrage === ServerSuffrage.Voter;
+      if (hasVote) await this.voters.checkRemoval(id);
+      if (isVoter && (hasVote || fsm.isReplacing(id))) {
+        await this.#freeAddress(applicant);
         await raft.apply(encodeEntry({ kind: 'replacing', server: id }), CHANGE_TIMEOUT_MS);
       }
       if (known !== undefined) await raft.removeServer(id, 0, CHANGE_TIMEOUT_MS);
@@ -121,7 +124,6 @@ export class LeaderDuties {
       if (raft.currentTerm() !== term || this.#member(id) !== undefined) throw ErrNotLeader;
       if (fsm.isReplacing(id)) {
         // From now on an operator can give it up like any member, and with it its versions.
-        await this.#freeAddress(applicant);
         await raft.addNonvoter(id, address, 0, { timeout: CHANGE_TIMEOUT_MS, unchecked: true });
       }
       return { clusterID: raft.clusterID(), term, index };

@@ -12,7 +12,8 @@ type Member = SimulatedReplica<Register & { version: number }>;
 
 function newReplicas(ids: string, versionOf = (_id: string) => 1) {
   const machine = (id: string) => Object.assign(new Register(), { version: versionOf(id) });
-  const replicas = new SimulatedReplicas({ seed: 1, ids: [...ids], machine });
+  const config = { maxAppendEntries: 8 };
+  const replicas = new SimulatedReplicas({ seed: 1, ids: [...ids], machine, config });
   const write = (one: Member) => replicas.call(one, (node) => node.apply('', 1, 5000));
   const leader = () => replicas.get(replicas.cluster.newestLeader()?.id ?? '');
   return { replicas, write, leader, all: [...ids].map((id) => replicas.get(id)) };
@@ -119,6 +120,53 @@ describe('an empty replica', () => {
     await replicas.run(30_000);
     expect([paused, lost].map(({ node }) => node?.raft?.leader())).toEqual(['', '']);
   });
+
+  it('has no data for a recovery while its log lacks the entry of its admission', async () => {
+    const { replicas, write } = await running('abc');
+    const c = replicas.get('c');
+    for (let count = 0; count < 20; count += 1) await write(c);
+    replicas.wipe(c);
+    replicas.start();
+    await replicas.until('an entry', () => Boolean(c.node?.raft?.lastIndex()));
+    expect(c.node?.raft?.status().hasData).toBe(false);
+    await replicas.allReady();
+    expect(c.node?.raft?.status().hasData).toBe(true);
+  });
+
+  it('keeps its place while those that only join would be a majority without it', async () => {
+    const { replicas } = await running('abc');
+    const [a, b, c] = [replicas.get('a'), replicas.get('b'), replicas.get('c')];
+    for (const id of 'de') replicas.add(id, [c.address]);
+    replicas.start();
+    await replicas.allReady();
+    replicas.wipe(a);
+    replicas.start();
+    await replicas.until('the node of a', () => Boolean(a.node?.raft));
+    replicas.crash(a);
+    replicas.wipe(b);
+    replicas.start([b]);
+    await replicas.run(10_000);
+    expect(b.node?.waitsFor).toMatch(/would be a majority without b.*start the missing founder/);
+    replicas.start();
+    await replicas.allReady();
+  });
+
+  it('asks to be invited again if it has stopped before it knew a member', async () => {
+    const { replicas } = await running('abc');
+    const d = replicas.add('d', []);
+    replicas.start();
+    await replicas.until('its port', () => d.node !== null);
+    await replicas.call(
+      d,
+      async ({ membership }) => void membership.join('sim:a', 0).catch(String),
+    );
+    await replicas.until('its node', () => Boolean(d.node?.raft));
+    replicas.crash(d);
+    await replicas.run(20_000);
+    replicas.start();
+    await replicas.run(5000);
+    expect(d.node?.waitsFor).toMatch("call join('sim:d') on a member");
+  });
 });
 
 describe('a voter with older code that replaces its disk', () => {
@@ -135,6 +183,19 @@ describe('a voter with older code that replaces its disk', () => {
     await replicas.allReady();
     await write(c);
     expect(a.node?.versionOf('')).toBe(1);
+  });
+
+  it('does so until the next change, if the leader fails between removing and adding it', async () => {
+    const { replicas, a, c, write, leader } = await replacing();
+    const isRemoved = () => leader().node?.raft?.status().members.length === 2;
+    await replicas.until('the removal', isRemoved);
+    replicas.lose(c);
+    replicas.crash(leader());
+    replicas.add('d', [a.address]);
+    replicas.start();
+    await replicas.allReady();
+    await write(a);
+    expect(a.node?.versionOf('')).toBe(2);
   });
 
   it('does so until it is given up', async () => {

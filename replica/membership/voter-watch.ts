@@ -170,6 +170,18 @@ export class VoterWatch {
     }
   }
 
+  /** Rejects if the voters that never found a cluster would be a majority only without this one. */
+  async checkRemoval(id: ServerID): Promise<void> {
+    await this.#askVoters();
+    const voters = this.#voters();
+    const joiners = voters.filter((voter) => this.#founders.get(voter) === 0);
+    if (joiners.includes(id) || joiners.length * 2 !== voters.length) return;
+    const text =
+      `${joiners.join(', ')} would be a majority without ${id}, and could take writes beside a new ` +
+      'cluster of the founders: start the missing founder, or remove one of them';
+    throw new RaftError('ERR_INVALID_CONFIGURATION', text);
+  }
+
   /**
    * Rejects until the member that `id` replaces is removed, and that is committed: the next step of
    * an update stops another voter. A member that was closed is removed here, at once.
