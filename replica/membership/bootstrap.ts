@@ -127,7 +127,9 @@ export function whyClosed(
     gossip?.members.filter((one) => !members.some(({ id }) => id === one.id)) ?? [];
   const several = whySeveral([{ id, clusterID }, ...members, ...remembered]);
   if (several !== null) return `the cluster stays closed, as ${several}`;
-  if (expect === 0 || (join !== null && peers.size === 1)) return 'a founder must open the cluster';
+  if (expect === 0 || (join !== null && peers.size === 1)) {
+    return 'a founder must open the cluster: start this replica with peers or discover.expect';
+  }
   const nonvoters = members.filter(({ suffrage }) => suffrage === 'nonvoter').map((one) => one.id);
   const missing = [...peers.keys()].filter(
     (one) => !voters.includes(one) && !nonvoters.includes(one),
