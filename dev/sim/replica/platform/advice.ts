@@ -97,10 +97,11 @@ async function recoverOne(fleet: Fleet, hosts: readonly Host[]): Promise<boolean
 
 /** What a refused reset says: without an intact majority, recover, or else give the data up. */
 async function overruleRefusal(fleet: Fleet, host: Host): Promise<boolean> {
-  const intact = fleet.all.filter((one) => clusterOf(one) === clusterOf(host) && !one.hasStopped);
+  if (clusterOf(host) === '') return false;
+  const intact = fleet.all.filter((one) => clusterOf(one) === clusterOf(host) && !one.isDamaged);
   const hasMajority = ({ raft }: Host): boolean => {
     const voters = raft === null ? [] : votersOf(raft.getConfiguration().configuration());
-    const there = voters.filter(({ id }) => id !== host.id && intact.some((one) => one.id === id));
+    const there = voters.filter(({ id }) => intact.some((one) => one.id === id));
     return there.length > voters.length / 2;
   };
   if (intact.some(hasMajority)) return false;
@@ -110,16 +111,17 @@ async function overruleRefusal(fleet: Fleet, host: Host): Promise<boolean> {
 /** What replicas may say, and what the operator does then; the mildest step first. */
 const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/start it with newer code/, useNewerCode],
-  [/with other peers|the same peers|without that option/, correctManifests],
+  [/with other peers|the same peers|without that option|a founder must open/, correctManifests],
   [/stop all replicas, also removed ones/, restartAll],
   [/clusters of this name.*quorate reset|keep the one that has your data/, keepOne],
   [/Run it again: npx quorate restore/, restoreAgain],
-  [/has stopped.*resetReplica/, (fleet, host) => resetAll(fleet, [host], false)],
+  // For damaged data, `quorate verify` names the reset.
+  [/has stopped.*(resetReplica|quorate verify)/, (fleet, host) => resetAll(fleet, [host], false)],
   [/before the cluster opened.*quorate reset/, (fleet) => resetAll(fleet, withData(fleet), false)],
   [/keeps its vote for up to/, () => true],
   [/all replicas as peers, with join, or without expect/, allowGrowth],
   [/quorate recover/, (fleet) => recoverOne(fleet, withData(fleet))],
-  [/has stopped.*resetReplica/, overruleRefusal],
+  [/resetReplica|quorate (verify|reset|recover)/, overruleRefusal],
 ];
 
 /** What the hosts say in a round, also one that stops and starts again; `null` if all get ready. */
