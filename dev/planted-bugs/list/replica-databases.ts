@@ -87,7 +87,7 @@ export const replicaDatabaseBugs: readonly PlantedBug[] = [
     name: 'database-without-its-log',
     title: 'a replica without a log founds or joins a cluster with a filled database',
     file: 'replica/runner.ts',
-    find: 'if (isEmpty) await refuseFilledDatabases(parts);',
+    find: 'await refuseFilledDatabases(parts, isEmpty);',
     replace: '',
     search: 'replicas',
     test: 'replica/durable.slow.test.ts',
