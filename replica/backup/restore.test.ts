@@ -130,7 +130,7 @@ describe.each(['kill', 'power-loss'] as const)('after a %s at any moment', (kind
 it('a restore takes a store in which a crash has left only the term of an admission', async () => {
   const replicas = replicasOf('a');
   const a = replicas.get('a');
-  await onDisk(replicas, a, (store) => store.setUint64(KEY_CURRENT_TERM, 2));
+  await onDisk(replicas, a, async (store) => store.setUint64(KEY_CURRENT_TERM, 2));
   await restore(replicas, a);
   expect([await failureOf(replicas, a), commandsOf(a)]).toEqual([null, ['saved']]);
 });
@@ -180,6 +180,30 @@ describe('a restore', () => {
     replicas.start();
     await replicas.allReady();
     expect(replicas.replicas.map(commandsOf)).toEqual([['saved'], ['saved'], ['saved']]);
+  });
+
+  it('into all directories gives closed clusters, each of which names the others', async () => {
+    const replicas = replicasOf('abc');
+    for (const one of replicas.replicas) await restore(replicas, one);
+    replicas.start();
+    await replicas.run(5000);
+    for (const { isReady, node } of replicas.replicas) {
+      expect([isReady, node?.waitsFor]).toEqual([false, expect.stringMatching(/several.*reset/)]);
+    }
+  });
+
+  it('while the old cluster runs stays closed, and names that one', async () => {
+    const replicas = replicasOf('abc');
+    const [a, b] = [replicas.get('a'), replicas.get('b')];
+    replicas.start();
+    await replicas.allReady();
+    replicas.wipe(a);
+    await restore(replicas, a);
+    replicas.start();
+    await replicas.run(5000);
+    await write(replicas, b, 'old');
+    expect(a.node?.waitsFor).toMatch(`b has ${b.node?.clusterID}`);
+    await expect(write(replicas, a, 'new')).rejects.toThrow();
   });
 
   it('into a replica that only joins does not start, and keeps the backup', async () => {

@@ -93,6 +93,27 @@ describe('an empty replica', () => {
     expect(b.node?.waitsFor).toMatch(/Start every other replica.*quorate recover/);
   });
 
+  it('elects no former partner that has missed the third voter and its writes', async () => {
+    const { replicas, write } = await running('ab');
+    const [a, b] = [replicas.get('a'), replicas.get('b')];
+    const c = replicas.add('c', [a.address, b.address]);
+    replicas.start();
+    const hasVote = () => a.node?.raft?.status().members[2]?.suffrage === ServerSuffrage.Voter;
+    await replicas.until('the entry of the vote', hasVote);
+    replicas.crash(b);
+    await replicas.until('a third voter', () => c.isReady);
+    await write(a);
+    replicas.crash(c);
+    replicas.wipe(a);
+    replicas.start([a, b]);
+    await replicas.run(20_000);
+    expect(b.node?.raft?.status().members[2]?.suffrage).toBe(ServerSuffrage.Nonvoter);
+    expect([a.node?.raft, b.node?.raft?.leader()]).toEqual([null, '']);
+    replicas.start();
+    await replicas.allReady();
+    expect([a, b, c].map(({ machine }) => machine?.commands.length)).toEqual([2, 2, 2]);
+  });
+
   it('is not admitted by a leader that has lost its majority', async () => {
     const { replicas, leader } = await running('abc');
     const old = leader();
