@@ -25,7 +25,7 @@ import {
 } from './dead-replicas.ts';
 import type { Discovery } from './gossip-founders.ts';
 import { PreferredLeader } from './preferred-leader.ts';
-import { replacedBy, validateGrowth } from './seats.ts';
+import { replacedBy, validateGrowth } from './voter-replacement.ts';
 
 /** Time between two rounds. */
 const ROUND_MS = 1000;
