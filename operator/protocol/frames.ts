@@ -32,8 +32,8 @@ const HEAD_BYTES = 9;
 const AFTER_LENGTH = 4;
 /** The letters with which a web server begins its answer. */
 const HTTP = 0x48_54_54_50;
-/** A body is at most a list of flat objects. The largest has about 2,000 commands, and each counts as four parts. */
-const BODY_LIMITS: ValueLimits = { maxDepth: 2, maxParts: 16_384 };
+/** The deepest body has the versions of a replica. The largest has about 2,000 commands, and each counts as four parts. */
+const BODY_LIMITS: ValueLimits = { maxDepth: 4, maxParts: 16_384 };
 
 /** The largest answer: an introduction lists up to 1,000 peers with their ids and addresses. */
 export const MAX_ANSWER_BYTES = 2 * 1024 * 1024;

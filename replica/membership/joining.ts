@@ -146,8 +146,8 @@ export class Joining {
     const { id, peers, process, isVoter, expect } = this.#settings;
     const { requests, fsm } = this.#options;
     const address = peers.get(id) ?? '';
-    const code = fsm.supportedVersions;
-    const applicant = { id, address, isVoter, expect: expect ?? 0, process, code };
+    const { supportedVersions } = fsm;
+    const applicant = { id, address, isVoter, expect: expect ?? 0, process, supportedVersions };
     const to = { address: leader, clusterID };
     if (kind === 'requestAdmission') {
       return { kind: 'admitted', admission: await requests.requestAdmission(to, applicant) };

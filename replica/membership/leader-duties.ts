@@ -32,7 +32,7 @@ export interface Applicant {
   /** The random name of its process. */
   readonly process: string;
   /** Its state machines, with the versions of its code. */
-  readonly code: VersionList;
+  readonly supportedVersions: VersionList;
 }
 
 /** Commands that no leader would take, so trying again is of no use. */
@@ -191,11 +191,11 @@ export class LeaderDuties {
     isEmpty: boolean,
     change: (known?: Server) => Promise<T>,
   ): Promise<T> {
-    const { id, address, code } = applicant;
+    const { id, address, supportedVersions } = applicant;
     const { fsm, peers, expect } = this.#options;
     if (this.#raft.state() !== RaftState.Leader) throw ErrNotLeader;
     // It would get its vote and then stop, and the majority would be one voter short.
-    const tooOld = whyTooOld(id, code, fsm.activeVersions);
+    const tooOld = whyTooOld(id, supportedVersions, fsm.activeVersions);
     if (tooOld !== null) throw tooOld;
     // Only a founder knows when to open the cluster, so no other replica may lead before.
     const isFounder = expect === null ? peers.has(id) : applicant.expect === expect;

@@ -25,7 +25,7 @@ export function replacedBy(
  *
  * @param founders for each member, how many empty replicas it needs to found a cluster; 0 for never
  */
-export function validateGrowth(
+export function whyNoGrowth(
   applicant: ServerID,
   voters: number,
   founders: ReadonlyMap<ServerID, number>,

@@ -3,7 +3,7 @@ import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { DEFAULT_REMOVAL, deadVoter, nextSilence } from './dead-replicas.ts';
 import { PreferredLeader } from './preferred-leader.ts';
-import { replacedBy, validateGrowth } from './voter-replacement.ts';
+import { replacedBy, whyNoGrowth } from './voter-replacement.ts';
 
 type Replicas = SimulatedReplicas<Register>;
 
@@ -153,7 +153,7 @@ describe('growth', () => {
     all.start();
     await all.run(5000);
     expect(membersOf(all, 'a')).toHaveLength(5);
-    expect(validateGrowth('f', 6, new Map([['a', 0]]))).toBeNull();
+    expect(whyNoGrowth('f', 6, new Map([['a', 0]]))).toBeNull();
   });
 
   it('counts the founders of expect as those of peers', async () => {

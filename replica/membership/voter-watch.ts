@@ -25,7 +25,7 @@ import {
 } from './dead-replicas.ts';
 import type { Discovery } from './gossip-founders.ts';
 import { PreferredLeader } from './preferred-leader.ts';
-import { replacedBy, validateGrowth } from './voter-replacement.ts';
+import { replacedBy, whyNoGrowth } from './voter-replacement.ts';
 
 /** Time between two rounds. */
 const ROUND_MS = 1000;
@@ -44,7 +44,7 @@ export interface VoterReport extends Pick<NodeStatus, 'id' | 'lastIndex'> {
 }
 
 /** What a leader tells its voters. */
-export interface Tolerance {
+export interface ClusterHealth {
   readonly term: number;
   /** How many more voters may fail. */
   readonly failures: number;
@@ -69,8 +69,8 @@ export interface VoterWatchOptions {
   readonly closing: AbortSignal;
   readonly isReady: () => boolean;
   readonly requests: {
-    reportOf(voter: Pick<Server, 'id' | 'address'>, tolerance: Tolerance): Promise<VoterReport>;
-    confirmSeat(id: ServerID): Promise<Tolerance>;
+    reportOf(voter: Pick<Server, 'id' | 'address'>, health: ClusterHealth): Promise<VoterReport>;
+    expectReplacedVoterRemoved(id: ServerID): Promise<ClusterHealth>;
   };
 }
 
@@ -86,7 +86,7 @@ export class VoterWatch {
   /** Servers that are getting a vote. */
   readonly #joining = new Set<ServerID>();
   #silences = new Map<ServerID, Silence>();
-  #tolerance: Tolerance = { term: 0, failures: 0, silent: '' };
+  #health: ClusterHealth = { term: 0, failures: 0, silent: '' };
   /** When the last round began, and the commit index then. */
   #last: { readonly ms: number; readonly commitIndex: number };
 
@@ -110,18 +110,18 @@ export class VoterWatch {
   /** See `ReplicaStatus.failureTolerance`. */
   get failureTolerance(): number | null {
     const { raft, id } = this.#options;
-    const { term, failures } = this.#tolerance;
+    const { term, failures } = this.#health;
     const isCurrent = term === raft.currentTerm() && raft.leader() !== '';
     return isCurrent && hasVote(raft.getConfiguration().configuration(), id) ? failures : null;
   }
 
   /** Takes what the leader has counted. */
-  learn(tolerance: Tolerance): void {
-    if (tolerance.term !== this.#options.raft.currentTerm()) return;
-    this.#tolerance = tolerance;
+  learn(health: ClusterHealth): void {
+    if (health.term !== this.#options.raft.currentTerm()) return;
+    this.#health = health;
     // Gossip may be blocked for a voter that the leader reaches.
     for (const id of this.#silences.keys()) {
-      if (!tolerance.silent.split(' ').includes(id)) this.#silences.delete(id);
+      if (!health.silent.split(' ').includes(id)) this.#silences.delete(id);
     }
   }
 
@@ -129,7 +129,7 @@ export class VoterWatch {
   async whyNotReady(): Promise<string | null> {
     const { id, isVoter, requests } = this.#options;
     try {
-      if (isVoter) this.learn(await requests.confirmSeat(id));
+      if (isVoter) this.learn(await requests.expectReplacedVoterRemoved(id));
       return null;
     } catch (error) {
       return asError(error).message;
@@ -145,7 +145,7 @@ export class VoterWatch {
 
   /**
    * Gives a server a vote, unless founders would then be no majority. Voters that have left in order
-   * do not count: they lose their seats before the new one is ready.
+   * do not count: they are removed before the new one is ready.
    */
   async addVoter({ id, address }: Pick<Server, 'id' | 'address'>): Promise<void> {
     // A voter that only changes its address is no growth.
@@ -155,7 +155,7 @@ export class VoterWatch {
       const staying = this.#voters().filter((voter) => !this.#hasLeft(voter));
       const voters = [...new Set([...staying, ...this.#joining, id])];
       const founders = new Map(voters.map((voter) => [voter, this.#founders.get(voter) ?? 0]));
-      const refusal = validateGrowth(id, voters.length, founders);
+      const refusal = whyNoGrowth(id, voters.length, founders);
       if (refusal !== null) throw refusal;
     }
     this.#joining.add(id);
@@ -186,26 +186,26 @@ export class VoterWatch {
    * Rejects until the member that `id` replaces is removed, and that is committed: the next step of
    * an update stops another voter. A member that was closed is removed here, at once.
    */
-  async confirmSeat(id: ServerID): Promise<Tolerance> {
+  async expectReplacedVoterRemoved(id: ServerID): Promise<ClusterHealth> {
     const { raft, discovery, removal } = this.#options;
     if (!this.#leads) throw ErrNotLeader;
     const index = raft.getConfiguration().index();
     const reports = await this.#askVoters();
     if (!this.#leads) throw ErrNotLeader;
-    if (discovery === null) return this.#tolerance;
+    if (discovery === null) return this.#health;
     if (raft.getConfiguration().index() !== index || raft.commitIndex() < index) {
       throw new RaftError('ERR_NOT_STARTED', 'the members are changing');
     }
     const voters = this.#voters();
     const replaced = replacedBy(id, voters, (voter) => reports.has(voter), removal.minVoters);
-    if (replaced === undefined) return this.#tolerance;
+    if (replaced === undefined) return this.#health;
     const left = voters.find((voter) => !reports.has(voter) && this.#hasLeft(voter));
     if (left === undefined) {
       const text = `${replaced} does not answer, and keeps its vote for up to ${removal.after} ms`;
       throw new RaftError('ERR_NOT_STARTED', text);
     }
     await this.#remove(left, index);
-    return await this.confirmSeat(id);
+    return await this.expectReplacedVoterRemoved(id);
   }
 
   get #leads(): boolean {
@@ -265,7 +265,7 @@ export class VoterWatch {
     const report =
       id === own
         ? this.report()
-        : await requests.reportOf({ id, address }, this.#tolerance).catch(() => null);
+        : await requests.reportOf({ id, address }, this.#health).catch(() => null);
     if (report?.id !== id) return null;
     this.#founders.set(id, report.founders);
     return report;

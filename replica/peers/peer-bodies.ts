@@ -13,11 +13,11 @@ import {
   readText,
   withCode,
 } from '../../internal/readers.ts';
-import { decodeVersions } from '../commands/version-list.ts';
+import { readVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/introduction.ts';
 import type { Applicant } from '../membership/leader-duties.ts';
 import type { Admission } from '../membership/phase-types.ts';
-import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
+import type { ClusterHealth, VoterReport } from '../membership/voter-watch.ts';
 import { REPLICA_LIMITS } from '../replica-limits.ts';
 import type { Addressee } from './addressee.ts';
 
@@ -33,7 +33,7 @@ function bodyOf<T>(name: string, read: Reader<T>): (body: unknown) => T {
   return (body) => readBody(name, body);
 }
 
-export const addressOf = bodyOf('an address', readString);
+export const textOf = bodyOf('an id or an address', readString);
 
 export const addresseeOf = bodyOf(
   'addressee',
@@ -49,9 +49,9 @@ export const admissionOf = bodyOf(
 
 export const memberOf = bodyOf('member', objectOf({ id: readString, address: readString }));
 
-export const toleranceOf = bodyOf(
-  'tolerance',
-  objectOf<Tolerance>({ term: readIndex, failures: readNumber, silent: readString }),
+export const healthOf = bodyOf(
+  'health',
+  objectOf<ClusterHealth>({ term: readIndex, failures: readNumber, silent: readString }),
 );
 
 export const reportOf = bodyOf(
@@ -74,7 +74,7 @@ export const applicantOf = bodyOf(
     expect: readIndex,
     isVoter: readFlag,
     process: readString,
-    code: (name, bytes) => decodeVersions(bytes) ?? throwInvalid(name, 'a list of versions', bytes),
+    supportedVersions: readVersions,
   }),
 );
 

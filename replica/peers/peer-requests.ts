@@ -15,25 +15,24 @@ import {
   type StreamLayer,
 } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
-import { encodeVersions } from '../commands/version-list.ts';
 import type { FoundLeader, Introduction } from '../membership/introduction.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import type { Admission } from '../membership/phase-types.ts';
-import type { Tolerance, VoterReport } from '../membership/voter-watch.ts';
+import type { ClusterHealth, VoterReport } from '../membership/voter-watch.ts';
 import type { ReplicaLimits } from '../replica-limits.ts';
 import { type Addressee, whyNotFor } from './addressee.ts';
 import {
   addresseeOf,
-  addressOf,
   admissionOf,
   applicantOf,
   entriesOf,
+  healthOf,
   indexOf,
   introductionOf,
   memberOf,
   refusalOf,
   reportOf,
-  toleranceOf,
+  textOf,
 } from './peer-bodies.ts';
 import { maxRequestBytes, RequestKind } from './replica-protocol.ts';
 
@@ -126,17 +125,16 @@ export class PeerRequests {
   }
 
   /** Asks a voter for its report, and tells it how many voters may fail. */
-  async reportOf(voter: Member, tolerance: Tolerance): Promise<VoterReport> {
-    return reportOf(await this.#ask(voter, RequestKind.Stats, [tolerance]));
+  async reportOf(voter: Member, health: ClusterHealth): Promise<VoterReport> {
+    return reportOf(await this.#ask(voter, RequestKind.Stats, [health]));
   }
 
-  /** See `VoterWatch.confirmSeat`. */
-  async confirmSeat(id: ServerID): Promise<Tolerance> {
+  /** See `VoterWatch.expectReplacedVoterRemoved`. */
+  async expectReplacedVoterRemoved(id: ServerID): Promise<ClusterHealth> {
     const leader = this.#leader();
     const duties = this.#dutiesAt(leader);
-    if (duties !== null) return await duties.voters.confirmSeat(id);
-    const body = [{ id, address: this.address }];
-    return toleranceOf(await this.#askLeader(leader, RequestKind.Seat, body, PROPOSE_TIMEOUT_MS));
+    if (duties !== null) return await duties.voters.expectReplacedVoterRemoved(id);
+    return healthOf(await this.#askLeader(leader, RequestKind.Replaced, [id], PROPOSE_TIMEOUT_MS));
   }
 
   /** See `LeaderDuties.admit`. */
@@ -212,8 +210,7 @@ export class PeerRequests {
   #askToEnter(leader: FoundLeader, kind: RequestKind, applicant: Applicant): Promise<unknown> {
     const known = this.#raft?.leaderWithID();
     const id = known?.address === leader.address ? known.id : '';
-    const body = [{ ...applicant, code: encodeVersions(applicant.code) }];
-    return this.#askLeader({ ...leader, id }, kind, body, ADMIT_TIMEOUT_MS);
+    return this.#askLeader({ ...leader, id }, kind, [applicant], ADMIT_TIMEOUT_MS);
   }
 
   /**
@@ -272,7 +269,7 @@ export class PeerRequests {
     const [cluster, clusterID, id, ...items] = Array.isArray(body) ? body : [];
     this.#expectAddressee(addresseeOf({ cluster, clusterID, id }));
     const [item] = items;
-    if (kind === RequestKind.Invite) this.#options.invited(addressOf(item));
+    if (kind === RequestKind.Invite) this.#options.invited(textOf(item));
     if (kind === RequestKind.Invite || kind === RequestKind.Hello) return this.#options.introduce();
     // An empty replica is no member yet, so no cluster can have removed it.
     if (kind === RequestKind.Leave && clusterID === this.#clusterID) return this.#options.removed();
@@ -286,10 +283,10 @@ export class PeerRequests {
       case RequestKind.ReadIndex:
         return duties.readIndex();
       case RequestKind.Stats:
-        duties.voters.learn(toleranceOf(item));
+        duties.voters.learn(healthOf(item));
         return duties.voters.report();
-      case RequestKind.Seat:
-        return duties.voters.confirmSeat(memberOf(item).id);
+      case RequestKind.Replaced:
+        return duties.voters.expectReplacedVoterRemoved(textOf(item));
       case RequestKind.Admit:
         return duties.admit(applicantOf(item));
       case RequestKind.Join:

@@ -28,7 +28,7 @@ export const RequestKind = Object.freeze({
   /** I am empty: confirm that my id is no member. */
   Admit: 9,
   /** Is the member that I replace removed? */
-  Seat: 12,
+  Replaced: 12,
 } as const);
 /** One of the numbers of {@link RequestKind}. */
 export type RequestKind = (typeof RequestKind)[keyof typeof RequestKind];

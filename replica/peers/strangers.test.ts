@@ -7,11 +7,9 @@ import {
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import { RaftState } from '../../raft/state.ts';
 import { decodeEntry, encodeEntry } from '../commands/entry.ts';
-import { encodeVersions } from '../commands/version-list.ts';
 import { MAX_ADDING } from '../membership/leader-duties.ts';
 import { RequestKind } from './replica-protocol.ts';
 
-const code = encodeVersions([]);
 const IDS = ['a', 'b', 'c'];
 
 async function running() {
@@ -22,7 +20,7 @@ async function running() {
   const follower = replicas.replicas.find((replica) => replica !== leader);
   if (leader === undefined || follower === undefined) throw new Error('expected a leader');
   const applicant = (id: string, address: string, process = '') => {
-    return { id, address, expect: 0, isVoter: true, process, code };
+    return { id, address, expect: 0, isVoter: true, process, supportedVersions: [] };
   };
   return { replicas, leader, follower, applicant };
 }
