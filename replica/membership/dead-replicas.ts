@@ -1,7 +1,5 @@
-import type { Clock } from '../../internal/time/clock.ts';
-import { type ServerID, ServerSuffrage, serverOf } from '../../raft/configuration.ts';
-import type { Observation } from '../../raft/observation.ts';
-import type { Raft } from '../../raft/raft.ts';
+import { type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
+import type { NodeStatus } from '../../raft/node-status.ts';
 
 /** When members that do not answer are removed. */
 export interface RemovalPolicy {
@@ -51,30 +49,18 @@ export function deadVoter(
 }
 
 /**
- * While this replica leads, removes nonvoters that have not answered for `afterMs`. Most are web
- * pages that were closed for good. A nonvoter that starts again joins again by itself.
+ * The nonvoter to remove now, if any. Most are web pages that were closed for good. One that starts
+ * again joins again by itself.
  *
- * @param keeps true for a server that is never removed
+ * @param peers are never removed
  */
-export function removeSilentNonvoters(
-  raft: Raft,
-  clock: Clock,
-  afterMs: number,
-  keeps: (id: ServerID) => boolean,
-): void {
-  const removing = new Set<ServerID>();
-  const observe = ({ data }: Observation): undefined => {
-    if (data.kind !== 'FailedHeartbeatObservation' || removing.has(data.peerID)) return;
-    const { peerID: id, lastContact } = data;
-    if (clock.wallTime().getTime() - lastContact.getTime() < afterMs || keeps(id)) return;
-    const members = raft.getConfiguration();
-    const server = serverOf(members.configuration(), id);
-    if (server?.suffrage !== ServerSuffrage.Nonvoter) return;
-    removing.add(id);
-    void raft
-      .removeServer(id, members.index())
-      .error()
-      .then(() => removing.delete(id));
-  };
-  raft.registerObserver({ observe });
+export function deadNonvoter(
+  { members, followers }: Pick<NodeStatus, 'members' | 'followers'>,
+  { after }: RemovalPolicy,
+  peers: ReadonlyMap<ServerID, unknown>,
+): ServerID | undefined {
+  // Without a failure, the silence may be a pause of this process.
+  const dead = followers.filter(({ silenceMs, failure }) => silenceMs >= after && failure !== null);
+  const nonvoters = members.filter(({ suffrage }) => suffrage === ServerSuffrage.Nonvoter);
+  return dead.find(({ id }) => !peers.has(id) && nonvoters.some((one) => one.id === id))?.id;
 }

@@ -17,10 +17,10 @@ import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { every } from '../retry.ts';
 import {
+  deadNonvoter,
   deadVoter,
   nextSilence,
   type RemovalPolicy,
-  removeSilentNonvoters,
   type Silence,
 } from './dead-replicas.ts';
 import type { Discovery } from './gossip-founders.ts';
@@ -92,8 +92,7 @@ export class VoterWatch {
 
   /** Watches until the replica closes. */
   constructor(options: VoterWatchOptions) {
-    const { raft, clock, closing, priority, removal, peers } = options;
-    removeSilentNonvoters(raft, clock, removal.after, (id) => peers.has(id));
+    const { clock, closing, priority } = options;
     this.#options = options;
     this.#preferred = new PreferredLeader(priority);
     this.#last = { ms: clock.monotonicMs(), commitIndex: 0 };
@@ -101,7 +100,7 @@ export class VoterWatch {
     const failed = (error: unknown): void => {
       // A change that ends with the leadership is the task of the next leader.
       if (!this.#leads) return;
-      const message = 'failed to change the voters or the leader, trying again';
+      const message = 'failed to change the members or the leader, trying again';
       log.write('warn', message, clock.monotonicMs(), { error: asError(error) }, message);
     };
     every(clock, closing, ROUND_MS, () => this.#round().catch(failed));
@@ -204,7 +203,7 @@ export class VoterWatch {
       const text = `${replaced} does not answer, and keeps its vote for up to ${removal.after} ms`;
       throw new RaftError('ERR_NOT_STARTED', text);
     }
-    await this.#remove(left, index);
+    await this.#remove(left);
     return await this.expectReplacedVoterRemoved(id);
   }
 
@@ -221,7 +220,7 @@ export class VoterWatch {
   }
 
   async #round(): Promise<void> {
-    const { raft, clock, discovery, removal } = this.#options;
+    const { raft, clock, discovery, removal, peers } = this.#options;
     const before = this.#last;
     this.#last = { ms: clock.monotonicMs(), commitIndex: raft.commitIndex() };
     const elapsedMs = Math.min(this.#last.ms - before.ms, MAX_ROUND_MS);
@@ -238,8 +237,10 @@ export class VoterWatch {
     const preferred = this.#preferred.next(fit);
     if (!this.#leads) return;
     const dead = deadVoter(this.#silences, removal);
-    if (dead !== undefined) await this.#remove(dead, raft.getConfiguration().index());
+    if (dead !== undefined) await this.#remove(dead);
     else if (preferred !== undefined) await this.#transferTo(preferred);
+    const next = () => deadNonvoter(raft.status(), removal, peers);
+    for (let id = next(); id !== undefined; id = next()) await this.#remove(id);
   }
 
   /** The reports of the voters that answer, with that of this replica. */
@@ -271,9 +272,9 @@ export class VoterWatch {
     return report;
   }
 
-  async #remove(id: ServerID, prevIndex: number): Promise<void> {
+  async #remove(id: ServerID): Promise<void> {
     const { raft, logger } = this.#options;
-    await raft.removeServer(id, prevIndex, CHANGE_TIMEOUT_MS);
+    await raft.removeServer(id, raft.getConfiguration().index(), CHANGE_TIMEOUT_MS);
     logger.info({ id }, 'removed server');
   }
 
