@@ -254,11 +254,10 @@ export class ReplicaRunner {
 
   #newPeerRequests(newAdmin: NewAdmin): PeerRequests {
     const parts = { ...this.#parts, clock: this.#clock };
-    const [fsm, joining] = [() => this.#fsm, () => this.#joining];
-    const requests = () => this.#peerRequests;
+    const [joining, requests] = [() => this.#joining, () => this.#peerRequests];
     return new PeerRequests({
       ...parts,
-      admin: newAdmin({ ...parts, runner: this, fsm, joining, requests }),
+      admin: newAdmin({ ...parts, runner: this, joining, requests }),
       introduce: () => this.#joining.introduce(),
       waitsFor: () => this.#joining.phases.waitsFor,
       invited: (address) => this.#joining.phases.invite(address),

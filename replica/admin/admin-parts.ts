@@ -1,8 +1,6 @@
 import type { Clock } from '../../internal/time/clock.ts';
 import type { AdminServer } from '../../operator/requests/admin-server.ts';
 import type { Raft } from '../../raft/raft.ts';
-import type { Timeout } from '../../raft/timeout.ts';
-import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { LockRunner } from '../locks/lock-runner.ts';
 import type { Joining } from '../membership/joining.ts';
 import type { MembershipChanges } from '../membership/membership-changes.ts';
@@ -23,9 +21,7 @@ export interface AdminParts extends RunnerParts {
     readonly raft: Raft | null;
     readonly locks: LockRunner;
     readonly membership: MembershipChanges;
-    backup(timeout: Timeout): Promise<AsyncIterable<Uint8Array>>;
   };
-  fsm(): ReplicatedFSM;
   joining(): Joining;
   requests(): PeerRequests;
 }

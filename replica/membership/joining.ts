@@ -1,5 +1,4 @@
 import { onAbort } from '../../internal/abort.ts';
-import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { type ServerAddress, votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
@@ -8,8 +7,9 @@ import { RaftState } from '../../raft/state.ts';
 import { encodeEntry } from '../commands/entry.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { Addressee } from '../peers/addressee.ts';
+import type { RunnerParts } from '../runner-parts.ts';
 import { whyClosed } from './bootstrap.ts';
-import { type Discovery, gossipViewOf } from './gossip-founders.ts';
+import { gossipViewOf } from './gossip-founders.ts';
 import type { Answers, FoundLeader, Introduction } from './introduction.ts';
 import type { Applicant } from './leader-duties.ts';
 import type {
@@ -23,12 +23,11 @@ import type {
 import { Phases } from './phases.ts';
 
 /** What a {@link Joining} needs. */
-export interface JoiningOptions extends Omit<PhaseSettings, 'expect'> {
-  /** How this replica finds the others, if `peers` has only this one; or `null`. */
-  readonly discovery: Discovery | null;
+export interface JoiningOptions
+  extends Omit<PhaseSettings, 'expect'>,
+    Pick<RunnerParts, 'discovery' | 'logger'> {
   readonly fsm: Pick<ReplicatedFSM, 'supportedVersions' | 'isOpen'>;
   readonly clock: Clock;
-  readonly logger: Logger;
   /** Aborted when this replica closes. */
   readonly closing: AbortSignal;
   /** The node, `null` until it has started. */

@@ -1,4 +1,5 @@
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
+import type { RunnerParts } from '../runner-parts.ts';
 import type { GossipView } from './gossip-founders.ts';
 import type { Answers } from './introduction.ts';
 
@@ -19,16 +20,9 @@ export type Phase =
   | 'ending';
 
 /** What is fixed when a replica starts. */
-export interface PhaseSettings {
-  readonly id: ServerID;
+export interface PhaseSettings extends Pick<RunnerParts, 'id' | 'isVoter' | 'peers' | 'join'> {
   /** The random name of this process. */
   readonly process: string;
-  /** False if it must count for no majority. */
-  readonly isVoter: boolean;
-  /** All replicas, with this one. */
-  readonly peers: ReadonlyMap<ServerID, ServerAddress>;
-  /** Replicas whose cluster this one joins; `null` if it may found one. */
-  readonly join: readonly ServerAddress[] | null;
   /** See `Discovery.expect`; `null` without gossip. */
   readonly expect: number | null;
   /** There is a cluster ID on the disk. */

@@ -1,12 +1,10 @@
 import { failureTolerance } from '../../autopilot/failure-tolerance.ts';
 import { LimitedLogger } from '../../internal/log/limited-logger.ts';
-import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import {
   hasVote,
   type Server,
-  type ServerAddress,
   type ServerID,
   serverOf,
   votersOf,
@@ -16,14 +14,8 @@ import type { NodeStatus } from '../../raft/node-status.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
 import { every } from '../retry.ts';
-import {
-  deadNonvoter,
-  deadVoter,
-  nextSilence,
-  type RemovalPolicy,
-  type Silence,
-} from './dead-replicas.ts';
-import type { Discovery } from './gossip-founders.ts';
+import type { RunnerParts } from '../runner-parts.ts';
+import { deadNonvoter, deadVoter, nextSilence, type Silence } from './dead-replicas.ts';
 import { PreferredLeader } from './preferred-leader.ts';
 import { replacedBy, whyNoGrowth } from './voter-replacement.ts';
 
@@ -53,16 +45,10 @@ export interface ClusterHealth {
 }
 
 /** What a {@link VoterWatch} needs. */
-export interface VoterWatchOptions {
-  readonly id: ServerID;
+export interface VoterWatchOptions
+  extends Pick<RunnerParts, 'id' | 'isVoter' | 'peers' | 'join' | 'discovery'>,
+    Pick<RunnerParts, 'priority' | 'removal' | 'logger'> {
   readonly process: string;
-  readonly isVoter: boolean;
-  readonly peers: ReadonlyMap<ServerID, ServerAddress>;
-  readonly join: readonly ServerAddress[] | null;
-  readonly discovery: Discovery | null;
-  readonly priority: number;
-  readonly removal: RemovalPolicy;
-  readonly logger: Logger;
   readonly raft: Raft;
   readonly clock: Clock;
   /** Aborted when this replica closes. */

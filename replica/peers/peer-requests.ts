@@ -1,5 +1,4 @@
 import { LimitedLogger } from '../../internal/log/limited-logger.ts';
-import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { FIRST_ADMIN_KIND, shortened } from '../../operator/protocol/frames.ts';
@@ -9,17 +8,13 @@ import type { AdminServer } from '../../operator/requests/admin-server.ts';
 import type { Server, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { Raft } from '../../raft/raft.ts';
 import { RaftState } from '../../raft/state.ts';
-import {
-  isReader,
-  type StreamConnection,
-  type StreamLayer,
-} from '../../transport/stream/stream-layer.ts';
+import { isReader, type StreamConnection } from '../../transport/stream/stream-layer.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import type { FoundLeader, Introduction } from '../membership/introduction.ts';
 import type { Applicant, LeaderDuties } from '../membership/leader-duties.ts';
 import type { Admission } from '../membership/phase-types.ts';
 import type { ClusterHealth, VoterReport } from '../membership/voter-watch.ts';
-import type { ReplicaLimits } from '../replica-limits.ts';
+import type { RunnerParts } from '../runner-parts.ts';
 import { type Addressee, whyNotFor } from './addressee.ts';
 import {
   addresseeOf,
@@ -49,12 +44,10 @@ type Member = Pick<Server, 'id' | 'address'>;
 type Target = Member & Partial<Pick<Addressee, 'clusterID'>>;
 
 /** What {@link PeerRequests} need. */
-export interface PeerRequestsOptions extends Pick<Addressee, 'id' | 'cluster'> {
+export interface PeerRequestsOptions
+  extends Pick<RunnerParts, 'id' | 'cluster' | 'layer' | 'logger' | 'limits'> {
   readonly admin: AdminServer;
-  readonly layer: StreamLayer;
   readonly clock: Clock;
-  readonly logger: Logger;
-  readonly limits: ReplicaLimits;
   readonly introduce: () => Introduction;
   /** Why this replica has not started yet. */
   readonly waitsFor: () => string | null;
