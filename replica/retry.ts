@@ -1,6 +1,7 @@
 import { onAbort } from '../internal/abort.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import type { Clock, TimerHandle } from '../internal/time/clock.ts';
+import { sleep } from '../internal/time/wait.ts';
 import { asError } from '../raft/errors.ts';
 import { abortedBy, parseTimeout, type Timeout } from '../raft/timeout.ts';
 
@@ -77,18 +78,14 @@ export async function retry<T>(
 }
 
 /** Calls `work` now, and `everyMs` after each call has ended, until `closing`. It must not reject. */
-export function every(
+export async function every(
   clock: Clock,
   closing: AbortSignal,
   everyMs: number,
   work: () => Promise<unknown>,
-): void {
-  if (closing.aborted) return;
-  let pause: TimerHandle | undefined;
-  const round = async (): Promise<void> => {
+): Promise<void> {
+  while (!closing.aborted) {
     await work();
-    if (!closing.aborted) pause = clock.setTimer(everyMs, () => void round());
-  };
-  onAbort(closing, () => pause?.cancel());
-  void round();
+    await sleep(clock, everyMs, closing);
+  }
 }

@@ -149,11 +149,6 @@ export class ClientSession {
     return this.#state === 'open';
   }
 
-  /** Commands whose callers wait. */
-  get pendingCommands(): number {
-    return this.#pending.size;
-  }
-
   /** Handles one input and returns what has to be done. */
   step(input: SessionInput): readonly SessionEffect[] {
     this.#out = [];
@@ -349,11 +344,7 @@ export class ClientSession {
     }
     // The other replicas applied these commands, and then this one received a snapshot in place of
     // their entries. The snapshot has their effects, but not their responses.
-    while (this.#oldest() < next) {
-      const pending = this.#inFlight.at(0);
-      this.#dropOldest();
-      if (pending !== undefined) this.#settle(pending, UNKNOWN);
-    }
+    this.#endAsUnknown(next);
     this.#send([]);
   }
 
@@ -362,15 +353,20 @@ export class ClientSession {
    * session, and with new numbers they would be applied a second time.
    */
   #abandonSession(): void {
-    while (this.#inFlight.length > 0) {
-      const pending = this.#inFlight.at(0);
-      this.#dropOldest();
-      if (pending !== undefined) this.#settle(pending, UNKNOWN);
-    }
+    this.#endAsUnknown(this.#next);
     this.#id = randomName(this.#random);
     this.#state = 'closed';
     this.#attempt += 1;
     this.#send([]);
+  }
+
+  /** Ends the commands in flight whose numbers are below `end`. */
+  #endAsUnknown(end: number): void {
+    while (this.#oldest() < end) {
+      const pending = this.#inFlight.at(0);
+      this.#dropOldest();
+      if (pending !== undefined) this.#settle(pending, UNKNOWN);
+    }
   }
 
   /** The number of the oldest command in flight. */

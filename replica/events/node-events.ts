@@ -3,6 +3,7 @@ import { isPromiseLike } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { sleep } from '../../internal/time/wait.ts';
 import { type Configuration, inConfiguration } from '../../raft/configuration.ts';
 import type { Observation } from '../../raft/observation.ts';
 import type { Log } from '../../raft/ports/log.ts';
@@ -218,10 +219,6 @@ export class NodeEvents {
     const members = raft.getConfiguration();
     this.#members ??= members.configuration();
     if (members.index() <= raft.commitIndex()) return this.configured(members.configuration());
-    const timer = this.#clock.setTimer(COMMIT_WAIT_MS, () => {
-      stopListening();
-      this.#followMembers();
-    });
-    const stopListening = onAbort(this.#closing, () => timer.cancel());
+    void sleep(this.#clock, COMMIT_WAIT_MS, this.#closing).then(() => this.#followMembers());
   }
 }

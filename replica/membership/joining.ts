@@ -1,5 +1,5 @@
-import { onAbort } from '../../internal/abort.ts';
-import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { sleep } from '../../internal/time/wait.ts';
 import { type ServerAddress, votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
@@ -28,7 +28,7 @@ export interface JoiningOptions
     Pick<RunnerParts, 'discovery' | 'logger'> {
   readonly fsm: Pick<ReplicatedFSM, 'supportedVersions' | 'isOpen'>;
   readonly clock: Clock;
-  /** Aborted when this replica closes. */
+  /** Aborted when this replica closes, after the input `end`. */
   readonly closing: AbortSignal;
   /** The node, `null` until it has started. */
   readonly raft: () => Raft | null;
@@ -53,7 +53,6 @@ export class Joining {
   readonly #options: JoiningOptions;
   readonly #settings: PhaseSettings;
   readonly #phases: Phases;
-  readonly #timers = new Set<TimerHandle>();
   #starting: Promise<void> = Promise.resolve();
 
   constructor(options: JoiningOptions) {
@@ -61,10 +60,6 @@ export class Joining {
     this.#settings = { ...options, expect: options.discovery?.expect ?? null };
     this.#phases = new Phases(this.#settings);
     this.phases = this.#phases;
-    onAbort(options.closing, () => {
-      this.tell({ kind: 'end' });
-      for (const timer of this.#timers) timer.cancel();
-    });
   }
 
   /** Resolves when the node is not starting. Never rejects. */
@@ -106,7 +101,7 @@ export class Joining {
     const options = this.#options;
     switch (effect.kind) {
       case 'pause':
-        await this.#pause(effect.ms);
+        await sleep(options.clock, effect.ms, options.closing);
         return { kind: 'round' };
       case 'identify':
         return { kind: 'answered', answers: await this.#identify(effect.addresses) };
@@ -117,7 +112,7 @@ export class Joining {
         await options.start(effect.origin);
         return { kind: 'started' };
       case 'catchUp': {
-        if (effect.afterMs > 0) await this.#pause(effect.afterMs);
+        if (effect.afterMs > 0) await sleep(options.clock, effect.afterMs, options.closing);
         await options.catchUp();
         const whyNotReady = (await this.#open()) ?? (await options.whyNotReady());
         return { kind: 'caughtUp', whyNotReady };
@@ -168,17 +163,6 @@ export class Joining {
       await leader.apply(encodeEntry({ kind: 'opened' })).error();
     }
     return fsm.isOpen ? null : (reason ?? 'the leader has not opened the cluster yet');
-  }
-
-  /** Does not resolve if this replica closes before. */
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#options.clock.setTimer(ms, () => {
-        this.#timers.delete(timer);
-        resolve();
-      });
-      this.#timers.add(timer);
-    });
   }
 }
 

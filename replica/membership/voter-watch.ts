@@ -89,7 +89,7 @@ export class VoterWatch {
       const message = 'failed to change the members or the leader, trying again';
       log.write('warn', message, clock.monotonicMs(), { error: asError(error) }, message);
     };
-    every(clock, closing, ROUND_MS, () => this.#round().catch(failed));
+    void every(clock, closing, ROUND_MS, () => this.#round().catch(failed));
   }
 
   /** See `ReplicaStatus.failureTolerance`. */

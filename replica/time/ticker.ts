@@ -18,7 +18,7 @@ export function writeTicks(
   fsm.time.onTick = () => {
     tickedMs = clock.monotonicMs();
   };
-  every(clock, closing, EVERY_MS, async () => {
+  void every(clock, closing, EVERY_MS, async () => {
     if (raft.state() !== RaftState.Leader || !fsm.hasDeadlines) return;
     const elapsedMs = clock.monotonicMs() - tickedMs;
     const entry = encodeEntry({ kind: 'tick', tick: fsm.time.nextTick, elapsedMs });
