@@ -10,9 +10,8 @@ import { findPlaces } from '../stored/places.ts';
  * @throws NotADataDirectory as {@link findPlaces} does
  */
 export async function readFailure(directory: string): Promise<NodeFailure | null> {
-  const { store, secondStore } = await findPlaces(directory);
-  for (const file of [store, secondStore]) {
-    const failure = file === null ? null : await readFailureFile(dirname(file));
+  for (const file of (await findPlaces(directory)).stores) {
+    const failure = await readFailureFile(dirname(file));
     if (failure !== null) return failure;
   }
   return null;

@@ -34,16 +34,16 @@ async function openStore(file: string) {
 
 /** Keeps the stores open during `work`, so that the server cannot start meanwhile. */
 export async function withStores<T>(
-  { store, secondStore }: Places,
+  { stores: [store, secondStore] }: Places,
   work: (stores: Stores) => Promise<T>,
 ): Promise<T> {
-  if (store === null) {
+  if (store === undefined) {
     throw new NotADataDirectory('expected the log of a server, got only snapshots');
   }
   const first = await openStore(store);
   let second = first;
   try {
-    if (secondStore !== null) second = await openStore(secondStore);
+    if (secondStore !== undefined) second = await openStore(secondStore);
     const isFirstStable = first.getUint64(KEY_CURRENT_TERM) > 0;
     return await work(
       isFirstStable ? { stable: first, logs: second } : { stable: second, logs: first },
@@ -58,7 +58,7 @@ export async function readSurvivor(
   { snapshots }: Places,
   { logs, stable }: Stores,
 ): Promise<Survivor & { readonly writtenMs: number }> {
-  const [snapshot = null] = snapshots === null ? [] : (await readSnapshots(snapshots)).good;
+  const [snapshot = null] = (await readSnapshots(snapshots)).good;
   const { clusterID, serverID } = await readRecord(stable, IDENTITY);
   const { lastIndex, latest } = await readStoppedLog(logs, snapshot, newInmemTransport('')[1]);
   const last = lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(lastIndex) : null;

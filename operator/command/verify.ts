@@ -13,8 +13,9 @@ import {
 } from '../stored/places.ts';
 import { readLog, type StoredLog } from '../stored/read-log.ts';
 import { readSnapshots, type StoredSnapshots } from '../stored/read-snapshots.ts';
+import { readStoredRecord } from '../stored/read-store.ts';
 import { readFailure } from './read-failure.ts';
-import { readPending, readStoredRecord, UNFINISHED_RESTORE } from './read-pending.ts';
+import { readPending, UNFINISHED_RESTORE } from './read-pending.ts';
 
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =
@@ -155,16 +156,16 @@ async function describeFailure(directory: string): Promise<string[]> {
 /** Reads the store of a node, or joins its two: one has the entries, the other term and vote. */
 async function readStores(
   directory: string,
-  { store, secondStore }: Places,
+  { stores: [store, secondStore] }: Places,
   findings: Finding[],
 ): Promise<{ path: string | null; log: StoredLog | null }> {
-  if (store === null) return { path: null, log: null };
+  if (store === undefined) return { path: null, log: null };
   const read = async (path: string) => ({
     path,
     log: await readLog(path, (one) => findings.push(one)),
   });
   const first = await read(store);
-  if (secondStore === null) return first;
+  if (secondStore === undefined) return first;
   const second = await read(secondStore);
   if (first.log === null || second.log === null) return { path: store, log: null };
   const isFirstTheLog = first.log.entries > 0 || (second.log.currentTerm ?? 0) > 0;
@@ -187,17 +188,15 @@ async function readStores(
 export async function verify(directory: string): Promise<Verdict> {
   await refuseGoFiles(directory, 1);
   const places = await findPlaces(directory);
-  const { store, unreadable } = places;
+  const { stores, unreadable } = places;
   // The files may also lie in a directory beside the one that was named.
   if (places.snapshots !== null) await refuseGoFiles(dirname(places.snapshots), 1);
-  if ((store === null || places.snapshots === null) && unreadable.length > 0) throw unreadable[0];
+  if ((stores.length === 0 || places.snapshots === null) && unreadable.length > 0)
+    throw unreadable[0];
   const findings: Finding[] = [];
   const before = await lastWrites(places);
   const { path, log } = await readStores(directory, places, findings);
-  const snapshots: StoredSnapshots =
-    places.snapshots === null
-      ? { good: [], hasCheckpoint: false, bad: [], unfinished: [] }
-      : await readSnapshots(places.snapshots);
+  const snapshots = await readSnapshots(places.snapshots);
   if (log?.isInUse === true || (await lastWrites(places)) !== before) {
     throw new NotADataDirectory(`a node writes to ${directory}: stop it first`);
   }
@@ -222,8 +221,8 @@ export async function verify(directory: string): Promise<Verdict> {
   const judged = findings.map((finding) => unlessCovered(finding, log, covered));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
   if (pending !== null) facts.push(pending.what, ...pending.advice.map((step) => `do: ${step}`));
-  const good = (await readStoredRecord(places, DATABASES)).length === 0 ? 'ok' : UNCHECKED;
+  const good = (await readStoredRecord(stores, DATABASES)).length === 0 ? 'ok' : UNCHECKED;
   const lines = [...facts, ...linesOf(judged), ...(isGood ? [good] : [])];
   const mayStart = judged.every(({ remedy }) => remedy === 'none');
-  return { isGood, mayStart, lines: store === null ? [NO_STORE, ...lines] : lines };
+  return { isGood, mayStart, lines: stores.length === 0 ? [NO_STORE, ...lines] : lines };
 }

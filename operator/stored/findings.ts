@@ -50,6 +50,6 @@ export function isSystemError(error: unknown): boolean {
 }
 
 /** Throws an error that says nothing about the data, such as a missing permission. */
-export function throwUnlessDamage(error: unknown): void {
+export function throwUnlessDamage(error: unknown): undefined {
   if (isSystemError(error) && !DAMAGE_CODES.includes(codeOf(error))) throw error;
 }

@@ -24,10 +24,8 @@ export function severalNodes(directory: string, found: readonly string[]): NotAD
 
 /** The locations of a node's data. */
 export interface Places {
-  /** The data file of its store; `null` when there is none. */
-  readonly store: string | null;
-  /** The data file of a second store, as when log and stable store are apart; or `null`. */
-  readonly secondStore: string | null;
+  /** The data files of its stores: none, one, or two if log and stable store are apart. */
+  readonly stores: readonly string[];
   /** The directory of its snapshots; `null` when there is none. */
   readonly snapshots: string | null;
   /** The errors of subdirectories that could not be searched: what is missing may be there. */
@@ -105,19 +103,18 @@ export async function findPlaces(directory: string): Promise<Places> {
   }
   if (stores.length > 2) throw severalNodes(directory, stores);
   if (snapshots.length > 1) throw severalNodes(directory, snapshots);
-  const [store = null, secondStore = null] = stores;
-  if (store === null && snapshots.length === 0) {
+  if (stores.length === 0 && snapshots.length === 0) {
     if (unreadable.length > 0) throw unreadable[0];
     const text = `expected ${DATA_FILE} or ${SNAPSHOTS} in ${directory} or below it, found neither`;
     throw new NotADataDirectory(`${text}: name the data directory of a node`);
   }
-  return { store, secondStore, snapshots: snapshots[0] ?? null, unreadable };
+  return { stores, snapshots: snapshots[0] ?? null, unreadable };
 }
 
 /** Changes whenever a node writes to one of its files or takes a snapshot. */
-export async function lastWrites({ store, secondStore, snapshots }: Places): Promise<string> {
+export async function lastWrites({ stores, snapshots }: Places): Promise<string> {
   const paths = snapshots === null ? [] : [snapshots];
-  for (const file of [store, secondStore].filter((path) => path !== null)) {
+  for (const file of stores) {
     const log = join(dirname(file), LOG_DIRECTORY);
     paths.push(file, ...(await readdir(log).catch(() => [])).map((name) => join(log, name)));
   }

@@ -75,21 +75,36 @@ export async function isStoredCheckpoint(directory: string): Promise<boolean> {
   }
 }
 
+/** The names in a directory of snapshots, which may be missing. */
+async function namesIn(directory: string | null): Promise<string[]> {
+  const entries = directory === null ? [] : await readdir(directory, { withFileTypes: true });
+  return entries.flatMap((one) =>
+    one.isDirectory() && one.name !== LOST_AND_FOUND ? one.name : [],
+  );
+}
+
+/** The snapshots whose descriptions can be read, newest first. Their states are not checked. */
+export async function listSnapshots(directory: string | null): Promise<SnapshotMeta[]> {
+  const metas: SnapshotMeta[] = [];
+  for (const name of (await namesIn(directory)).filter((one) => !one.endsWith('.tmp'))) {
+    const path = join(directory ?? '', name, 'meta.json');
+    const stored = await readMeta(path, name).catch(throwUnlessDamage);
+    if (stored) metas.push(stored.meta);
+  }
+  return metas.sort(newestFirst);
+}
+
 /** Reads and checks every snapshot of a directory; changes nothing. */
-export async function readSnapshots(directory: string): Promise<StoredSnapshots> {
+export async function readSnapshots(directory: string | null): Promise<StoredSnapshots> {
   const good: SnapshotMeta[] = [];
   const bad: BadSnapshot[] = [];
-  const unfinished: string[] = [];
-  for (const entry of await readdir(directory, { withFileTypes: true })) {
-    if (!entry.isDirectory() || entry.name === LOST_AND_FOUND) continue;
-    if (entry.name.endsWith('.tmp')) {
-      unfinished.push(entry.name);
-      continue;
-    }
-    let path = join(directory, entry.name, 'meta.json');
+  const names = await namesIn(directory);
+  const unfinished = names.filter((name) => name.endsWith('.tmp'));
+  for (const name of names.filter((one) => !unfinished.includes(one))) {
+    let path = join(directory ?? '', name, 'meta.json');
     try {
-      const stored = await readMeta(path, entry.name);
-      path = join(directory, entry.name, 'state.bin');
+      const stored = await readMeta(path, name);
+      path = join(directory ?? '', name, 'state.bin');
       await checkState(path, stored);
       good.push(stored.meta);
     } catch (error) {
@@ -99,6 +114,6 @@ export async function readSnapshots(directory: string): Promise<StoredSnapshots>
   }
   const [newest] = good.sort(newestFirst);
   const hasCheckpoint =
-    newest !== undefined && (await isStoredCheckpoint(join(directory, newest.id)));
+    newest !== undefined && (await isStoredCheckpoint(join(directory ?? '', newest.id)));
   return { good, hasCheckpoint, bad, unfinished };
 }

@@ -1,15 +1,19 @@
-import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
 import { asError } from '../../../raft/errors.ts';
-import type { OpenSnapshot, SnapshotMeta } from '../../../raft/ports/snapshot.ts';
+import type { OpenSnapshot } from '../../../raft/ports/snapshot.ts';
 import { FileSnapshotReader } from '../../../snapshot/file/file-snapshot-reader.ts';
-import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
+import { ageOf } from '../../../snapshot/snapshot-name.ts';
 import { throwUnlessDamage } from '../../stored/findings.ts';
-import { findPlaces, LOST_AND_FOUND, NotADataDirectory } from '../../stored/places.ts';
-import { checkState, isStoredCheckpoint, readMeta } from '../../stored/read-snapshots.ts';
+import { findPlaces, NotADataDirectory } from '../../stored/places.ts';
+import {
+  checkState,
+  isStoredCheckpoint,
+  listSnapshots,
+  readMeta,
+} from '../../stored/read-snapshots.ts';
 import { shownAge } from './inspect.ts';
 import { saveBackup } from './pipes.ts';
 
@@ -17,20 +21,6 @@ import { saveBackup } from './pipes.ts';
 const MAX_ATTEMPTS = 3;
 const A_CHECKPOINT = `a checkpoint, which lacks the data of the state machine on disk
 do: start the server, and run: npx quorate backup ADDRESS FILE (--stale without a leader)`;
-
-/** The snapshots of a directory, newest first, by what their names and descriptions say. */
-async function list(directory: string): Promise<SnapshotMeta[]> {
-  const metas: SnapshotMeta[] = [];
-  for (const name of await readdir(directory)) {
-    if (name.endsWith('.tmp') || name === LOST_AND_FOUND) continue;
-    try {
-      metas.push((await readMeta(join(directory, name, 'meta.json'), name)).meta);
-    } catch (error) {
-      throwUnlessDamage(error);
-    }
-  }
-  return metas.sort(newestFirst);
-}
 
 async function openWhole(snapshot: string, id: string): Promise<OpenSnapshot> {
   const stored = await readMeta(join(snapshot, 'meta.json'), id);
@@ -47,7 +37,7 @@ async function openNewestWhole(directory: string): Promise<OpenSnapshot> {
   if (snapshots === null && unreadable.length > 0) throw unreadable[0];
   let failure = 'there is none yet';
   for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
-    for (const { id } of await list(snapshots)) {
+    for (const { id } of await listSnapshots(snapshots)) {
       const snapshot = join(snapshots, id);
       if (await isStoredCheckpoint(snapshot).catch(throwUnlessDamage)) {
         throw new NotADataDirectory(`expected a snapshot in ${directory}, got ${A_CHECKPOINT}`);

@@ -1,11 +1,10 @@
 import { findGoFiles } from '../../../internal/files/go-stores.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { Log } from '../../../raft/ports/log.ts';
-import { decodeRecord, decodeUint64 } from '../../../store/entry-codec.ts';
 import { PageReader } from '../../../store/lmdb/page-reader.ts';
 import { type EntryExcerpt, excerptOf, type LogPage, READ_LOG } from '../../requests/read-log.ts';
 import { findPlaces, findStores, NotADataDirectory } from '../../stored/places.ts';
-import { entriesOnDisk } from '../../stored/read-log.ts';
+import { readStoredEntries } from '../../stored/read-store.ts';
 import type { Connection } from '../connection.ts';
 import { GO_DEPTH, GoDirectory } from '../import/go-directory.ts';
 
@@ -40,16 +39,9 @@ export async function selectFromServer(
 
 async function* entriesOfStore(path: string, damaged: Damaged): AsyncGenerator<Log, void> {
   const errors: string[] = [];
-  const report = (_: string, error: unknown): void => void errors.push(asError(error).message);
   const file = await PageReader.open(path);
   try {
-    for await (const { key, record, seed } of entriesOnDisk(file, report)) {
-      try {
-        yield decodeRecord(decodeUint64(key, 'a key of the log'), record, seed);
-      } catch (error) {
-        report(path, error);
-      }
-    }
+    yield* readStoredEntries(file, (error) => errors.push(asError(error).message));
     // After a few writes, LMDB uses the pages again that the reader is about to visit.
     if (errors.length > 0 && (await file.hasChanged())) {
       throw new NotADataDirectory(`a node writes to ${path}: give its address, or stop it first`);
@@ -75,12 +67,11 @@ async function* entriesIn(directory: string, damaged: Damaged): AsyncGenerator<L
   if (!isOurs && (await findGoFiles(directory, GO_DEPTH)).length > 0) {
     return yield* entriesOfGo(directory);
   }
-  const { store, secondStore } = await findPlaces(directory);
-  if (store === null) {
+  const { stores } = await findPlaces(directory);
+  if (stores.length === 0) {
     throw new NotADataDirectory(`expected a log in ${directory}, found only snapshots`);
   }
-  yield* entriesOfStore(store, damaged);
-  if (secondStore !== null) yield* entriesOfStore(secondStore, damaged);
+  for (const path of stores) yield* entriesOfStore(path, damaged);
 }
 
 /** Reads entries from the files of a server of quorate or of Go, and changes nothing. */
