@@ -140,6 +140,11 @@ describe('a new cluster', () => {
     expect(whyClosed(settingsOf('a'), two, without, null)).toBeNull();
   });
 
+  it('names the option that a member needs to open it', () => {
+    const joiner = settingsOf('a', { ...GOSSIPS, expect: 0 });
+    expect(whyClosed(joiner, node, all, GOSSIP)).toMatch('with peers or discover.expect');
+  });
+
   it('stays closed while a peer or gossip names another cluster', () => {
     const other = answersOf(member('b'), member('c', { clusterID: 'two' }));
     expect(whyClosed(settingsOf('a'), node, other, null)).toMatch('c has two');
