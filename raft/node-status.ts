@@ -38,6 +38,8 @@ export interface NodeStatus {
   readonly clusterID: string;
   /** The option `cluster` of a replica, or empty. */
   readonly clusterName: string;
+  /** A replica whose new cluster takes no write yet. `waitsFor` says why. */
+  readonly isClosed: boolean;
   /** As in `stats()`; "Waiting" for a replica whose node has not started. */
   readonly role: string;
   /** What a replica waits for before it is ready; `null` if for nothing. */
@@ -102,6 +104,7 @@ export const EMPTY_STATUS: NodeStatus = {
   isReplica: false,
   clusterID: '',
   clusterName: '',
+  isClosed: false,
   role: WAITING,
   waitsFor: null,
   leader: '',

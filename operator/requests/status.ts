@@ -37,6 +37,7 @@ const readStatus = objectOf<NodeStatus>(
     isReplica: readFlag,
     clusterID: readShown,
     clusterName: readShown,
+    isClosed: readFlag,
     role: readShown,
     waitsFor: orNull(readShown),
     leader: readShown,

@@ -129,6 +129,10 @@ export function clusterFindings(cluster: ClusterView): Finding[] {
   const { reference, leader, counts } = cluster;
   if (reference === null) return [noStatus(cluster)];
   if (counts.working === 0 && !reference.hasData) return [notFounded(cluster)];
+  if (leader?.status?.isClosed) {
+    const cause = `The cluster of ${leader.id} has not opened.`;
+    return [{ code: 'no-cluster', id: '', cause, advice: [leader.status.waitsFor ?? ''] }];
+  }
   if (leader !== null) return formerLeaders(cluster);
   return [toleranceOf(counts) < 0 ? majorityLost(cluster) : noLeader(cluster)];
 }

@@ -89,6 +89,7 @@ const CASES: Record<string, [Changes, string]> = {
     { b: SILENT, c: SILENT },
     'DOWN server-down:b server-down:c majority-lost:',
   ],
+  'a new cluster that has not opened': [{ all: { isClosed: true } }, 'DOWN no-cluster:'],
   'replicas that wait for their first start': [
     { all: { ...NO_DATA, members: MEMBERS }, c: SILENT },
     'DOWN server-empty:a server-empty:b server-down:c no-cluster:',

@@ -66,6 +66,7 @@ function headlineOf(cluster: ClusterView, hasFindings: boolean): [Health, string
   if (reference === null) return ['UNKNOWN', 'It is not known whether writes work.'];
   if (counts.voters === 0) return ['DOWN', 'Writes are refused here: no members are known.'];
   if (leader === null) return ['DOWN', summaryOf(counts)];
+  if (leader.status?.isClosed) return ['DOWN', 'Writes are refused: the cluster is closed.'];
   if (doWritesHang(cluster)) return ['DOWN', 'Writes hang: they are stored, but not applied.'];
   return [hasFindings ? 'AT RISK' : 'HEALTHY', summaryOf(counts)];
 }

@@ -36,5 +36,7 @@ export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
     failure: logs.diskReport?.lastFailure() ?? null,
   };
   const members = node.members.length > 0 ? node.members : expectedMembers(parts);
-  return { ...node, members, isReplica: true, clusterName, waitsFor };
+  // Without a reason, it may only be replaying the entry that has opened its cluster.
+  const isClosed = node.leader !== '' && waitsFor !== null && !parts.fsm().isOpen;
+  return { ...node, members, isReplica: true, clusterName, isClosed, waitsFor };
 }
