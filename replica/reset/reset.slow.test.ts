@@ -66,6 +66,12 @@ async function damage(data: string, name: string): Promise<void> {
   if (name === 'segment')
     return rm(join(log, (await readdir(log)).find((n) => n.startsWith(name)) ?? ''));
   if (name === 'data.mdb') return rm(join(data, 'raft', name));
+  if (name === 'map.mdb') {
+    const file = join(data, 'map', name);
+    const bytes = await fs.readFile(file);
+    // A file of LMDB has two meta pages, and this one several more.
+    return fs.writeFile(file, bytes.fill(0, 2 * bytes.readUInt32LE(48)));
+  }
   const targets = name === 'snapshot' ? await snapshotsOf(data) : await recordsOf(data);
   const target = targets.find((one) => name === 'snapshot' || one.name.includes(name));
   if (target === undefined) throw new Error(`expected ${name} in ${targets.map((t) => t.name)}`);
@@ -91,7 +97,7 @@ function beforeRename(fail: (from: string) => void): () => void {
 }
 
 describe('a replica with damaged data', () => {
-  it.each(['segment', 'data.mdb', 'CurrentTerm', 'snapshot'])(
+  it.each(['segment', 'data.mdb', 'CurrentTerm', 'snapshot', 'map.mdb'])(
     'starts after a reset: %s',
     async (name) => {
       const { dataOf, optionsOf, start, stop } = await cluster('abc');

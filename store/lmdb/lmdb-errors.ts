@@ -4,6 +4,8 @@ import { asError, wrapError } from '../../raft/errors.ts';
 import { freeBytes } from '../data-files.ts';
 
 const MDB_MAP_FULL = -30_792;
+/** `MDB_CORRUPTED` and `MDB_PAGE_NOTFOUND`. */
+const DAMAGE_CODES: readonly unknown[] = [-30_796, -30_797];
 /** Even a transaction without entries writes a few pages. */
 const MIN_WRITE_BYTES = 1 << 16;
 const FULL_CODES: readonly unknown[] = [
@@ -73,7 +75,9 @@ export function openError(thrown: unknown, path: string): RaftError {
 /** The error when `what` cannot be read from the store at `path`. */
 export function readError(thrown: unknown, what: string, path: string): RaftError {
   if (thrown instanceof RaftError) return thrown;
-  return wrapError('ERR_STORE_READ', `cannot read ${what} from the store at ${path}`, thrown);
+  const isDamage = DAMAGE_CODES.includes(property(thrown, 'code'));
+  const code = isDamage ? 'ERR_STORE_CORRUPT' : 'ERR_STORE_READ';
+  return wrapError(code, `cannot read ${what} from the store at ${path}`, thrown);
 }
 
 /** The value of a key, `undefined` if there is none; `what` names it in the error. */

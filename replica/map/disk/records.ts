@@ -176,8 +176,8 @@ export class Records {
   damaged(detail: string): RaftError {
     const error = new RaftError(
       'ERR_STORE_CORRUPT',
-      `the map at ${this.#options.path} is damaged on disk: ${detail}; delete it and the data ` +
-        'of this replica, which then gets everything from the others',
+      `the map at ${this.#options.path} is damaged on disk: ${detail}. While the others run, ` +
+        '"npx quorate reset DIR" lets this replica get everything from them',
     );
     this.#options.failed(error);
     return error;
