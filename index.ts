@@ -212,8 +212,8 @@ export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
  * @returns the node; rejects with a `RaftError` that says what is wrong: `ERR_INVALID_CONFIG`;
  *   `ERR_STARTUP`, `ERR_STORE_READ` or what the store threw for one that cannot be read;
  *   `ERR_STORE_ANSWER` for one that answers nonsense; `ERR_STORE_TIMEOUT` for one that does not
- *   answer within `diskTimeout`; `ERR_STATE_DAMAGED` for state that contradicts itself, or a
- *   database that does not fit the stores
+ *   answer within `diskTimeout`; `ERR_STATE_DAMAGED` for state that contradicts itself;
+ *   `ERR_WRONG_DATABASE` for a database with data that the log does not know
  */
 export async function newRaft(
   conf: Config,

@@ -25,6 +25,7 @@ export type RaftErrorCode =
   | 'ERR_SHUTDOWN_INCOMPLETE'
   | 'ERR_STARTUP'
   | 'ERR_STATE_DAMAGED'
+  | 'ERR_WRONG_DATABASE'
   // Writes and reads
   | 'ERR_ABORTED'
   | 'ERR_COMMAND_TOO_LARGE'

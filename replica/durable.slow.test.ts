@@ -7,6 +7,7 @@ import { Comparisons, markOf } from '../operator/compare/comparisons.ts';
 import { msgpackCodec } from '../snapshot/msgpack-codec.ts';
 import { type Entry, encodeEntry } from './commands/entry.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
+import { needsReset } from './reset/damage.ts';
 
 type Member = SimulatedReplica<AnyMachine>;
 
@@ -147,7 +148,11 @@ describe('a replica with a database', () => {
       replicas.crash(b);
       databases.set('b', database);
       const message = expect.stringContaining(text);
-      expect(await more.failureOf(b)).toMatchObject({ code: 'ERR_STATE_DAMAGED', message });
+      const failure = await more.failureOf(b);
+      expect([failure?.message, needsReset(failure)]).toEqual([
+        message,
+        database.position === null,
+      ]);
     };
     await expectRefusal(old, 'is it an old copy?');
     await expectRefusal(new SimulatedDatabase(), 'was it deleted?');
@@ -235,7 +240,7 @@ describe('a replica with a database', () => {
     replicas.crash(b);
     const foreign = new SimulatedDatabase<unknown>({ items: ['theirs'], position: '1 1 1 1' });
     databases.set('b', foreign);
-    expect(await more.failureOf(b)).toMatchObject({ code: 'ERR_STATE_DAMAGED' });
+    expect(await more.failureOf(b)).toMatchObject({ code: 'ERR_WRONG_DATABASE' });
     expect(foreign.items).toEqual(['theirs']);
     replicas.crash(b);
     databases.set('b', new SimulatedDatabase());
@@ -316,7 +321,7 @@ describe('a machine that has had no command', () => {
     replicas.crash(b);
     if (name === '') databases.set('b', foreign);
     else added.set('b', () => ({ new: foreign.machine() }));
-    expect(await failureOf(b)).toMatchObject({ code: 'ERR_STATE_DAMAGED' });
+    expect(await failureOf(b)).toMatchObject({ code: 'ERR_WRONG_DATABASE' });
     expect(foreign.items).toEqual(['theirs']);
   });
 });

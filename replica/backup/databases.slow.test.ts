@@ -83,7 +83,7 @@ it('two machines do not start with their databases exchanged', async () => {
   await replica.apply('for the main one', GENEROUS_MS);
   await replica.machines.other.apply('for the other', GENEROUS_MS);
   await replica.close();
-  await expect(startWith(other, main)).rejects.toMatchObject({ code: 'ERR_STATE_DAMAGED' });
+  await expect(startWith(other, main)).rejects.toMatchObject({ code: 'ERR_WRONG_DATABASE' });
   expect([main.items, other.items]).toEqual([['for the main one'], ['for the other']]);
 });
 

@@ -11,7 +11,8 @@ const DAMAGE: readonly RaftErrorCode[] = [
 /**
  * True if an error of `startReplica` or `stopped` says that stored data is damaged, or that a reset
  * was interrupted: {@link resetReplica} is then the next step. False for a full disk, a lock, data
- * of a newer release, an error of a state machine, and `null`.
+ * of a newer release, a database that may be that of another cluster, an error of a state machine,
+ * and `null`.
  */
 export function needsReset(error: unknown): boolean {
   return hasCause(error, DAMAGE);

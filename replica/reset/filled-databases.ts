@@ -16,12 +16,17 @@ export async function refuseFilledDatabases(parts: RunnerParts, isEmpty: boolean
   for (const { machine, database } of new MachineSet(id, machines).all) {
     await database?.open();
     if (database === null || database.position === null) continue;
-    const found = `${database} is at entry ${database.index}, but`;
-    // This is no damage: a reset would move the backup aside, and the replicas would start empty.
-    const advice = 'the data directory has a backup: give the machine an empty database';
-    if (!isEmpty) throw new RaftError('ERR_STARTUP', `${found} ${advice}`);
-    const how = machine instanceof MapMachine ? 'give reset its directory as --map' : 'empty it';
-    const text = `the log of this replica is missing: put the data directory back, or ${how}`;
-    throw new RaftError('ERR_STATE_DAMAGED', `${found} ${text}`);
+    const how =
+      machine instanceof MapMachine
+        ? 'run "npx quorate reset DIR --map MAP --give-up unknown"'
+        : 'empty it';
+    const text = isEmpty
+      ? 'the log of this replica is missing: put the data directory back. Only if the others ' +
+        `take writes without this replica, ${how}`
+      : 'the data directory has a backup: give the machine an empty database';
+    throw new RaftError(
+      'ERR_WRONG_DATABASE',
+      `${database} is at entry ${database.index}, but ${text}`,
+    );
   }
 }

@@ -39,10 +39,7 @@ async function nextSteps(data: StoredData): Promise<string[]> {
   const names = await durableMachines(data);
   if (names.length === 0 && (await data.record(DATABASES)).length === 0) return [start];
   const which = names.length === 0 ? '' : ` (${names.join(', ')})`;
-  return [
-    `do: empty the database of each state machine on disk${which} that is no durableMap`,
-    start,
-  ];
+  return [`do: empty the database of each state machine on disk${which} that was not moved`, start];
 }
 
 async function reset(directory: string, flags: ResetFlags, terminal: Terminal): Promise<void> {

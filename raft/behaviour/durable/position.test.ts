@@ -8,7 +8,7 @@ import { encodeConfiguration } from '../../configuration-codec.ts';
 import { InstallSnapshotRequest } from '../../ports/messages.ts';
 
 const damaged = (text: string) => ({
-  code: 'ERR_STATE_DAMAGED',
+  code: text.includes('deleted') ? 'ERR_STATE_DAMAGED' : 'ERR_WRONG_DATABASE',
   message: expect.stringMatching(new RegExp(`${text}.*quorate reset`)),
 });
 

@@ -73,7 +73,7 @@ export class DatabaseStart {
 
   /**
    * Swaps the databases that a full snapshot has. Each other one must be where the checkpoint says,
-   * or at an entry of the log after it. Throws `ERR_STATE_DAMAGED` for one that does not belong here.
+   * or at an entry of the log after it.
    */
   async finish(stored: Stored): Promise<void> {
     const { snapshot, stable } = stored;
@@ -99,7 +99,9 @@ export class DatabaseStart {
     const isInLog = index > (snapshot?.index ?? 0) && terms.termAt(index) !== undefined;
     if (isInLog && positionAfter(await logs.getLog(index), name) === position) return;
     const advice = `Put the right files back, or ${JOIN_AFRESH}`;
-    throw new RaftError('ERR_STATE_DAMAGED', `${mismatch(database, expected)} ${advice}`);
+    // A database with data may be the only copy of another cluster, so that is not called damage.
+    const code = position === null ? 'ERR_STATE_DAMAGED' : 'ERR_WRONG_DATABASE';
+    throw new RaftError(code, `${mismatch(database, expected)} ${advice}`);
   }
 }
 
@@ -109,7 +111,7 @@ async function expectEmpty(database: Database): Promise<void> {
   if (database.position === null) return;
   const text = `expected ${database} to be empty, as it is new to this data directory`;
   const got = `got one at entry ${database.index}: move it away, and the start fills a new one`;
-  throw new RaftError('ERR_STATE_DAMAGED', `${text}, ${got}`);
+  throw new RaftError('ERR_WRONG_DATABASE', `${text}, ${got}`);
 }
 
 function mismatch(database: Database, expected: Position | null): string {
