@@ -37,6 +37,6 @@ export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
   };
   const members = node.members.length > 0 ? node.members : expectedMembers(parts);
   // Without a reason, it may only be replaying the entry that has opened its cluster.
-  const isClosed = node.leader !== '' && waitsFor !== null && !parts.fsm().isOpen;
+  const isClosed = node.leader !== '' && waitsFor !== null && !joining().introduce().isOpen;
   return { ...node, members, isReplica: true, clusterName, isClosed, waitsFor };
 }

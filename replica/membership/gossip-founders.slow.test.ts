@@ -65,7 +65,8 @@ const votersOf = ({ node }: Simulated) =>
   node?.raft
     ?.getConfiguration()
     .configuration()
-    .servers.map(({ id }) => id) ?? [];
+    .servers.map(({ id }) => id)
+    .sort() ?? [];
 
 describe('replicas without a list of peers', () => {
   it('wait until as many are there as expected, and say so', async () => {
@@ -97,7 +98,7 @@ describe('replicas without a list of peers', () => {
     const late = discovering.add('f', 0);
     all.start();
     await all.allReady();
-    expect(votersOf(late).sort()).toEqual(['a', 'b', 'c', 'd', 'f']);
+    expect(votersOf(late)).toEqual(['a', 'b', 'c', 'd', 'f']);
     expect(discovering.clusters().size).toBe(1);
   });
 

@@ -5,6 +5,7 @@ import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { quorate } from '../../../dev/fixtures/operator/admin-cluster.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../../dev/processes/cluster/ports.ts';
+import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger as logger } from '../../../internal/log/logger.ts';
 import { replicatedMap, startReplica } from '../../../replica/index.ts';
@@ -17,12 +18,12 @@ beforeEach(async () => {
   [file, data] = [join(directory, 'backup'), join(directory, 'new')];
 });
 
-async function start(data: string) {
-  const [peers, machine] = [{ a: await freeAddress() }, replicatedMap<string, number>()];
+async function start(data: string, others = {}) {
+  const [peers, machine] = [{ a: await freeAddress(), ...others }, replicatedMap<string, number>()];
   const place = { id: 'a', cluster: 'test', peers, data };
   const replica = await startReplica({ ...place, machine, logger, config });
   onTestFinished(() => replica.close());
-  return { replica, machine };
+  return { replica, machine, address: peers.a };
 }
 
 /** The exit code and the output, in one line. */
@@ -53,6 +54,13 @@ it('the verbs name a restore until its first start, and none takes it back', asy
   await replica.close();
   expect(await run('status', data)).toMatch(/^0: No failure is recorded/);
   expect(await run('verify', data)).not.toMatch(/backup|do:/);
+});
+
+it('status does not call a restored cluster healthy before its founders vote', async () => {
+  await restored();
+  const { replica, address } = await start(data, { b: await freeAddress() });
+  await waitFor('a reason', async () => replica.status().waitsFor?.includes('start b') === true);
+  expect(await run('status', address)).toMatch(/^3: DOWN .* closed.* do: .* start b/);
 });
 
 it('the verbs and a start ask to repeat a restore that has left no snapshot', async () => {

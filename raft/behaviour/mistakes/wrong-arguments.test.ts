@@ -21,7 +21,7 @@ const exempt: Readonly<Record<string, RegExp>> = {
   'made by one, too': /^((File|Inmem)Snapshot(Sink|Store)|(TCP|TLS)StreamLayer)$/,
   'plain values, of which a node makes many':
     /(Request|Response|Error)$|^(MockSnapshot|RPC|Timestamp)$/,
-  'takes any value': /ToString$|^(getMockFSM|isLoggerLike|seededRandom)$/,
+  'takes any value': /ToString$|^(getMockFSM|isLoggerLike|needsReset|seededRandom)$/,
   'makes a directory': /^fileSnapTest$/,
 };
 
