@@ -77,13 +77,18 @@ export function serveOperator(raft: Raft): void {
   if (!Raft.is(raft)) throwInvalid('raft', 'the node that newRaft() resolves with', raft);
   const { config, logs, snaps: snapshots, trans: transport } = raft.access.parts;
   const [logger, clock] = [loggerOf(config), clockOf(config)];
-  new Signals(config, logger).watch(raft);
+  const signals = new Signals(config, logger);
+  signals.watch(raft);
   if (!canShare(transport)) {
     return logger.warn(
       {},
       'the command quorate cannot reach this node: it has no NetworkTransport',
     );
   }
-  const node = { status: () => raft.status(), raft: () => raft };
+  const node = {
+    status: () => raft.status(),
+    progress: () => signals.progress(),
+    raft: () => raft,
+  };
   transport.share(operatorProtocol({ ...node, logs, snapshots, transport, logger, clock }));
 }

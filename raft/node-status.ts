@@ -8,6 +8,8 @@ export interface FollowerStatus {
   readonly matchIndex: number;
   /** Milliseconds since its last answer, or since this leadership began. */
   readonly silenceMs: number;
+  /** The leader sends it a snapshot. */
+  readonly getsSnapshot: boolean;
   /** The first error since its last success, which often has the cause; `null` if it works. */
   readonly failure: Omit<NodeFailure, 'timeMs'> | null;
 }
@@ -24,6 +26,12 @@ export interface NodeFailure {
   readonly entry: string;
   /** When, in milliseconds since 1970. */
   readonly timeMs: number;
+}
+
+/** Why the last snapshot of a server has failed. */
+export interface SnapshotFailure extends Omit<NodeFailure, 'timeMs'> {
+  /** How many have failed in a row. */
+  readonly count: number;
 }
 
 /** What a server says of itself, in `raft.status()` and to `npx quorate status`. Beyond Go. */
@@ -90,6 +98,8 @@ export interface NodeStatus {
    * `null` without TLS.
    */
   readonly certificateEndMs: number | null;
+  /** `null` if its last snapshot has not failed. */
+  readonly snapshotFailure: SnapshotFailure | null;
   /** Why it has stopped, or why its last run stopped; `null` if not by a failure. */
   readonly failure: NodeFailure | null;
 }
@@ -124,5 +134,6 @@ export const EMPTY_STATUS: NodeStatus = {
   eventLoopDelayMs: 0,
   diskFreeBytes: null,
   certificateEndMs: null,
+  snapshotFailure: null,
   failure: null,
 };

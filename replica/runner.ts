@@ -257,7 +257,7 @@ export class ReplicaRunner {
     const [joining, requests] = [() => this.#joining, () => this.#peerRequests];
     return new PeerRequests({
       ...parts,
-      admin: newAdmin({ ...parts, runner: this, joining, requests }),
+      admin: newAdmin({ ...parts, runner: this, fsm: () => this.#fsm, joining, requests }),
       introduce: () => this.#joining.introduce(),
       waitsFor: () => this.#joining.phases.waitsFor,
       invited: (address) => this.#joining.phases.invite(address),

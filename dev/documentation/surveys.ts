@@ -1,6 +1,7 @@
 /** Surveys of a cluster of a, b and c, for tests of the verdict and for its picture. */
 
-import type { Answer, Survey } from '../../operator/verdict/survey.ts';
+import type { Checkup } from '../../operator/verdict/checkup.ts';
+import type { Answer, Examination } from '../../operator/verdict/survey.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import { EMPTY_STATUS, type FollowerStatus, type NodeStatus } from '../../raft/node-status.ts';
 
@@ -18,7 +19,7 @@ export const NO_DATA = { ...EMPTY_STATUS, isReplica: true };
 
 /** The followers of a, with a change of c. */
 export function heard(c: Partial<FollowerStatus> = {}): Pick<NodeStatus, 'followers'> {
-  const good = { matchIndex: LAST, silenceMs: 100, failure: null };
+  const good = { matchIndex: LAST, silenceMs: 100, getsSnapshot: false, failure: null };
   return {
     followers: [
       { id: 'b', ...good },
@@ -32,8 +33,24 @@ export type Changes = Partial<Record<string, Partial<NodeStatus> | Answer>> & {
   readonly all?: Partial<NodeStatus>;
 };
 
-/** The survey of healthy replicas that a leads, with changes. */
-export function surveyWith(changes: Changes = {}, members = MEMBERS): Survey {
+/** The checkup of a healthy replica, but for its `peers`. */
+export const REPLICA = {
+  callError: null,
+  expectedVoters: 0,
+  peers: [],
+  machines: [{ name: '', supported: 1, inForce: 1 }],
+};
+const QUIET = { commitWaitMs: 0, isCommitting: false, lagging: [], diskFullInMs: null };
+
+/** How the checkup of a server differs from a healthy one; `null` if it gives none. */
+export type Checkups = Partial<Record<string, Partial<Checkup> | null>>;
+
+/** The examination of healthy replicas that a leads, with changes. It begins at a. */
+export function surveyWith(
+  changes: Changes = {},
+  members = MEMBERS,
+  checked: Checkups = {},
+): Examination {
   const servers = members.map(({ id, address }) => {
     const change = changes[id] ?? {};
     const status: NodeStatus = {
@@ -51,5 +68,12 @@ export function surveyWith(changes: Changes = {}, members = MEMBERS): Survey {
         : { kind: 'status', status: { ...status, ...change, id: change.id || id } };
     return { id, address, answer, via: '' };
   });
-  return { timeMs: NOW_MS, servers };
+  const checkups = new Map<string, Checkup>();
+  for (const { id, answer } of servers) {
+    if (answer.kind !== 'status' || checked[id] === null) continue;
+    const replica = answer.status.isReplica ? REPLICA : null;
+    checkups.set(id, { ...QUIET, unreached: [], replica, ...checked[id] });
+  }
+  const [first] = servers.flatMap(({ answer }) => (answer.kind === 'status' ? answer.status : []));
+  return { timeMs: NOW_MS, home: first ?? EMPTY_STATUS, servers, checkups };
 }

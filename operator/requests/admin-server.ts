@@ -4,6 +4,7 @@ import type { StreamConnection } from '../../transport/stream/stream-layer.ts';
 import { Comparisons } from '../compare/comparisons.ts';
 import { backupHandlers, takeSnapshotHandler } from './backup.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
+import { Checkups } from './checkup.ts';
 import { compareHandlers } from './compare.ts';
 import { confirmResetHandler } from './confirm-reset.ts';
 import { membersHandlers } from './members.ts';
@@ -27,6 +28,7 @@ export class AdminServer {
   readonly #slot: StreamSlot;
   readonly #rights: Rights;
   readonly #relay: Relay;
+  readonly #checkups: Checkups;
   readonly #comparisons: Comparisons;
 
   /** @param more handlers of a replica, which replace those of a plain node of the same kind */
@@ -37,8 +39,10 @@ export class AdminServer {
     const token = tokenOfProcess();
     this.#rights = new Rights(token);
     this.#relay = new Relay(target, token);
+    this.#checkups = new Checkups(target);
     const handlers = [
       ...statusHandlers(target),
+      this.#checkups.handler,
       ...membersHandlers(target),
       takeSnapshotHandler(target),
       confirmResetHandler(target),
@@ -81,7 +85,7 @@ export class AdminServer {
   /** Releases what requests have left open. */
   async close(): Promise<void> {
     this.#comparisons.end();
-    await Promise.all([this.#slot.close(), this.#relay.close()]);
+    await Promise.all([this.#slot.close(), this.#relay.close(), this.#checkups.close()]);
   }
 
   #answer(kind: number, body: unknown, caller: KnownCaller, stream: StreamConnection) {

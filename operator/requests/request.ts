@@ -7,6 +7,7 @@ import type { LogStore } from '../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { Progress, ReplicaCheckup } from '../verdict/checkup.ts';
 import type { Dialler } from './admin-client.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 
@@ -38,6 +39,9 @@ export function adminRequest<Question, Answer>(
 /** The server on which an operator's requests act. */
 export interface AdminTarget {
   status(): NodeStatus;
+  progress(): Progress;
+  /** Of a replica. Never rejects. */
+  readonly checkReplica?: () => Promise<ReplicaCheckup>;
   /** `null` while the node of a replica has not started. */
   raft(): Raft | null;
   /** Servers that a replica knows before it has a configuration: addresses by id. */

@@ -22,7 +22,7 @@ it.each([
 ])('only a caller that may read data gets the text of an error: %s', async (code, error) => {
   const failure = failureOf(error, systemClock);
   expect(failure.code).toBe(code);
-  const followers = [{ id: 'b', matchIndex: 0, silenceMs: 0, failure }];
+  const followers = [{ id: 'b', matchIndex: 0, silenceMs: 0, getsSnapshot: false, failure }];
   const [handler] = statusHandlers({ status: () => ({ ...EMPTY_STATUS, failure, followers }) });
   const secretsFor = async (right: 'status' | 'admin') => {
     const body = await handler?.answer(encodeBody(null), { name: '', right });

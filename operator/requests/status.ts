@@ -5,6 +5,7 @@ import {
   type FollowerStatus,
   type NodeFailure,
   type NodeStatus,
+  type SnapshotFailure,
 } from '../../raft/node-status.ts';
 import { readNothing, readShown } from './bodies.ts';
 import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
@@ -22,6 +23,7 @@ const readFollower = objectOf<FollowerStatus>({
   id: readShown,
   matchIndex: readNumber,
   silenceMs: readNumber,
+  getsSnapshot: readFlag,
   failure: orNull(objectOf<Omit<NodeFailure, 'timeMs'>>(REASON)),
 });
 
@@ -57,26 +59,32 @@ const readStatus = objectOf<NodeStatus>(
     eventLoopDelayMs: readNumber,
     diskFreeBytes: orNull(readNumber),
     certificateEndMs: orNull(readNumber),
+    snapshotFailure: orNull(objectOf<SnapshotFailure>({ ...REASON, count: readNumber })),
     failure: orNull(readFailure),
   },
   EMPTY_STATUS,
 );
+
+/** A question may have so many bytes that mean nothing: more than fit into a jumbo frame. */
+export const PADDING_BYTES = 10_000;
 
 /** Asks a server what it says of itself. It needs no leader. */
 export const STATUS: AdminRequest<null, NodeStatus> = {
   kind: 32,
   name: 'status',
   right: 'status',
+  maxBytes: PADDING_BYTES + 100,
   question: readNothing,
   answer: readStatus,
 };
 
 /** The status for a caller that may not read data. */
 function withoutData(status: NodeStatus): NodeStatus {
-  const { failure, followers } = status;
+  const { failure, snapshotFailure, followers } = status;
   return {
     ...status,
     failure: failure && { ...failure, detail: '' },
+    snapshotFailure: snapshotFailure && { ...snapshotFailure, detail: '' },
     followers: followers.map((one) => ({
       ...one,
       failure: one.failure && { ...one.failure, detail: '' },

@@ -3,6 +3,7 @@ import { printable } from '../../internal/log/printable.ts';
 import { shownDuration } from '../../internal/log/units.ts';
 import { type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
+import { textOf } from '../verdict/failure-finding.ts';
 import { toleranceOf } from '../verdict/summary.ts';
 
 /** Servers never start at the same moment, so for this long one that is missing is no problem. */
@@ -111,7 +112,7 @@ export class Changes {
       const downSinceMs = this.#down.get(id);
       if (downSinceMs === undefined && isSilent && (hasAnswered || !this.isStarting(nowMs))) {
         this.#down.set(id, nowMs - silenceMs);
-        const reason = failure ?? `no answer for ${shownDuration(silenceMs)}`;
+        const reason = failure ? textOf(failure) : `no answer for ${shownDuration(silenceMs)}`;
         this.#log.warn({}, printable(`${id} is down (${reason})`));
       } else if (downSinceMs !== undefined && !isSilent && hasAnswered) {
         this.#down.delete(id);

@@ -2,12 +2,14 @@ import { hasMethod } from '../../internal/has-method.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
 import type { Meter, MetricLabels } from '../../raft/ports/metrics.ts';
+import type { Progress } from '../verdict/checkup.ts';
 import { toleranceOf } from '../verdict/summary.ts';
 import { votersOf } from './changes.ts';
 
 /** What the gauges of one server are computed from. */
 export interface Reading {
   readonly status: NodeStatus;
+  readonly progress: Progress;
   readonly leaderChanges: number;
   /** A follower that is silent for this many milliseconds counts as failed. */
   readonly silenceMs: number;
@@ -19,12 +21,13 @@ type Gauge = (reading: Reading) => number | null | ReadonlyMap<ServerID, number>
 const isRunning = ({ role }: NodeStatus) => role !== WAITING && role !== 'Shutdown';
 const isLeader = ({ role }: NodeStatus) => role === 'Leader';
 
-function failureTolerance({ status, silenceMs }: Reading): number | null {
+function failureTolerance({ status, progress, silenceMs }: Reading): number | null {
   if (!isLeader(status)) return null;
   const voters = votersOf(status);
-  const failed = status.followers.filter(
-    (peer) => voters.includes(peer.id) && (peer.silenceMs >= silenceMs || peer.matchIndex === 0),
-  );
+  const behind = progress.lagging.flatMap(({ id, isCatchingUp }) => (isCatchingUp ? [] : id));
+  const failed = status.followers
+    .filter(({ id }) => voters.includes(id))
+    .filter((one) => one.silenceMs >= silenceMs || one.matchIndex === 0 || behind.includes(one.id));
   const working = voters.length - failed.length;
   return Math.max(toleranceOf({ voters: voters.length, working }), 0);
 }
@@ -36,6 +39,8 @@ export const GAUGES: Readonly<Record<string, Gauge>> = {
   'raft.is_leader': ({ status }) => Number(isLeader(status)),
   'raft.leader_changes': ({ leaderChanges }) => leaderChanges,
   'raft.commit_index': ({ status }) => status.commitIndex,
+  'raft.commit_wait_seconds': ({ status, progress }) =>
+    isLeader(status) ? progress.commitWaitMs / 1000 : null,
   'raft.finished_index': ({ status }) => status.finishedIndex,
   'raft.disk_free_bytes': ({ status }) => status.diskFreeBytes,
   'raft.certificate_end_seconds': ({ status: { certificateEndMs: endMs } }) =>

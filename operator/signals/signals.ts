@@ -11,9 +11,11 @@ import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
 import type { ObservationData } from '../../raft/observation.ts';
 import type { Meter } from '../../raft/ports/metrics.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { Progress } from '../verdict/checkup.ts';
 import { type ChangeLimits, Changes } from './changes.ts';
 import { type Reading, type Source, showInGauges } from './gauges.ts';
 import { QuietLogger } from './quiet-logger.ts';
+import { Trends } from './trends.ts';
 
 const LOOK_MS = 250;
 /** A timer that is this late shows a pause that can cost a leader its lease. */
@@ -40,6 +42,7 @@ export class Signals {
   readonly #meter: Meter;
   readonly #limits: ChangeLimits;
   readonly #source: Source = { read: () => this.#read() };
+  readonly #trends = new Trends();
   #shownIn: Meter | null = null;
   #changes: Changes | null = null;
   #node: Raft | null = null;
@@ -79,6 +82,11 @@ export class Signals {
     void node.stopped.then(() => this.stop());
   }
 
+  /** What the node has done over time. */
+  progress(): Progress {
+    return this.#read().progress;
+  }
+
   /** Shows the gauges, also if there is no node yet. */
   start(): void {
     if (this.#timer === null) this.#look();
@@ -89,13 +97,15 @@ export class Signals {
     this.#timer?.cancel();
     const last = this.#read();
     const status = { ...last.status, role: 'Shutdown', leader: '', followers: [] };
-    this.#source.read = constant({ ...last, status });
+    const progress = { ...last.progress, commitWaitMs: 0 };
+    this.#source.read = constant({ ...last, status, progress });
   }
 
   #read(): Reading {
     const leaderChanges = this.#changes?.leaderChanges ?? 0;
     const status = this.#node?.status() ?? this.#waiting();
-    return { status, leaderChanges, silenceMs: this.#limits.silenceMs };
+    const progress = this.#trends.progress(status, this.#clock.monotonicMs());
+    return { status, progress, leaderChanges, silenceMs: this.#limits.silenceMs };
   }
 
   #observe(changes: Changes, data: ObservationData): void {
@@ -121,6 +131,8 @@ export class Signals {
       return;
     }
     const status = this.#node?.status();
-    if (status !== undefined && status.role !== 'Shutdown') this.#changes?.look(status, nowMs);
+    if (status === undefined || status.role === 'Shutdown') return;
+    this.#changes?.look(status, nowMs);
+    this.#trends.look(status, nowMs);
   }
 }

@@ -110,8 +110,8 @@ function noStatus({ servers }: ClusterView): Finding {
 }
 
 function formerLeaders({ servers, reference }: ClusterView): Finding[] {
-  return servers.flatMap(({ id, status, condition }) => {
-    if (status?.role !== 'Leader' || condition === 'other-cluster') return [];
+  return servers.flatMap(({ id, status }) => {
+    if (status?.role !== 'Leader') return [];
     if (reference === null || id === reference.id) return [];
     const { leader, term } = reference;
     const cause = `${id} leads in term ${status.term}, and ${leader} in term ${term}.`;

@@ -1,7 +1,14 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import { type FollowerStatus, type NodeStatus, WAITING } from '../../raft/node-status.ts';
 import { type Counts, toleranceOf } from './summary.ts';
-import { type Answer, type Asked, type Survey, statusesOf } from './survey.ts';
+import {
+  type Answer,
+  type Asked,
+  type Home,
+  isForeign,
+  type Survey,
+  statusesOf,
+} from './survey.ts';
 
 /** A leader that has heard nothing for this long, and has an error, has lost the follower. */
 const SILENCE_LIMIT_MS = 3000;
@@ -19,7 +26,10 @@ export type Condition =
   /** A replica with data whose node has not started. */
   | 'starting'
   | 'other-server'
-  | 'other-cluster';
+  /** It has the expected id and the name of this cluster, but another cluster ID. */
+  | 'other-cluster'
+  /** A server that has nothing to do with this cluster stands at its address. */
+  | 'other-service';
 
 /** One server, as it and the leader see it. */
 export interface ServerView extends Pick<Asked, 'id' | 'address' | 'answer'> {
@@ -28,7 +38,7 @@ export interface ServerView extends Pick<Asked, 'id' | 'address' | 'answer'> {
   readonly condition: Condition;
   /** It would count for the quorum. */
   readonly isWorking: boolean;
-  /** What it says of itself; `null` if it says nothing, or another server answers. */
+  /** What it says of itself; `null` if it says nothing, or is no server of this cluster. */
   readonly status: NodeStatus | null;
   /** What the leader says of it. */
   readonly follower: FollowerStatus | null;
@@ -57,7 +67,7 @@ export const idIn = (answer: Answer): ServerID =>
 export const byNewestLog = (one: NodeStatus, other: NodeStatus): number =>
   other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;
 
-/** The ID that most servers have; among equals, that of the server that was asked first. */
+/** The ID that most servers have. It counts if the server that was asked is empty. */
 function commonClusterID(statuses: readonly NodeStatus[]): string {
   const ids = statuses.map(({ clusterID }) => clusterID).filter((id) => id !== '');
   const countOf = (id: string): number => ids.filter((other) => other === id).length;
@@ -86,16 +96,19 @@ function askedFor({ servers }: Survey, member: Server): Asked | undefined {
   );
 }
 
-function conditionOf(id: ServerID, answer: Answer, clusterID: string, isLost: boolean): Condition {
+function conditionOf(id: ServerID, answer: Answer, home: Home, isLost: boolean): Condition {
   if (answer.kind === 'silent') return 'down';
   if (answer.kind === 'refused') return 'refused';
+  if (answer.kind === 'status' && isForeign(home, answer.status)) {
+    const isTwin = answer.status.id === id && answer.status.clusterName === home.clusterName;
+    return isTwin ? 'other-cluster' : 'other-service';
+  }
   if (![id, ''].includes(idIn(answer))) return 'other-server';
   if (answer.kind === 'raft') {
     if (answer.lastIndex === 0) return 'empty';
     return isLost ? 'cut-off' : 'raft-only';
   }
   const { status } = answer;
-  if (![clusterID, ''].includes(status.clusterID)) return 'other-cluster';
   if (status.role === 'Shutdown') return 'down';
   if (!status.hasData) return 'empty';
   if (status.role === WAITING) return 'starting';
@@ -104,7 +117,7 @@ function conditionOf(id: ServerID, answer: Answer, clusterID: string, isLost: bo
 
 function serverView(
   { id, address, answer }: Pick<Asked, 'id' | 'address' | 'answer'>,
-  clusterID: string,
+  home: Home,
   reference: NodeStatus | null,
 ): ServerView {
   const member = reference?.members.find((one) => one.id === id);
@@ -113,7 +126,7 @@ function serverView(
     follower !== null &&
     follower.silenceMs >= SILENCE_LIMIT_MS &&
     (follower.failure !== null || statusIn(answer)?.leader === '');
-  const condition = conditionOf(id, answer, clusterID, isLost);
+  const condition = conditionOf(id, answer, home, isLost);
   // A server that refuses the command may still have its connections to the others.
   const isHeard = reference?.leader === id || follower?.failure === null;
   return {
@@ -124,13 +137,13 @@ function serverView(
     isVoter: member?.suffrage === ServerSuffrage.Voter,
     condition,
     isWorking: condition === 'refused' ? isHeard : ['running', 'raft-only'].includes(condition),
-    status: condition === 'other-server' ? null : statusIn(answer),
+    status: condition.startsWith('other-') ? null : statusIn(answer),
     follower,
   };
 }
 
 /** The members, and then the servers that answer although they are none. */
-function serversOf(survey: Survey, clusterID: string, reference: NodeStatus | null): ServerView[] {
+function serversOf(survey: Survey, home: Home, reference: NodeStatus | null): ServerView[] {
   const members = reference?.members ?? [];
   const notAsked: Answer = { kind: 'silent', error: 'it was not asked' };
   const listed = members.map((member) => {
@@ -138,24 +151,27 @@ function serversOf(survey: Survey, clusterID: string, reference: NodeStatus | nu
     return { id, address, answer: askedFor(survey, member)?.answer ?? notAsked };
   });
   for (const { id: expected, address, answer } of survey.servers) {
-    const id = idIn(answer) || expected;
+    const isStranger = answer.kind === 'status' && isForeign(home, answer.status);
+    const id = (!isStranger && idIn(answer)) || expected;
     const isListed = listed.some((one) => one.answer === answer || (id !== '' && one.id === id));
     if (!isListed && (members.length === 0 || answer.kind === 'status')) {
       listed.push({ id, address, answer });
     }
   }
-  return listed.map((one) => serverView(one, clusterID, reference));
+  return listed
+    .map((one) => serverView(one, home, reference))
+    .filter(({ isMember, condition }) => isMember || condition !== 'other-service');
 }
 
-/** Decides which cluster is meant, who leads it, and who works. It trusts no single answer. */
+/** Decides who leads the cluster of the server that was asked, and who runs. */
 export function viewOf(survey: Survey): ClusterView {
-  const all = statusesOf(survey);
-  const clusterID = commonClusterID(all);
-  const own = all.filter((status) => [clusterID, ''].includes(status.clusterID));
+  const clusterID = survey.home.clusterID || commonClusterID(statusesOf(survey));
+  const home = { ...survey.home, clusterID };
+  const own = statusesOf({ ...survey, home });
   const claim = leaderClaim(survey, own);
   const newest = own.toSorted(byNewestLog);
   const reference = claim ?? newest.find(({ members }) => members.length > 0) ?? newest[0] ?? null;
-  const servers = serversOf(survey, clusterID, reference);
+  const servers = serversOf(survey, home, reference);
   const voters = servers.filter(({ isVoter }) => isVoter);
   const working = voters.filter(({ isWorking }) => isWorking);
   // A server in a later term refuses this leader, which has not noticed yet.

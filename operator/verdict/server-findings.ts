@@ -1,26 +1,11 @@
-import { shownBytes, shownCount, shownDuration } from '../../internal/log/units.ts';
-import type { NodeStatus } from '../../raft/node-status.ts';
+import { shownDuration } from '../../internal/log/units.ts';
 import { addCommand, command, removal, replacement } from './advice.ts';
 import { type ClusterView, idIn, type ServerView } from './cluster-view.ts';
 import { failureFinding, knownFailureFinding, textOf } from './failure-finding.ts';
-import type { Finding } from './verdict-types.ts';
-
-/** From where on a number is a finding. A burst of writes stays below them. */
-export const LIMITS = Object.freeze({
-  /** `apply` is slow if it needs this for an entry, and entries wait `applyLagMs` for it. */
-  applyMs: 20,
-  applyLagMs: 1000,
-  /** An `apply` that hangs has no recent duration. */
-  applyStuckMs: 5000,
-  behindEntries: 10_000,
-  /** The default of `heartbeatTimeout`. */
-  eventLoopDelayMs: 1000,
-  /** Room for a few files of the log. */
-  diskFreeBytes: 250_000_000,
-  certificateMs: 14 * 86_400_000,
-});
-
-type Problem = Omit<Finding, 'id'>;
+import { catchingUp, progressProblems } from './progress-findings.ts';
+import type { CheckedServer, ProgressView } from './progress-view.ts';
+import { pastPause, resourceProblems } from './resource-findings.ts';
+import type { Finding, Problem } from './verdict-types.ts';
 
 const errorOf = ({ answer }: ServerView): string => ('error' in answer ? answer.error : 'stopped');
 
@@ -72,18 +57,33 @@ function empty(cluster: ClusterView, server: ServerView): Problem {
   return { code: 'server-empty', cause, advice };
 }
 
-function otherCluster(cluster: ClusterView, server: ServerView): Problem {
-  const { id, status } = server;
-  const [own, other] = [cluster.clusterID, status?.clusterID ?? ''].map((one) => one.slice(0, 8));
+function otherCluster(cluster: ClusterView, { id, address, answer }: ServerView): Problem {
+  const otherID = answer.kind === 'status' ? answer.status.clusterID : '';
+  const [own, other] = [cluster.clusterID, otherID].map((one) => one.slice(0, 8));
   return {
     code: 'two-clusters',
     cause: `There are two clusters: ${id} is in ${other}, not in ${own}. Both may take writes.`,
     advice: [
-      `if ${server.address} now belongs to another service, correct the address`,
-      'otherwise send your clients to one cluster only, stop the servers of the other, and keep ' +
-        'their data directories: they may have writes that the first one lacks',
+      `look at the other one: ${command('status', address)}`,
+      `if it belongs to another service, let ${address} lead to ${id} of this one again`,
+      'otherwise choose one, send your clients only there, and stop the servers of the other. ' +
+        'Their data may have writes that the chosen one lacks',
       `then run ${command('reset', 'DIR')} for those servers, and start them` +
         (cluster.reference?.isReplica ? '' : `, and add them by ${command('members', 'add')}`),
+    ],
+  };
+}
+
+function otherService(cluster: ClusterView, server: ServerView): Problem {
+  const { id, address, answer } = server;
+  const { clusterName = '', clusterID = '' } = answer.kind === 'status' ? answer.status : {};
+  const name = clusterName || clusterID.slice(0, 8) || 'without a name';
+  return {
+    code: 'address-taken',
+    cause: `${id} is not at ${address}: ${idIn(answer)} of the cluster ${name} answers there.`,
+    advice: [
+      `leave that server as it is; check DNS and the ports, and start ${id} with its data`,
+      ...removal(cluster, server),
     ],
   };
 }
@@ -93,7 +93,8 @@ function stranger({ leader }: ClusterView, server: ServerView): Problem | null {
   if (leader === null) return null;
   const join = status?.isReplica ? 'wait: it joins by itself' : addCommand(leader.address, server);
   const advice = [`if it was removed, stop ${id}`, `if it is new, ${join}`];
-  return { code: 'not-a-member', cause: `${id} runs, but is not a member.`, advice };
+  const why = status?.waitsFor ? `: ${status.waitsFor}` : '';
+  return { code: 'not-a-member', cause: `${id} runs, but is not a member${why}.`, advice };
 }
 
 /** Why a server does not do its part; `null` if it does. */
@@ -104,6 +105,8 @@ function absenceOf(cluster: ClusterView, server: ServerView): Problem | null {
   switch (condition) {
     case 'down':
       return down(cluster, server);
+    case 'other-service':
+      return otherService(cluster, server);
     case 'refused':
       return refused(server);
     case 'empty':
@@ -136,76 +139,22 @@ function absenceOf(cluster: ClusterView, server: ServerView): Problem | null {
   }
 }
 
-function slowApply(status: NodeStatus): Problem | null {
-  const { id, applyMs, applyLagMs } = status;
-  const waiting = status.commitIndex - status.finishedIndex;
-  const lagMs = Math.max(applyLagMs, waiting * applyMs);
-  const isSlow = applyMs >= LIMITS.applyMs && lagMs >= LIMITS.applyLagMs;
-  if (waiting <= 0 || !(isSlow || applyLagMs >= LIMITS.applyStuckMs)) return null;
-  const pace = isSlow ? `applies slowly (${shownDuration(applyMs)} a write), and ` : '';
-  const code = status.isReplica ? 'apply() and its listeners' : 'apply()';
-  return {
-    code: 'apply-slow',
-    cause: `${id} ${pace}is ${shownDuration(lagMs)} behind${isSlow ? '' : ' in applying writes'}.`,
-    advice: [
-      isSlow
-        ? `make ${code} faster on ${id}, or write less; it then catches up by itself`
-        : `read the log of ${id}: ${code} must return, and never wait for a write. Mend that, ` +
-          `and restart ${id}`,
-    ],
-  };
-}
-
-function lag({ leader }: ClusterView, { id, follower, status }: ServerView): Problem | null {
-  if (follower === null || !leader?.status) return null;
-  const behind = leader.status.commitIndex - Math.max(follower.matchIndex, status?.lastIndex ?? 0);
-  if (behind < (follower.failure === null ? LIMITS.behindEntries : 1)) return null;
-  const reason = follower.failure === null ? '' : `: ${textOf(follower.failure)}`;
-  return {
-    code: 'server-behind',
-    cause: `${id} lacks ${shownCount(behind)} of the leader's entries${reason}.`,
-    advice: [`wait while the number falls; otherwise check the disk of ${id} and its network`],
-  };
-}
-
-function blockedLoop({ id, eventLoopDelayMs }: NodeStatus): Problem | null {
-  if (eventLoopDelayMs < LIMITS.eventLoopDelayMs) return null;
-  return {
-    code: 'event-loop-blocked',
-    cause: `${id}'s event loop was blocked for ${shownDuration(eventLoopDelayMs)}.`,
-    advice: [`give ${id} more CPU, or move long work to a worker: see docs/event-loop.md`],
-  };
-}
-
-function lowDisk({ id, diskFreeBytes }: NodeStatus): Problem | null {
-  if (diskFreeBytes === null || diskFreeBytes >= LIMITS.diskFreeBytes) return null;
-  return {
-    code: 'disk-low',
-    cause: `${id} has ${shownBytes(diskFreeBytes)} of disk left, and stops when it is full.`,
-    advice: [`free space on ${id}, but delete nothing in its data directory`],
-  };
-}
-
-function endingCertificate(status: NodeStatus, timeMs: number): Problem | null {
-  const { id, certificateEndMs: endMs } = status;
-  if (endMs === null || endMs - timeMs >= LIMITS.certificateMs) return null;
-  const day = new Date(Math.max(endMs, 0)).toISOString().slice(0, 10);
-  const load = status.isReplica ? 'replica.setTLS()' : 'setCredentials() of its stream layer';
-  return {
-    code: 'certificate-ends',
-    cause: `${id}'s certificate ${endMs > timeMs ? 'ends' : 'has ended'} on ${day}.`,
-    advice: [`renew it; then call ${load}, or restart ${id} at a time when all others run`],
-  };
+function about({ id }: ServerView, problems: readonly (Problem | null)[]): Finding[] {
+  return problems.flatMap((problem) => (problem === null ? [] : { ...problem, id }));
 }
 
 /** What is wrong with one server. */
-export function serverFindings(cluster: ClusterView, server: ServerView): Finding[] {
-  const { id, status, condition } = server;
+export function serverFindings(cluster: ProgressView, server: CheckedServer): Finding[] {
+  const { status, condition } = server;
   const absence = absenceOf(cluster, server);
-  const problems = [absence ?? lag(cluster, server)];
-  if (status !== null && condition !== 'down' && condition !== 'other-cluster') {
-    problems.push(slowApply(status), blockedLoop(status), lowDisk(status));
-    problems.push(endingCertificate(status, cluster.timeMs));
-  }
-  return problems.flatMap((problem) => (problem === null ? [] : { ...problem, id }));
+  const runs = status !== null && condition !== 'down';
+  return about(server, [
+    ...(absence === null ? progressProblems(cluster, server) : [absence]),
+    ...(runs ? resourceProblems(server, status, cluster.timeMs) : []),
+  ]);
+}
+
+/** What is worth knowing of one server, and needs nobody. */
+export function serverNotes(cluster: ProgressView, server: CheckedServer): Finding[] {
+  return about(server, [catchingUp(cluster, server), server.status && pastPause(server.status)]);
 }

@@ -13,8 +13,8 @@ export function toleranceOf({ voters, working }: Omit<Counts, 'hasLeader'>): num
 }
 
 /** Says whether writes work, and how many servers may fail. */
-export function summaryOf(counts: Counts): string {
-  const { voters, working, hasLeader } = counts;
+export function summaryOf(counts: Counts & { readonly reliable: number }): string {
+  const { voters, working, reliable, hasLeader } = counts;
   const tolerance = toleranceOf(counts);
   if (tolerance < 0) {
     const have = `${working} ${working === 1 ? 'does' : 'do'}`;
@@ -22,7 +22,8 @@ export function summaryOf(counts: Counts): string {
     return `Writes are refused. ${needed} servers must run with their data; ${have}.`;
   }
   if (!hasLeader) return `Writes are refused. ${working} of ${voters} servers run, but none leads.`;
-  if (tolerance > 0) return `Writes work. ${tolerance} server${tolerance > 1 ? 's' : ''} may fail.`;
-  if (working < voters) return 'Writes work, but stop if one more server fails.';
+  const mayFail = toleranceOf({ voters, working: reliable });
+  if (mayFail > 0) return `Writes work. ${mayFail} server${mayFail > 1 ? 's' : ''} may fail.`;
+  if (reliable < voters) return 'Writes work, but stop if one more server fails.';
   return voters === 1 ? 'Writes work while this server runs.' : 'Writes work. No server may fail.';
 }

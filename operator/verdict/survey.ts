@@ -1,5 +1,6 @@
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
+import type { Checkup } from './checkup.ts';
 
 /** What every Raft server says in a reply. */
 export type RaftFacts = Pick<NodeStatus, 'id' | 'term' | 'lastIndex'>;
@@ -24,14 +25,41 @@ export interface Asked {
   readonly via: ServerID;
 }
 
-/** The answers of all servers that any answer has named. */
+/** Names a cluster. An empty server knows no ID, and a plain node no name. */
+export type Home = Pick<NodeStatus, 'clusterID' | 'clusterName'>;
+
+/** The answers of the server that the operator has named, and of all members of its cluster. */
 export interface Survey {
   /** When they were asked, in milliseconds since 1970. */
   readonly timeMs: number;
+  /** The cluster of that server, when it last answered. */
+  readonly home: Home;
   readonly servers: readonly Asked[];
 }
 
-/** The statuses of all servers that gave one. */
-export function statusesOf({ servers }: Survey): NodeStatus[] {
-  return servers.flatMap(({ answer }) => (answer.kind === 'status' ? [answer.status] : []));
+/** A survey, with the checkups of those running members that have made one. */
+export interface Examination extends Survey {
+  readonly checkups: ReadonlyMap<ServerID, Checkup>;
+}
+
+/** True for a server that is known to be of another cluster. */
+export function isForeign(home: Home, { clusterID, clusterName }: Home): boolean {
+  if (clusterName !== home.clusterName) return true;
+  return clusterID !== '' && home.clusterID !== '' && clusterID !== home.clusterID;
+}
+
+/**
+ * The status in an answer, if it counts for this cluster. Without an ID to compare, only the
+ * server that was expected at the address counts.
+ */
+export function ownStatusIn(home: Home, { id, answer }: Asked): NodeStatus | null {
+  if (answer.kind !== 'status' || isForeign(home, answer.status)) return null;
+  const { status } = answer;
+  const hasOurID = home.clusterID !== '' && status.clusterID === home.clusterID;
+  return hasOurID || [status.id, ''].includes(id) ? status : null;
+}
+
+/** The statuses that count for the cluster of a survey. */
+export function statusesOf({ home, servers }: Survey): NodeStatus[] {
+  return servers.flatMap((server) => ownStatusIn(home, server) ?? []);
 }

@@ -12,6 +12,8 @@ export interface ServerRow {
   readonly isVoter: boolean;
   /** It runs with its data, and so would count for the quorum. */
   readonly isWorking: boolean;
+  /** Calls on this replica get their answers now; `null` for a plain node. */
+  readonly isServing: boolean | null;
   /** It gives no status: a Go server, or a node without `serveOperator`. */
   readonly isRaftOnly: boolean;
   readonly lastIndex: number | null;
@@ -23,7 +25,17 @@ export interface ServerRow {
   readonly certificateEndMs: number | null;
 }
 
-/** One thing that is wrong. */
+/** The versions of one state machine of replicas. */
+export interface MachineRow {
+  /** Empty for the main one. */
+  readonly name: string;
+  /** 0 while it takes no command. */
+  readonly inForce: number;
+  /** Of each running replica; 0 if it lacks the machine. */
+  readonly code: readonly { readonly id: ServerID; readonly version: number }[];
+}
+
+/** One thing that is wrong, or worth a note. */
 export interface Finding {
   /** A stable name for programs, such as `server-down`. */
   readonly code: string;
@@ -34,6 +46,9 @@ export interface Finding {
   /** What to do, step by step. */
   readonly advice: readonly string[];
 }
+
+/** A finding without its server. */
+export type Problem = Omit<Finding, 'id'>;
 
 /** What a person on call needs to know of a cluster. */
 export interface Verdict {
@@ -52,5 +67,9 @@ export interface Verdict {
   /** How many more voters may fail; `null` if it is not known. */
   readonly failureTolerance: number | null;
   readonly servers: readonly ServerRow[];
+  readonly machines: readonly MachineRow[];
+  /** What needs a person. */
   readonly findings: readonly Finding[];
+  /** What has passed, or passes by itself. */
+  readonly notes: readonly Finding[];
 }

@@ -1,9 +1,11 @@
 import { clusterFindings } from './cluster-findings.ts';
-import { type ClusterView, type Condition, type ServerView, viewOf } from './cluster-view.ts';
-import { serverFindings } from './server-findings.ts';
+import { type Condition, viewOf } from './cluster-view.ts';
+import { commitFindings, missingVoters } from './progress-findings.ts';
+import { type CheckedServer, lastIndexOf, type ProgressView, progressOf } from './progress-view.ts';
+import { serverFindings, serverNotes } from './server-findings.ts';
 import { summaryOf, toleranceOf } from './summary.ts';
-import type { Survey } from './survey.ts';
-import type { Health, ServerRow, Verdict } from './verdict-types.ts';
+import type { Examination } from './survey.ts';
+import type { Health, MachineRow, ServerRow, Verdict } from './verdict-types.ts';
 
 const BAD_ROLES: Partial<Record<Condition, string>> = {
   down: 'DOWN',
@@ -13,9 +15,10 @@ const BAD_ROLES: Partial<Record<Condition, string>> = {
   starting: 'STARTING',
   'other-server': 'WRONG ID',
   'other-cluster': 'FOREIGN',
+  'other-service': 'FOREIGN',
 };
 
-function roleOf({ leader, reference }: ClusterView, server: ServerView): string {
+function roleOf({ leader, reference }: ProgressView, server: CheckedServer): string {
   const bad = BAD_ROLES[server.condition];
   if (bad !== undefined) return bad;
   if (reference === null) return '?';
@@ -26,20 +29,18 @@ function roleOf({ leader, reference }: ClusterView, server: ServerView): string 
   return server.isVoter ? 'follower' : 'nonvoter';
 }
 
-function rowOf(cluster: ClusterView, server: ServerView): ServerRow {
-  const { id, address, isVoter, isWorking, answer, follower, condition } = server;
-  // The entries of another cluster cannot be compared with ours.
-  const status = condition === 'other-cluster' ? null : server.status;
-  const probed = answer.kind === 'raft' && condition !== 'other-server' ? answer.lastIndex : null;
+function rowOf(cluster: ProgressView, server: CheckedServer): ServerRow {
+  const { id, address, isVoter, isWorking, isServing, answer, follower, status } = server;
   return {
     id,
     address,
     role: roleOf(cluster, server),
     isVoter,
     isWorking,
+    isServing,
     isRaftOnly: answer.kind === 'raft',
     // A leader has 0 for a follower that has never answered it.
-    lastIndex: status?.lastIndex ?? probed ?? (follower?.matchIndex || null),
+    lastIndex: lastIndexOf(server) ?? (follower?.matchIndex || null),
     finishedIndex: status?.finishedIndex ?? null,
     silenceMs: follower?.silenceMs ?? null,
     eventLoopDelayMs: status?.eventLoopDelayMs ?? null,
@@ -48,43 +49,55 @@ function rowOf(cluster: ClusterView, server: ServerView): ServerRow {
   };
 }
 
-/** The default timeout of a replica's `apply`. */
-const CALLER_TIMEOUT_MS = 10_000;
-
-/** A caller waits for the state machine of its replica, or of the leader of plain nodes. */
-function doWritesHang({ leader, servers }: ClusterView): boolean {
-  const isStuck = ({ status }: ServerView): boolean =>
-    status !== null &&
-    status.finishedIndex < status.commitIndex &&
-    status.applyLagMs >= CALLER_TIMEOUT_MS;
-  if (leader === null || !isStuck(leader)) return false;
-  return !leader.status?.isReplica || servers.filter(({ isWorking }) => isWorking).every(isStuck);
+/** A replica that lags may not have seen a version rise, so the highest counts. */
+function machinesOf({ servers }: ProgressView): MachineRow[] {
+  const replicas = servers.flatMap(({ id, checkup }) =>
+    checkup?.replica ? { id, machines: checkup.replica.machines } : [],
+  );
+  const all = replicas.flatMap(({ machines }) => machines);
+  return [...new Set(all.map(({ name }) => name))].sort().map((name) => ({
+    name,
+    inForce: Math.max(...all.map((one) => (one.name === name ? one.inForce : 0))),
+    code: replicas.map(({ id, machines }) => ({
+      id,
+      version: machines.find((one) => one.name === name)?.supported ?? 0,
+    })),
+  }));
 }
 
-function headlineOf(cluster: ClusterView, hasFindings: boolean): [Health, string] {
-  const { reference, counts, leader } = cluster;
-  if (reference === null) return ['UNKNOWN', 'It is not known whether writes work.'];
+function headlineOf(cluster: ProgressView, hasFindings: boolean): [Health, string] {
+  const { reference, counts, leader, writes, reliable, servers } = cluster;
+  if (reference === null || writes === 'unknown') {
+    return ['UNKNOWN', 'It is not known whether writes work.'];
+  }
   if (counts.voters === 0) return ['DOWN', 'Writes are refused here: no members are known.'];
-  if (leader === null) return ['DOWN', summaryOf(counts)];
-  if (leader.status?.isClosed) return ['DOWN', 'Writes are refused: the cluster is closed.'];
-  if (doWritesHang(cluster)) return ['DOWN', 'Writes hang: they are stored, but not applied.'];
-  return [hasFindings ? 'AT RISK' : 'HEALTHY', summaryOf(counts)];
+  if (leader?.status?.isClosed) return ['DOWN', 'Writes are refused: the cluster is closed.'];
+  if (writes === 'not-committed') return ['DOWN', 'Writes hang: they are not committed.'];
+  if (writes === 'not-applied') return ['DOWN', 'Writes hang: they are stored, but not applied.'];
+  const summary = summaryOf({ ...counts, reliable });
+  if (writes === 'refused') return ['DOWN', summary];
+  const idle = servers.filter((one) => one.isServing === false && one.status !== null);
+  const calls = idle.length > 0 ? ` Calls on ${idle.map(({ id }) => id).join(', ')} wait.` : '';
+  return [hasFindings ? 'AT RISK' : 'HEALTHY', summary + calls];
 }
 
 /** Says whether a cluster takes writes, what is wrong, and what to do. */
-export function verdictOf(survey: Survey): Verdict {
-  const cluster = viewOf(survey);
-  const { reference, leader, counts, servers } = cluster;
+export function verdictOf(examination: Examination): Verdict {
+  const cluster = progressOf(viewOf(examination), examination.checkups);
+  const { reference, leader, counts, servers, reliable } = cluster;
   const missingFirst = servers.toSorted((one, other) => +one.isWorking - +other.isWorking);
   const findings = [
     ...missingFirst.flatMap((server) => serverFindings(cluster, server)),
+    ...missingVoters(cluster),
     ...clusterFindings(cluster),
+    ...commitFindings(cluster),
   ];
   const [health, summary] = headlineOf(cluster, findings.length > 0);
+  const mayFail = health === 'DOWN' ? 0 : toleranceOf({ ...counts, working: reliable });
   return {
     health,
     summary,
-    timeMs: survey.timeMs,
+    timeMs: examination.timeMs,
     clusterID: cluster.clusterID,
     clusterName: reference?.clusterName ?? '',
     leader: leader?.id ?? '',
@@ -92,8 +105,10 @@ export function verdictOf(survey: Survey): Verdict {
     commitIndex: reference?.commitIndex ?? 0,
     configurationIndex: reference?.configurationIndex ?? 0,
     commitLatencyMs: leader?.status?.commitLatencyMs ?? null,
-    failureTolerance: counts.voters === 0 ? null : Math.max(toleranceOf(counts), 0),
+    failureTolerance: counts.voters === 0 || health === 'UNKNOWN' ? null : Math.max(mayFail, 0),
     servers: servers.map((server) => rowOf(cluster, server)),
+    machines: machinesOf(cluster),
     findings,
+    notes: servers.flatMap((server) => serverNotes(cluster, server)),
   };
 }

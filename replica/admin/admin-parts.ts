@@ -1,6 +1,7 @@
 import type { Clock } from '../../internal/time/clock.ts';
 import type { AdminServer } from '../../operator/requests/admin-server.ts';
 import type { Raft } from '../../raft/raft.ts';
+import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
 import type { LockRunner } from '../locks/lock-runner.ts';
 import type { Joining } from '../membership/joining.ts';
 import type { MembershipChanges } from '../membership/membership-changes.ts';
@@ -22,6 +23,7 @@ export interface AdminParts extends RunnerParts {
     readonly locks: LockRunner;
     readonly membership: MembershipChanges;
   };
+  fsm(): Pick<ReplicatedFSM, 'supportedVersions' | 'versionOf'>;
   joining(): Joining;
   requests(): PeerRequests;
 }

@@ -19,7 +19,9 @@ export async function openWithOperator(parts: RunnerParts): Promise<ReplicaRunne
     signals.watch(raft);
     return raft;
   };
-  const runner = await ReplicaRunner.open({ ...parts, newRaft }, newReplicaAdmin);
+  const runner = await ReplicaRunner.open({ ...parts, newRaft }, (admin) =>
+    newReplicaAdmin(admin, () => signals.progress()),
+  );
   signals.start();
   void runner.stopped.then(() => signals.stop());
   return runner;

@@ -3,14 +3,14 @@ import type { Config } from '../../../raft/config.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
 import { Raft } from '../../../raft/raft.ts';
-import { newReplicaAdmin } from '../../../replica/admin/admin-server.ts';
+import { openWithOperator } from '../../../replica/admin/open-with-operator.ts';
 import { assembleReplica, type Platform } from '../../../replica/assemble.ts';
 import type { Machine } from '../../../replica/map/replicated-map.ts';
 import type { Discovery } from '../../../replica/membership/gossip-founders.ts';
 import type { AllReplicaOptions } from '../../../replica/options.ts';
 import type { Replica } from '../../../replica/replica.ts';
 import type { ReplicaLimits } from '../../../replica/replica-limits.ts';
-import { ReplicaRunner } from '../../../replica/runner.ts';
+import type { ReplicaRunner } from '../../../replica/runner.ts';
 import { openPort } from '../../../testing/sim/network/sim-stream-layer.ts';
 import { WatchedTransport } from '../../../testing/sim/network/watched-transport.ts';
 import { configOf } from '../../../testing/sim/world/profile.ts';
@@ -163,7 +163,7 @@ class SimulatedPlatform implements Platform {
     const newRaft: typeof parts.newRaft = (config, fsm, logs, stable, snaps, trans) =>
       Raft.start({ config, fsm: runnableFSM(fsm), logs, stable, snaps, trans, limits });
     const simulated = { ...parts, limits: this.#start.limits, newRaft };
-    this.runner = await ReplicaRunner.open(simulated, newReplicaAdmin);
+    this.runner = await openWithOperator(simulated);
     return this.runner;
   };
 }

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { plainCluster } from '../../../dev/fixtures/operator/admin-cluster.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
 import { Connection } from '../connection.ts';
-import { survey } from '../survey.ts';
+import { examine } from '../survey.ts';
 import { makeChange } from './changes.ts';
 
 it('a yes in the page holds only for the members that were shown', async () => {
@@ -10,7 +10,7 @@ it('a yes in the page holds only for the members that were shown', async () => {
   const [leader, id] = await cluster.roles();
   const address = cluster.addresses[leader];
   await Connection.use({}, async (connection) => {
-    const { clusterID, configurationIndex } = verdictOf(await survey(connection, address));
+    const { clusterID, configurationIndex } = verdictOf(await examine(connection, address));
     const seen = { kind: 'remove', id, clusterID, configurationIndex } as const;
     for (const other of [{ configurationIndex: configurationIndex - 1 }, { clusterID: 'other' }]) {
       const refused = makeChange(connection, address, { ...seen, ...other });

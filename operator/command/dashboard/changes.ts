@@ -1,4 +1,4 @@
-import { verdictOf } from '../../verdict/verdict.ts';
+import { viewOf } from '../../verdict/cluster-view.ts';
 import type { Connection } from '../connection.ts';
 import { changeMembers } from '../members/change.ts';
 import type { Dialogue } from '../members/dialogue.ts';
@@ -37,7 +37,8 @@ export async function makeChange(
     // The verb has made its plan by now. If the members are still those that the person has seen,
     // so were those of the plan.
     async expectYes() {
-      const { clusterID, configurationIndex } = verdictOf(await session.survey());
+      const { clusterID, reference } = viewOf(await session.survey());
+      const configurationIndex = reference?.configurationIndex;
       if (clusterID !== change.clusterID || configurationIndex !== change.configurationIndex) {
         throw refusal('the members have changed since you were asked', 'look again');
       }

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { verdictOf } from '../../verdict/verdict.ts';
 import type { Connection } from '../connection.ts';
-import { survey } from '../survey.ts';
+import { examine } from '../survey.ts';
 import { makeChange } from './changes.ts';
 import { History } from './history.ts';
 import { askLocks } from './locks.ts';
@@ -37,7 +37,7 @@ export async function runDashboard(
   // Viewers read only this and the history, so they cost the cluster nothing.
   let newest: Pick<View, 'verdict' | 'locks'> | null = null;
   const poll = async (): Promise<void> => {
-    const found = await survey(connection, address);
+    const found = await examine(connection, address);
     newest = { verdict: verdictOf(found), locks: await askLocks(connection, found) };
     history.add(newest.verdict);
   };

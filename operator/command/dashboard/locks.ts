@@ -1,6 +1,6 @@
 import { asError } from '../../../raft/errors.ts';
 import { LOCKS, type ShownLock } from '../../../replica/admin/locks.ts';
-import type { Survey } from '../../verdict/survey.ts';
+import { ownStatusIn, type Survey } from '../../verdict/survey.ts';
 import type { Connection } from '../connection.ts';
 import type { LockRow, Locks } from './view.ts';
 
@@ -17,12 +17,11 @@ function rowOf(name: string, requests: readonly ShownLock[]): LockRow {
 }
 
 /** Asks the replica that has applied the most for its locks; `null` if no replica has answered. */
-export async function askLocks(connection: Connection, { servers }: Survey): Promise<Locks | null> {
-  const replicas = servers.flatMap(({ id, address, answer }) =>
-    answer.kind === 'status' && answer.status.isReplica
-      ? [{ id, address, index: answer.status.finishedIndex }]
-      : [],
-  );
+export async function askLocks(connection: Connection, found: Survey): Promise<Locks | null> {
+  const replicas = found.servers.flatMap((server) => {
+    const status = ownStatusIn(found.home, server);
+    return status?.isReplica ? { ...server, index: status.finishedIndex } : [];
+  });
   const [newest] = replicas.sort((a, b) => b.index - a.index);
   if (newest === undefined) return null;
   try {

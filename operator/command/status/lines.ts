@@ -1,6 +1,6 @@
 import { printable } from '../../../internal/log/printable.ts';
 import { shownBytes, shownCount, shownDuration } from '../../../internal/log/units.ts';
-import { LIMITS } from '../../verdict/server-findings.ts';
+import { LIMITS } from '../../verdict/resource-findings.ts';
 import type { Finding, ServerRow, Verdict } from '../../verdict/verdict-types.ts';
 import { tableOf } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -38,12 +38,15 @@ export function findingLines({ cause, advice }: Finding, style: Style): string[]
 
 function headLines(verdict: Verdict, style: Style): string[] {
   const { health, summary, clusterID, clusterName, term, commitIndex } = verdict;
-  const head = `${style('bold', style(COLOURS[health], health))}  ${summary}`;
-  if (term === 0) return [head];
+  const [first = '', ...rest] = wrapped(summary, WIDTH - health.length - 2);
+  const head = `${style('bold', style(COLOURS[health], health))}  ${first}`;
+  if (term === 0) return [head, ...rest];
   const name = printable(clusterName || clusterID.slice(0, 8) || '?').slice(0, 40);
   const facts = `cluster ${name}, term ${term}, entry ${shownCount(commitIndex)}`;
   const gap = WIDTH - `${health}  ${summary}${facts}`.length;
-  return gap < 2 ? [head, style('dim', facts)] : [head + ' '.repeat(gap) + style('dim', facts)];
+  return gap < 2
+    ? [head, ...rest, style('dim', facts)]
+    : [head + ' '.repeat(gap) + style('dim', facts)];
 }
 
 function cellsOf(row: ServerRow, verdict: Verdict): Cell[] {
@@ -102,12 +105,25 @@ function raftOnlyLines({ servers }: Verdict, style: Style): string[] {
   return wrapped(text, WIDTH).map((line) => style('dim', line));
 }
 
+/** The version in force of each state machine, and the replicas whose code has another. */
+function versionLines({ machines }: Verdict): string[] {
+  const shown = machines.map(({ name, inForce, code }) => {
+    const others = code.filter(({ version }) => version !== inForce);
+    const notes = others.map(({ id, version }) => `${id} has ${version || 'none'}`).join(', ');
+    return `${name || 'machine'} ${inForce}${notes && ` (${notes})`}`;
+  });
+  return shown.length === 0 ? [] : wrapped(`versions: ${shown.join(', ')}`, WIDTH);
+}
+
 /** What `quorate status` prints: the verdict, the facts, and what to do. */
 export function statusLines(verdict: Verdict, style: Style): string[] {
-  const table = [...tableLines(verdict, style), ...raftOnlyLines(verdict, style)];
+  const versions = versionLines(verdict).map((line) => style('dim', line));
+  const table = [...tableLines(verdict, style), ...versions, ...raftOnlyLines(verdict, style)];
+  const notes = verdict.notes.flatMap(({ cause }) => wrapped(`note: ${cause}`, WIDTH));
   return [
     ...headLines(verdict, style),
-    ...(verdict.health === 'UNKNOWN' ? [] : table),
+    ...(verdict.term === 0 && verdict.health === 'UNKNOWN' ? [] : table),
+    ...notes,
     ...verdict.findings.flatMap((finding) => ['', ...findingLines(finding, style)]),
   ];
 }

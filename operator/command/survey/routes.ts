@@ -1,5 +1,6 @@
 import type { Server, ServerAddress } from '../../../raft/configuration.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
+import type { Home } from '../../verdict/survey.ts';
 
 type Named = Pick<Server, 'id' | 'address'>;
 
@@ -11,6 +12,8 @@ export class Routes {
   readonly hasStatus = new Map<ServerAddress, boolean>();
   /** The members that the last survey with an answer has named. */
   members: readonly Named[] = [];
+  /** The cluster of the server that the last survey began with. */
+  home: Home = { clusterID: '', clusterName: '' };
   /** The servers that answer directly, by the address that was dialled. */
   readonly #reached = new Map<ServerAddress, NodeStatus>();
 

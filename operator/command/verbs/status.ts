@@ -6,7 +6,7 @@ import type { Health } from '../../verdict/verdict-types.ts';
 import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
 import { directoryFinding, NO_FAILURE } from '../status/directory.ts';
 import { findingLines, jsonLine, statusLines } from '../status/lines.ts';
-import { survey } from '../survey.ts';
+import { examine } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { addVerb, type Program } from './verb.ts';
@@ -52,7 +52,7 @@ async function watch(show: () => Promise<Exit>): Promise<Exit> {
 function showCluster(address: string, flags: Flags, terminal: Terminal): Promise<Exit> {
   return Connection.use(flags, (connection) => {
     const show = async (): Promise<Exit> => {
-      const verdict = verdictOf(await survey(connection, address));
+      const verdict = verdictOf(await examine(connection, address));
       const lines = flags.json ? [jsonLine(verdict)] : statusLines(verdict, terminal.style);
       if (flags.watch && !flags.json) {
         terminal.clear?.();

@@ -4,9 +4,11 @@ import { lastIndexOf } from '../../core/node-state.ts';
 import { randomTimeoutMs } from '../../core/timers.ts';
 import { asError, ErrNothingNewToSnapshot, ErrRaftShutdown, performStep } from '../../errors.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
+import type { SnapshotFailure } from '../../node-status.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import type { FullSnapshots } from '../durable/full-snapshots.ts';
+import { reasonOf } from '../metrics/failure.ts';
 import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';
 import { persistInto } from './persist.ts';
@@ -47,6 +49,7 @@ export class SnapshotLoop {
   #timer: TimerHandle | null = null;
   #tail: Promise<void> = Promise.resolve();
   readonly #asked = new Set<UserSnapshotFuture>();
+  #failure: SnapshotFailure | null = null;
   #stopped = false;
 
   /** @param onTaken called when a snapshot was written: the main lane may compact the log */
@@ -60,6 +63,11 @@ export class SnapshotLoop {
     this.#full = full;
     this.#fsm = fsm;
     this.#onTaken = onTaken;
+  }
+
+  /** See `NodeStatus.snapshotFailure`. */
+  get failure(): SnapshotFailure | null {
+    return this.#failure && { ...this.#failure };
   }
 
   /** Starts the regular snapshots. */
@@ -91,11 +99,15 @@ export class SnapshotLoop {
     const { node, parts } = this.#context;
     try {
       const id = await this.#fsm.barrierReads.alone(() => this.#takeSnapshot());
+      this.#failure = null;
       future.taken(async () => this.#full?.open() ?? parts.snaps.open(id));
     } catch (thrown) {
       const error = asError(thrown);
       // "Nothing new to snapshot" is a normal result, not a problem (upstream #638).
-      if (error !== ErrNothingNewToSnapshot) node.log.error({ error }, 'failed to take snapshot');
+      const hasFailed = error !== ErrNothingNewToSnapshot;
+      if (hasFailed) node.log.error({ error }, 'failed to take snapshot');
+      const count = (this.#failure?.count ?? 0) + 1;
+      this.#failure = hasFailed ? { ...reasonOf(error), count } : null;
       future.fail(error);
     }
     this.#asked.delete(future);

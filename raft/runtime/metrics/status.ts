@@ -18,6 +18,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     id: peer.server.id,
     matchIndex: peer.matchIndex,
     silenceMs: Math.max(0, nowMs - peer.lastContactMs),
+    getsSnapshot: peer.state === 'snapshot',
     failure: peerFailures.of(peer),
   });
   return {
@@ -43,6 +44,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     eventLoopDelayMs: delays.eventLoopDelayMs(),
     diskFreeBytes: parts.logs.diskReport?.freeBytes() ?? null,
     certificateEndMs: parts.trans.certificateEnd?.getTime() ?? null,
+    snapshotFailure: runner.snapshots.failure,
     failure: failure && { ...failure },
   };
 }

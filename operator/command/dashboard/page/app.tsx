@@ -30,6 +30,11 @@ function VerdictCard({ verdict }: { verdict: Verdict }): JSX.Element {
           ))}
         </div>
       ))}
+      {verdict.notes.map(({ code, id, cause }) => (
+        <p class="note" key={`${code} ${id}`}>
+          {cause}
+        </p>
+      ))}
     </section>
   );
 }

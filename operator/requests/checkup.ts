@@ -1,0 +1,110 @@
+import {
+  listOf,
+  objectOf,
+  orNull,
+  readFlag,
+  readNumber,
+  readString,
+} from '../../internal/readers.ts';
+import type { Clock } from '../../internal/time/clock.ts';
+import { isWithin } from '../../internal/time/wait.ts';
+import type { ServerID } from '../../raft/configuration.ts';
+import { asError } from '../../raft/errors.ts';
+import type {
+  Checkup,
+  Lagging,
+  MachineVersion,
+  ReplicaCheckup,
+  Unreached,
+} from '../verdict/checkup.ts';
+import { AdminClient } from './admin-client.ts';
+import { decodeBody, encodeBody, readShown } from './bodies.ts';
+import { type AdminRequest, type AdminTarget, type Handler, handlerOf } from './request.ts';
+import { PADDING_BYTES, STATUS } from './status.ts';
+
+/** How long a server waits for each of its attempts, in milliseconds. */
+export const ATTEMPT_LIMIT_MS = 2000;
+
+const readReplica = objectOf<ReplicaCheckup>({
+  callError: orNull(readShown),
+  expectedVoters: readNumber,
+  peers: listOf(objectOf<ReplicaCheckup['peers'][number]>({ id: readShown, address: readShown })),
+  machines: listOf(
+    objectOf<MachineVersion>({ name: readShown, supported: readNumber, inForce: readNumber }),
+  ),
+});
+
+/** Asks a server to try its links to the members with these ids, and what it has seen over time. */
+export const CHECKUP: AdminRequest<readonly ServerID[], Checkup> = {
+  kind: 38,
+  name: 'checkup',
+  right: 'status',
+  question: listOf(readString),
+  answer: objectOf<Checkup>({
+    commitWaitMs: readNumber,
+    isCommitting: readFlag,
+    lagging: listOf(objectOf<Lagging>({ id: readShown, isCatchingUp: readFlag })),
+    diskFullInMs: orNull(readNumber),
+    unreached: listOf(objectOf<Unreached>({ id: readShown, error: readShown })),
+    replica: orNull(readReplica),
+  }),
+};
+
+/**
+ * Gives a function that says why an attempt fails, or `null`. Callers that overlap share one
+ * attempt: anybody may ask for the status, and must not multiply the server's traffic by that.
+ */
+export function sharedAttempts(
+  clock: Clock,
+  attempt: (key: string) => Promise<unknown>,
+): (key: string) => Promise<string | null> {
+  const running = new Map<string, Promise<unknown>>();
+  return (key) => {
+    const shared = running.get(key) ?? attempt(key).finally(() => running.delete(key));
+    running.set(key, shared);
+    return isWithin(clock, ATTEMPT_LIMIT_MS, shared).then(
+      (isDone) => (isDone ? null : `no answer within ${ATTEMPT_LIMIT_MS} ms`),
+      (error: unknown) => asError(error).message,
+    );
+  };
+}
+
+/** Answers {@link CHECKUP}. */
+export class Checkups {
+  readonly handler: Handler = handlerOf(CHECKUP, (ids) => this.#answer(ids));
+  readonly #target: AdminTarget;
+  /** Of its own: a large message that is lost blocks its connection. */
+  readonly #client: AdminClient;
+  readonly #whyUnreached: (id: ServerID) => Promise<string | null>;
+
+  constructor(target: AdminTarget) {
+    this.#target = target;
+    this.#client = new AdminClient(target.dialler, target.clock, '');
+    this.#whyUnreached = sharedAttempts(target.clock, (id) => this.#reach(id));
+  }
+
+  /** Fails the attempts in progress. */
+  close(): Promise<void> {
+    return this.#client.close();
+  }
+
+  async #answer(ids: readonly ServerID[]): Promise<Checkup> {
+    const [replica = null, ...links] = await Promise.all([
+      this.#target.checkReplica?.(),
+      ...[...new Set(ids)].map(async (id) => ({ id, error: await this.#whyUnreached(id) })),
+    ]);
+    const unreached = links.flatMap(({ id, error }) => (error === null ? [] : { id, error }));
+    return { ...this.#target.progress(), unreached, replica };
+  }
+
+  /** A caller never gives the address: it could then reach every host that this server reaches. */
+  async #reach(id: ServerID): Promise<void> {
+    const member = this.#target.status().members.find((one) => one.id === id);
+    if (member === undefined) throw new Error('it does not know that member yet');
+    const body = encodeBody(new Uint8Array(PADDING_BYTES));
+    const request = { kind: STATUS.kind, body, timeoutMs: ATTEMPT_LIMIT_MS };
+    const answer = await this.#client.call(member.address, request);
+    const found = decodeBody(STATUS.name, answer, STATUS.answer).id;
+    if (found !== id) throw new Error(`${found} answers at ${member.address}`);
+  }
+}
