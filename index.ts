@@ -103,7 +103,12 @@ export type {
   RaftNode,
   ShutdownOptions,
 } from './raft/node.ts';
-export type { FollowerStatus, NodeFailure, NodeStatus } from './raft/node-status.ts';
+export type {
+  FollowerStatus,
+  NodeFailure,
+  NodeStatus,
+  SnapshotFailure,
+} from './raft/node-status.ts';
 export type {
   ElectionObservation,
   FailedHeartbeatObservation,

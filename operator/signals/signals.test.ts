@@ -118,6 +118,7 @@ describe('the log of a node', () => {
     expect(lines.filter((line) => line.startsWith(`warn ${follower.id} is down (`))).toHaveLength(
       1,
     );
+    expect(lines.join()).not.toContain('[object');
     expect(lines.length).toBeLessThanOrEqual(6);
     await clock.sleep(45_000);
     const [again, ...more] = leader.log.of('failed to heartbeat to');

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import {
   type Changes,
+  type Checkups,
   DAY_MS,
   heard,
   LAST,
@@ -8,6 +9,7 @@ import {
   MEMBERS,
   NO_DATA,
   NOW_MS,
+  REPLICA,
   SILENT,
   surveyWith,
 } from '../../dev/documentation/surveys.ts';
@@ -15,6 +17,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { reasonOf } from '../../raft/runtime/metrics/failure.ts';
 import { summaryOf } from './summary.ts';
 import { verdictOf } from './verdict.ts';
+import type { Finding } from './verdict-types.ts';
 
 const GO = { kind: 'raft', id: '', term: 4, lastIndex: LAST } as const;
 const REFUSED = { kind: 'refused', error: 'tls: certificate has expired', isTLS: true } as const;
@@ -28,7 +31,16 @@ const adviceOf = (changes: Changes, members = MEMBERS): string =>
     .findings.flatMap(({ advice }) => advice)
     .join('\n');
 
-const CASES: Record<string, [Changes, string]> = {
+const FAILED = { ...remote('EIO'), count: 1 };
+const OTHERS = { id: 'x', clusterID: 'other', role: 'Leader', leader: 'x', term: 9 };
+const STRANGER = { ...OTHERS, clusterName: 'search' };
+const misses = (...ids: string[]) => ({ unreached: ids.map((id) => ({ id, error: 'EOF' })) });
+const lags = (isCatchingUp: boolean, ...ids: string[]) => ({
+  lagging: ids.map((id) => ({ id, isCatchingUp })),
+});
+
+/** The findings follow the health; the notes are in brackets. */
+const CASES: Record<string, [Changes, string, Checkups?]> = {
   'all is well': [{}, 'HEALTHY'],
   'a burst of writes': [
     {
@@ -54,9 +66,51 @@ const CASES: Record<string, [Changes, string]> = {
     { all: { applyLagMs: 1e4, finishedIndex: 1 } },
     'DOWN apply-slow:a apply-slow:b apply-slow:c',
   ],
-  'a lag': [{ a: heard({ matchIndex: 9 }), c: { lastIndex: 9 } }, 'AT RISK server-behind:c'],
+  'a lag that grows': [{}, 'AT RISK server-behind:c', { a: lags(false, 'c') }],
+  'a lag that shrinks': [{}, 'HEALTHY (server-catches-up:c)', { a: lags(true, 'c') }],
+  'a lag under a Go leader': [{ a: GO, c: { lastIndex: 9 } }, 'AT RISK server-behind:c'],
+  'a Go leader whose entries wait': [
+    { a: { ...GO, lastIndex: LAST + 1 } },
+    'UNKNOWN commits-unknown:a',
+  ],
+  'heartbeats without commits': [
+    {},
+    'DOWN server-behind:b server-behind:c commit-stalled:a',
+    { a: { ...lags(false, 'b', 'c'), commitWaitMs: 7000 } },
+  ],
+  'an idle leader whose large messages are lost': [
+    {},
+    'UNKNOWN link-broken:a',
+    { a: misses('b', 'c') },
+  ],
+  'a link between followers that works one way': [{}, 'AT RISK link-broken:b', { b: misses('c') }],
+  'a server that nobody reaches': [{}, 'AT RISK link-broken:c', { a: misses('c'), b: misses('c') }],
+  'a replica whose calls fail': [
+    {},
+    'AT RISK calls-fail:b',
+    { b: { replica: { ...REPLICA, callError: 'EOF' } } },
+  ],
+  'a server that stops after its status': [{}, 'AT RISK server-unchecked:b', { b: null }],
+  'fewer voters than a replica expects': [
+    {},
+    'AT RISK too-few-voters:',
+    { b: { replica: { ...REPLICA, expectedVoters: 4 } } },
+  ],
+  'a disk that is full in half an hour': [{}, 'AT RISK disk-low:b', { b: { diskFullInMs: 1.8e6 } }],
+  'a disk that is full in a week': [{}, 'HEALTHY', { b: { diskFullInMs: 7 * DAY_MS } }],
+  'one failed snapshot': [{ b: { snapshotFailure: FAILED } }, 'HEALTHY'],
+  'snapshots that keep failing': [
+    { b: { snapshotFailure: { ...FAILED, count: 2 } } },
+    'AT RISK snapshots-fail:b',
+  ],
+  'the leader of another cluster at an address': [{ c: STRANGER }, 'AT RISK address-taken:c'],
+  'that of a cluster with our name': [{ c: OTHERS }, 'AT RISK address-taken:c'],
+  'such leaders at most addresses': [
+    { a: LEADERLESS, b: STRANGER, c: STRANGER },
+    'DOWN address-taken:b address-taken:c majority-lost:',
+  ],
   'a cut': [{ a: lost('i/o timeout') }, 'AT RISK server-cut-off:c'],
-  'a blocked loop': [{ b: { eventLoopDelayMs: 1500 } }, 'AT RISK event-loop-blocked:b'],
+  'a pause that has passed': [{ b: { eventLoopDelayMs: 1500 } }, 'HEALTHY (event-loop-blocked:b)'],
   'an empty server': [{ c: NO_DATA }, 'AT RISK server-empty:c'],
   'another server': [{ c: { id: 'b' } }, 'AT RISK wrong-server:c'],
   'a certificate of 13 days': [
@@ -96,9 +150,22 @@ const CASES: Record<string, [Changes, string]> = {
   ],
 };
 
-it.each(Object.entries(CASES))('judges %s', (_, [changes, expected]) => {
-  const { health, findings } = verdictOf(surveyWith(changes));
-  expect([health, ...findings.map(({ code, id }) => `${code}:${id}`)].join(' ')).toBe(expected);
+it.each(Object.entries(CASES))('judges %s', (_, [changes, expected, checkups]) => {
+  const { health, findings, notes } = verdictOf(surveyWith(changes, MEMBERS, checkups));
+  const named = ({ code, id }: Finding): string => `${code}:${id}`;
+  const words = [health, ...findings.map(named), ...notes.map((note) => `(${named(note)})`)];
+  expect(words.join(' ')).toBe(expected);
+});
+
+it.each<[string, Checkups, number, boolean[]]>([
+  ['keeps up', {}, 1, [true, true, true]],
+  ['catches up', { a: lags(true, 'c') }, 1, [true, true, false]],
+  ['falls behind', { a: lags(false, 'c') }, 0, [true, true, false]],
+  ['does not reach the other follower', { c: misses('b') }, 0, [true, true, true]],
+  ['does not reach the leader', { c: misses('a') }, 0, [true, true, false]],
+])('says how many may fail and who serves, if c %s', (_, checkups, mayFail, serving) => {
+  const { failureTolerance, servers } = verdictOf(surveyWith({}, MEMBERS, checkups));
+  expect([failureTolerance, servers.map(({ isServing }) => isServing)]).toEqual([mayFail, serving]);
 });
 
 it.each([
@@ -144,7 +211,7 @@ it.each([
   [3, 2, false, 'Writes are refused. 2 of 3 servers run, but none leads.'],
   [4, 2, false, 'Writes are refused. 3 of 4 servers must run with their data; 2 do.'],
 ])('sums up %i voters of which %i work', (voters, working, hasLeader, summary) => {
-  expect(summaryOf({ voters, working, hasLeader })).toBe(summary);
+  expect(summaryOf({ voters, working, reliable: working, hasLeader })).toBe(summary);
 });
 
 it('advises no recovery while a server runs on its data under a wrong id', () => {

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
+import { surveyWith } from '../../../dev/documentation/surveys.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
 import { History } from './history.ts';
 import { MAX_SAMPLES } from './view.ts';
 
 describe('the history', () => {
-  const empty = verdictOf({ timeMs: 0, servers: [] });
+  const empty = verdictOf(surveyWith({}, []));
 
   it('keeps only the newest samples, and gives a viewer those that it lacks', () => {
     const history = new History();

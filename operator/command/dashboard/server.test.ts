@@ -3,12 +3,13 @@ import { once } from 'node:events';
 import { type OutgoingHttpHeaders, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { surveyWith } from '../../../dev/documentation/surveys.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
 import { type Site, serve } from './server.ts';
 import { TOKEN_HEADER } from './view.ts';
 
 const CHANGE = '/change?kind=transfer&id=b&clusterID=one&configurationIndex=3';
-const view = { verdict: verdictOf({ timeMs: 1, servers: [] }), samples: [], locks: null };
+const view = { verdict: verdictOf(surveyWith({}, [])), samples: [], locks: null };
 
 async function start(change: Site['change']) {
   const page = '<style>a{}</style><script>go()</script>';
