@@ -110,12 +110,17 @@ export function missingVoters({ servers, counts, writes, leader }: ProgressView)
   if (most.expectedVoters <= counts.voters) return [];
   const isVoter = (id: string): boolean => servers.some((one) => one.id === id && one.isVoter);
   const absent = most.peers.filter(({ id }) => !isVoter(id)).map(({ id }) => id);
-  const [option, who] =
-    absent.length > 0 ? ['peers', absent.join(' and ')] : ['discover.expect', 'the missing ones'];
+  const option = absent.length > 0 ? 'peers' : 'discover.expect';
+  const stopped = absent.filter((id) => !servers.some((one) => one.id === id && one.status));
+  const who = stopped.join(' and ') || 'the missing ones';
+  const start =
+    absent.length > 0 && stopped.length === 0
+      ? `do what is said of ${absent.join(' and ')}`
+      : `start ${who}. If one runs, read its log; if one ends, run ${command('status', 'DIR')} there`;
   const has = `${counts.voters} ${counts.voters === 1 ? 'voter' : 'voters'}`;
   const cause = `The cluster has ${has}, but \`${option}\` of ${most.id} asks for ${most.expectedVoters}.`;
   const advice = [
-    `start ${who}. If one runs, read its log; if one ends, run ${command('status', 'DIR')} there`,
+    start,
     `if the cluster is meant to be smaller, change \`${option}\`, and restart one replica at a time`,
   ];
   return [{ code: 'too-few-voters', id: '', cause, advice }];

@@ -47,14 +47,18 @@ function refused(server: ServerView): Problem {
 }
 
 function empty(cluster: ClusterView, server: ServerView): Problem {
-  const { id, status } = server;
+  const { id, status, follower } = server;
   const cause = `${id} runs, but its data directory is empty.`;
   // Without a leader, the finding about the cluster has the advice.
   if (cluster.leader === null) return { code: 'server-empty', cause, advice: [] };
-  const advice = status?.isReplica
-    ? [`wait: it joins by itself${status.waitsFor ? ` (it waits for: ${status.waitsFor})` : ''}`]
-    : replacement(cluster, server);
-  return { code: 'server-empty', cause, advice };
+  if (!status?.isReplica)
+    return { code: 'server-empty', cause, advice: replacement(cluster, server) };
+  const reason = follower?.failure ? textOf(follower.failure) : status.waitsFor;
+  return {
+    code: 'server-empty',
+    cause: `${id} runs without data, and has not joined${reason ? `: ${reason}` : ' yet'}.`,
+    advice: [`wait: it joins by itself. If this lasts, read the log of ${id}`],
+  };
 }
 
 function otherCluster(cluster: ClusterView, { id, address, answer }: ServerView): Problem {

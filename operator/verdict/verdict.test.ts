@@ -192,7 +192,7 @@ it('advises no recovery while a server has data that it has not read', () => {
 });
 
 it('lets replicas join by themselves, and has plain nodes removed and added', () => {
-  expect(adviceOf({ c: NO_DATA })).toBe('wait: it joins by itself');
+  expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins by itself/);
   expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toMatch(/remove \S+ c`\n.*\n.*members add/);
   const majority = { a: { ...LEADERLESS, ...PLAIN }, b: PLAIN_EMPTY, c: SILENT };
   expect(adviceOf(majority)).toContain('members add 10.0.0.1:7000 c 10.0.0.3:7000');

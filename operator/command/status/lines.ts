@@ -55,10 +55,13 @@ function cellsOf(row: ServerRow, verdict: Verdict): Cell[] {
   const isLeader = leader !== '' && id === leader;
   const has = (code: string): boolean =>
     verdict.findings.some((finding) => finding.code === code && finding.id === id);
-  const entry = (index: number | null): string => {
+  // While entries wait, a follower that has all committed ones may still lack them.
+  const isStalled = verdict.findings.some(({ code }) => code === 'commit-stalled');
+  const stalledAt = isStalled && verdict.servers.find((one) => one.id === leader)?.lastIndex;
+  const entry = (index: number | null, all = commitIndex): string => {
     if (index === null) return '?';
     if (leader === '' || isLeader) return shownCount(index);
-    return index >= commitIndex ? 'all' : shownCount(index - commitIndex);
+    return index >= all ? 'all' : shownCount(index - all);
   };
   const heard = silenceMs === null ? '?' : shownDuration(silenceMs);
   const leftMs = endMs === null ? null : endMs - timeMs;
@@ -67,7 +70,7 @@ function cellsOf(row: ServerRow, verdict: Verdict): Cell[] {
     [printable(id) || '?'],
     [printable(row.address)],
     [role, isLeader ? 'green' : /[A-Z]/.test(role) && (row.isWorking ? 'yellow' : 'red')],
-    [entry(row.lastIndex), has('server-behind') && 'yellow'],
+    [entry(row.lastIndex, stalledAt || commitIndex), has('server-behind') && 'yellow'],
     [entry(row.finishedIndex), has('apply-slow') && 'yellow'],
     [isLeader || leader === '' ? '-' : heard, !row.isWorking && leader !== '' && 'red'],
     [free === null ? '?' : shownBytes(free), has('disk-low') && 'yellow'],
