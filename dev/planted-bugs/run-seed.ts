@@ -7,6 +7,7 @@ import { runSimulation } from '../sim/raft/simulator.ts';
 import { runPlatform } from '../sim/replica/platform/run.ts';
 import { runReplicas } from '../sim/replica/run.ts';
 import type { RunResult } from '../sim/replica/run-result.ts';
+import { runVerdicts } from '../sim/replica/verdict/run.ts';
 
 /** The run of `RaftSearch`, without the many runs by which that shrinks a failure. */
 export async function raft(seed: number): Promise<string | null> {
@@ -25,4 +26,6 @@ export const replicas = (seed: number): Promise<string | null> =>
   runReplicas({ seed }).then(brokenIn);
 export const platform = (seed: number): Promise<string | null> =>
   runPlatform({ seed }).then(brokenIn);
+export const verdict = (seed: number): Promise<string | null> =>
+  runVerdicts({ seed }).then(brokenIn);
 export const gossip = (seed: number): Promise<string | null> => gossipSearch().run(seed);

@@ -4,10 +4,10 @@ import { asError } from '../../raft/errors.ts';
 import { BranchWatch } from './branches.ts';
 import { gossipSearch } from './gossip/search.ts';
 import { RaftSearch } from './raft/search.ts';
-import { platformSearch, replicaSearch } from './replica/search.ts';
+import { platformSearch, replicaSearch, verdictSearch } from './replica/search.ts';
 import type { Search } from './search.ts';
 
-const USAGE = `usage: npm run sim -- [raft|replicas|platform|gossip] [options]
+const USAGE = `usage: npm run sim -- [raft|replicas|platform|verdict|gossip] [options]
   --seed N      the first seed; default 1, and a new one with --minutes
   --count N     how many seeds; default 1
   --minutes N   search for so long instead
@@ -33,6 +33,7 @@ type Numbers = Readonly<Partial<Record<keyof typeof NUMBERS, number>>>;
 const OTHER_SEARCHES = new Map([
   ['replicas', replicaSearch],
   ['platform', platformSearch],
+  ['verdict', verdictSearch],
   ['gossip', gossipSearch],
 ]);
 /** New seeds are drawn below this. */

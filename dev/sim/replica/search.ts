@@ -6,6 +6,7 @@ import { runPlatform } from './platform/run.ts';
 import { replicaRules } from './rules.ts';
 import { runReplicas } from './run.ts';
 import type { RunOptions, RunResult } from './run-result.ts';
+import { runVerdicts } from './verdict/run.ts';
 
 /** So many last lines are kept, and so many of them are printed unless the user says otherwise. */
 const KEPT_LINES = 50_000;
@@ -93,4 +94,9 @@ export function replicaSearch(printing: Printing): Search {
 /** Replicas whose operator updates, replaces and restores them, on a platform that fails. */
 export function platformSearch(printing: Printing): Search {
   return new ReplicaSearch(runPlatform, printing);
+}
+
+/** Replicas under faults that last, whose operator asks for the verdict and follows its advice. */
+export function verdictSearch(printing: Printing): Search {
+  return new ReplicaSearch(runVerdicts, printing);
 }

@@ -9,6 +9,9 @@ import { DeliveryCheck } from './delivery-check.ts';
 import { MessageGate, OPEN } from './message-gate.ts';
 import { SimProxies } from './proxies.ts';
 
+/** So many bytes fit into a packet on any link. */
+const PACKET_BYTES = 1400;
+
 /** Where requests to an address arrive. */
 export interface SimEndpoint {
   /** The process that listens. */
@@ -102,6 +105,7 @@ export class SimNetwork {
   readonly old = new Set<ServerAddress>();
   readonly #stalledUntilMs = new Map<string, number>();
   readonly #gates = new Map<string, MessageGate>();
+  readonly #gatesOfLarge = new Map<string, MessageGate>();
   readonly #routes = new Map<string, ServerAddress>();
   readonly #names = new Map<ServerAddress, ServerAddress>();
   #sharingName: readonly ServerAddress[] = [];
@@ -262,8 +266,24 @@ export class SimNetwork {
     return open;
   }
 
-  /** What a message that is sent now has to pass before it arrives. */
-  nextGate(from: ServerAddress, to: ServerAddress): MessageGate {
+  /**
+   * A large write on a connection from one address to another stalls that connection, as with a
+   * wrong MTU, until the function that is returned is called.
+   */
+  holdLarge(from: ServerAddress, to: ServerAddress): () => void {
+    const link = `${from}>${to}`;
+    const gate = this.#gatesOfLarge.get(link) ?? new MessageGate();
+    this.#gatesOfLarge.set(link, gate);
+    return () => {
+      this.#gatesOfLarge.delete(link);
+      gate.open();
+    };
+  }
+
+  /** What a message of so many bytes that is sent now has to pass before it arrives. */
+  nextGate(from: ServerAddress, to: ServerAddress, bytes = 0): MessageGate {
+    const held = bytes > PACKET_BYTES ? this.#gatesOfLarge.get(`${from}>${to}`) : undefined;
+    if (held !== undefined) return held;
     if (this.#gates.size === 0) return OPEN;
     const link = `${from}>${to}`;
     const gate = this.#gates.get(link) ?? OPEN;

@@ -77,7 +77,8 @@ class Wire {
 
   send(segment: Segment): void {
     const { network, from, to } = this.#route;
-    if (this.#gate.isOpen) this.#gate = network.nextGate(from, to);
+    const bytes = typeof segment === 'string' ? 0 : segment.length;
+    if (this.#gate.isOpen) this.#gate = network.nextGate(from, to, bytes);
     const journeyMs = network.journeyMs(from, to) ?? FIRST_RETRY_MS;
     const atMs = network.scheduler.nowMs + journeyMs;
     const lastMs = this.#sent.at(-1)?.atMs ?? 0;

@@ -23,6 +23,8 @@ export class Judge {
   readonly longestWaitsMs = new Map<string, number>();
   /** The walk that the operator takes; `null` if it may keep the service from working. */
   walk: string | null = null;
+  /** The client begins no write. */
+  isResting = false;
   writes = 0;
   readonly #service: Service;
   readonly #violated: Violated;
@@ -95,6 +97,27 @@ export class Judge {
     }
   }
 
+  /**
+   * Writes through a replica, and calls `ended` unless its process ends before.
+   *
+   * @param suffix tells the command from others of the same millisecond
+   */
+  write(host: Host, suffix: string, timeoutMs: number, ended: (isDone: boolean) => void): void {
+    const { running } = host;
+    const command = `${this.#service.site} at ${Math.round(this.#nowMs)} ms${suffix}`;
+    const before = this.acknowledged(host);
+    const end = (isDone: boolean): void => {
+      if (isDone) this.#acknowledge(host, command, before);
+      ended(isDone);
+    };
+    running?.process.deliver(0, () => {
+      running.replica.apply(command, timeoutMs).then(
+        () => end(true),
+        () => end(false),
+      );
+    });
+  }
+
   #look(): void {
     const { hosts, random, cluster } = this.#service;
     cluster.world.scheduler.schedule(LOOK_MS, () => this.#look());
@@ -104,26 +127,16 @@ export class Judge {
     if (this.walk !== null) this.#checkWalk(ready);
     const asked = this.#asked;
     const isAsking = asked?.process.isAlive === true && this.#nowMs < asked.atMs + ATTEMPT_MS;
-    const host = this.isWaiting && !isAsking ? oneOf(random, ready) : undefined;
+    const host = this.isWaiting && !isAsking && !this.isResting ? oneOf(random, ready) : undefined;
     if (host !== undefined) this.#write(host);
   }
 
   #write(host: Host): void {
     if (host.running === null) return;
-    const { process, replica } = host.running;
-    const asked = { process, atMs: this.#nowMs };
-    const command = `${this.#service.site} at ${Math.round(this.#nowMs)} ms`;
-    const before = this.acknowledged(host);
-    const end = (isDone: boolean): void => {
-      if (isDone) this.#acknowledge(host, command, before);
-      if (this.#asked === asked) this.#asked = null;
-    };
+    const asked = { process: host.running.process, atMs: this.#nowMs };
     this.#asked = asked;
-    process.deliver(0, () => {
-      replica.apply(command, ATTEMPT_MS).then(
-        () => end(true),
-        () => end(false),
-      );
+    this.write(host, '', ATTEMPT_MS, () => {
+      if (this.#asked === asked) this.#asked = null;
     });
   }
 

@@ -17,7 +17,7 @@ export class Neighbour {
   readonly #random: Random;
   readonly #peers: readonly ServerID[];
 
-  constructor(own: Service, network: NetworkWithNames) {
+  constructor(own: Service, network: NetworkWithNames, ownIDs: readonly ServerID[]) {
     const { scheduler, randomFor, checker: judging, write } = own.cluster.world;
     const checker = new InvariantChecker([], {}, () => scheduler.nowMs);
     network.watchers.set('far', checker);
@@ -32,7 +32,7 @@ export class Neighbour {
     this.#network = network;
     this.#random = randomFor('neighbour');
     const name = oneOf(this.#random, [own.name, 'billing']);
-    const ids = name === own.name ? ['x', 'y', 'z'] : ['a', 'b', 'c'];
+    const ids = name === own.name ? ['x', 'y', 'z'] : ownIDs;
     this.#peers = ids.slice(0, oneOf(this.#random, [1, 2, 3, 3]));
     this.service = new Service(name, world, REPLICA_LIMITS);
     new Judge(this.service, (rule, message) => judging.violated(rule, message));

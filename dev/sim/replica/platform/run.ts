@@ -19,7 +19,7 @@ import { NetworkWithNames } from './names.ts';
 import { Neighbour } from './neighbour.ts';
 import { Operator } from './operator.ts';
 import { Service } from './service.ts';
-import { startAll, WALKS } from './walks.ts';
+import { IDS, startAll, WALKS } from './walks.ts';
 
 const WALKS_A_RUN = 3;
 /** The share of the runs whose operator keeps to the walks. */
@@ -61,7 +61,7 @@ class PlatformRun {
     this.#random = random;
     this.#hasFaults = random.next() < 0.6;
     this.#service = new Service('orders', this.#world, drawReplicaLimits(seed));
-    this.#neighbour = random.next() < 0.3 ? new Neighbour(this.#service, network) : null;
+    this.#neighbour = random.next() < 0.3 ? new Neighbour(this.#service, network, IDS) : null;
     this.#judge = new Judge(this.#service, (rule, text) => plain.checker.violated(rule, text));
     this.#operator = new Operator({
       service: this.#service,

@@ -1,0 +1,115 @@
+/**
+ * An operator who does what a verdict says and nothing else, and only on the servers that it names.
+ *
+ * @module
+ */
+import type { Finding, Verdict } from '../../../../operator/verdict/verdict-types.ts';
+import type { ServerID } from '../../../../raft/configuration.ts';
+import { recover, reset } from '../platform/tools.ts';
+import { removeMember } from './commands.ts';
+import type { Estate } from './faults.ts';
+
+/** A recovered replica has started after this time. */
+const START_MS = 4000;
+
+/** One line of advice. */
+interface Step {
+  readonly estate: Estate;
+  readonly verdict: Verdict;
+  readonly text: string;
+  /** The servers that it names, in its order, and then the one that its finding is about. */
+  readonly named: readonly ServerID[];
+}
+
+/** Does what a step says. Returns false if that changes nothing, or its condition does not hold. */
+type Remedy = (step: Step) => boolean | Promise<boolean>;
+
+/** Calls `change` for each server. True if that has changed one. */
+function forEach(ids: readonly ServerID[], change: (id: ServerID) => boolean): boolean {
+  return ids.filter(change).length > 0;
+}
+
+/** Stops these servers, resets those that have data, and starts them. */
+async function resetAll(estate: Estate, ids: readonly ServerID[]): Promise<boolean> {
+  for (const id of ids) estate.stop(id);
+  for (const id of ids) {
+    const host = estate.machineOf(id);
+    if (host && !estate.isGone(id)) await reset(estate.operator, host, true);
+    estate.start(id);
+  }
+  return ids.length > 0;
+}
+
+/** Of two clusters, the operator chooses the one that has the writes of the clients. */
+function resetNamed({ estate, verdict, named }: Step): boolean | Promise<boolean> {
+  const hasChoice = verdict.findings.some(({ code }) => code === 'two-clusters');
+  const isChosen = verdict.clusterID === estate.operator.site.judge.ledger.live;
+  return (!hasChoice || isChosen) && resetAll(estate, named);
+}
+
+async function recoverFirst({ estate, verdict, named: [id = '', ...others] }: Step) {
+  const { operator } = estate;
+  const missing = verdict.servers.filter(({ isVoter, isWorking }) => isVoter && !isWorking);
+  const survivor = estate.machineOf(id);
+  if (survivor === undefined || !missing.every((row) => estate.isGone(row.id))) return false;
+  estate.stop(id);
+  const refusal = await recover(operator, survivor, estate.machines);
+  estate.start(id);
+  if (refusal !== null) return false;
+  await operator.site.until(() => survivor.raft !== null, START_MS);
+  return resetAll(estate, others);
+}
+
+function removeIfGone({ estate, verdict, text }: Step): boolean | Promise<boolean> {
+  const [, leader = '', id = ''] = /members remove (\S+) (\w+)/.exec(text) ?? [];
+  return estate.isGone(id) && removeMember(estate.operator, verdict, leader, id);
+}
+
+function start({ estate, text, named }: Step): boolean {
+  const needsData = /with (its|the old) data/.test(text);
+  return forEach(named, (id) => !(needsData && estate.isGone(id)) && estate.start(id));
+}
+
+/** A step that names one of these commands says nothing else that counts. */
+const COMMANDS: readonly (readonly [RegExp, Remedy])[] = [
+  [/quorate recover/, recoverFirst],
+  [/quorate reset/, resetNamed],
+  [/quorate members remove/, removeIfGone],
+];
+
+/** A step may have several of these. The log of a replica, or its directory, says why it stops. */
+const CHORES: readonly (readonly [RegExp, (step: Step) => boolean])[] = [
+  [/check (the network|its network|DNS|that each)/, ({ estate, named }) => estate.mendLinks(named)],
+  [
+    /quorate status DIR|read .*log/,
+    ({ estate, named }) => forEach(named, (id) => estate.install(id)),
+  ],
+  [/\bstart\b/, start],
+];
+
+function stepsOf(estate: Estate, verdict: Verdict, { id, advice }: Finding): Step[] {
+  return advice.map((text) => {
+    const words = [...text.replace('the leader', verdict.leader).split(/\W+/), id];
+    const named = [...new Set(words)].filter((word) => estate.ids.includes(word));
+    return { estate, verdict, text, named };
+  });
+}
+
+/** Takes the first step of a verdict that changes something. False if there is none. */
+export async function followAdvice(estate: Estate, verdict: Verdict): Promise<boolean> {
+  const { service, count } = estate.operator.site;
+  for (const finding of verdict.findings) {
+    for (const step of stepsOf(estate, verdict, finding)) {
+      const isSaid = ([words]: readonly [RegExp, Remedy]): boolean => words.test(step.text);
+      const [, command] = COMMANDS.find(isSaid) ?? [];
+      const hasChanged = command
+        ? await command(step)
+        : CHORES.filter(isSaid).filter(([, chore]) => chore(step)).length > 0;
+      if (!hasChanged) continue;
+      service.cluster.world.write?.('--', `the operator has followed: ${step.text}`);
+      count(`${finding.code} followed`);
+      return true;
+    }
+  }
+  return false;
+}

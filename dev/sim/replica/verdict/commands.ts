@@ -1,0 +1,98 @@
+/** The operator's commands that ask servers, on the simulated network. @module */
+import type { Recipient } from '../../../../operator/command/connection.ts';
+import { Routes } from '../../../../operator/command/survey/routes.ts';
+import { type Asker, takeExamination } from '../../../../operator/command/survey/take-survey.ts';
+import { AdminClient, diallerOver } from '../../../../operator/requests/admin-client.ts';
+import { decodeBody, encodeBody } from '../../../../operator/requests/bodies.ts';
+import { ATTEMPT_LIMIT_MS, CHECKUP } from '../../../../operator/requests/checkup.ts';
+import { CHANGE_MEMBERS } from '../../../../operator/requests/members.ts';
+import type { AdminRequest } from '../../../../operator/requests/request.ts';
+import { STATUS } from '../../../../operator/requests/status.ts';
+import type { Answer } from '../../../../operator/verdict/survey.ts';
+import { verdictOf } from '../../../../operator/verdict/verdict.ts';
+import type { Verdict } from '../../../../operator/verdict/verdict-types.ts';
+import type { ServerAddress, ServerID } from '../../../../raft/configuration.ts';
+import { asError } from '../../../../raft/errors.ts';
+import { SimStreamLayer } from '../../../../testing/sim/network/sim-stream-layer.ts';
+import { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
+import type { Operator } from '../platform/operator.ts';
+import { CALL_MS } from '../platform/tools.ts';
+
+type Call = <Question, Reply>(
+  address: ServerAddress,
+  request: AdminRequest<Question, Reply>,
+  question: Question,
+  timeoutMs: number,
+) => Promise<Reply>;
+
+/** Runs a command in a process of its own, on the operator's machine. */
+async function run<T>(operator: Operator, command: (call: Call) => Promise<T>): Promise<T | Error> {
+  const { network, service } = operator.site;
+  const process = new SimProcess(network.scheduler, 'command');
+  const layer = new SimStreamLayer(network, process, service.nameOf('operator'), operator.random);
+  const client = new AdminClient(diallerOver(layer), process, '');
+  const call: Call = async (address, { kind, name, answer }, question, timeoutMs) => {
+    const body = await client.call(address, { kind, body: encodeBody(question), timeoutMs });
+    return decodeBody(name, body, answer);
+  };
+  const results: (T | Error)[] = [];
+  process.deliver(0, async () => {
+    const result = await command(call).catch(asError);
+    await client.close();
+    results.push(result);
+  });
+  await operator.expect('the command to end', () => results.length > 0);
+  process.kill();
+  return results[0] ?? new Error('it was killed');
+}
+
+/** All servers are replicas, so none speaks only Raft; and none passes a request on. */
+function askerOf({ site }: Operator, call: Call): Asker {
+  const answerOf = ({ address }: Recipient): Promise<Answer> =>
+    call(address, STATUS, null, ATTEMPT_LIMIT_MS).then(
+      (status) => ({ kind: 'status', status }),
+      (error: unknown) => ({ kind: 'silent', error: asError(error).message }),
+    );
+  return {
+    nowMs: () => site.network.scheduler.nowMs,
+    ask: async (to) => ({ id: to.id, address: to.address, via: '', answer: await answerOf(to) }),
+    checkup: ({ address }, others) => call(address, CHECKUP, others, 2 * ATTEMPT_LIMIT_MS),
+    known: new Routes(),
+  };
+}
+
+/** A verdict as text, for traces and failures. */
+export function describeVerdict({ health, summary, servers, findings }: Verdict): string {
+  const rows = servers.map(
+    ({ id, role, isServing }) => `${id} ${role}${isServing ? ' serves' : ''}`,
+  );
+  const lines = findings.flatMap(({ code, cause, advice }) => [
+    `${code}: ${cause}`,
+    ...advice.map((step) => `  do: ${step}`),
+  ]);
+  return [`${health}: ${summary} (${rows.join(', ')})`, ...lines].join('\n  ');
+}
+
+/** `quorate status`. */
+export async function status(operator: Operator, address: ServerAddress): Promise<Verdict> {
+  const examination = await run(operator, (call) =>
+    takeExamination(askerOf(operator, call), address),
+  );
+  if (examination instanceof Error) throw examination;
+  const verdict = verdictOf(examination);
+  operator.site.service.cluster.world.write?.('--', `${address}: ${describeVerdict(verdict)}`);
+  return verdict;
+}
+
+/** `quorate members remove`, in the cluster that a verdict has shown. True if it is done. */
+export async function removeMember(
+  operator: Operator,
+  { clusterID, term, configurationIndex }: Verdict,
+  leader: ServerAddress,
+  id: ServerID,
+): Promise<boolean> {
+  const address = operator.site.service.nameOf(id);
+  const change = { clusterID, term, configurationIndex, action: 'remove', id, address } as const;
+  const members = await run(operator, (call) => call(leader, CHANGE_MEMBERS, change, CALL_MS));
+  return !(members instanceof Error);
+}
