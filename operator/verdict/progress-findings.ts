@@ -116,7 +116,8 @@ export function missingVoters({ servers, counts, writes, leader }: ProgressView)
   const start =
     absent.length > 0 && stopped.length === 0
       ? `do what is said of ${absent.join(' and ')}`
-      : `start ${who}. If one runs, read its log; if one ends, run ${command('status', 'DIR')} there`;
+      : `start ${who}. If one runs, check its network and read its log; if one ends, run ` +
+        `${command('status', 'DIR')} there`;
   const has = `${counts.voters} ${counts.voters === 1 ? 'voter' : 'voters'}`;
   const cause = `The cluster has ${has}, but \`${option}\` of ${most.id} asks for ${most.expectedVoters}.`;
   const advice = [

@@ -76,14 +76,16 @@ function paceOf(cluster: ClusterView, checkups: Checkups, server: ServerView): P
 
 function servingOf(
   { leader, reference }: ClusterView,
-  { isWorking, status, condition, pace, checkup }: Omit<CheckedServer, 'isServing'>,
+  checkups: Checkups,
+  { id, isWorking, status, condition, pace, checkup }: Omit<CheckedServer, 'isServing'>,
 ): boolean | null {
   if (!reference?.isReplica || condition === 'refused') return null;
   if (leader === null || !isWorking || pace !== 'keeps-up' || isStuck(status)) return false;
   if (!checkup?.replica) return null;
-  return (
-    checkup.replica.callError === null && !checkup.unreached.some(({ id }) => id === leader.id)
-  );
+  // A command goes to the leader, and its caller then waits for the entry to come back.
+  const isLost = (from: ServerID, to: ServerID) =>
+    checkups.get(from)?.unreached.some((one) => one.id === to);
+  return checkup.replica.callError === null && !isLost(id, leader.id) && !isLost(leader.id, id);
 }
 
 /** Without the leader's checkup, the followers must have seen commits, or have all of its log. */
@@ -125,7 +127,7 @@ export function progressOf(cluster: ClusterView, checkups: Checkups): ProgressVi
     const hasFault = pace === 'behind' || brokenLinks.length > 0 || isStuck(server.status);
     const isReliable = server.isWorking && !isUnchecked && !hasFault;
     const checked = { ...server, checkup, pace, brokenLinks, isReliable };
-    return { ...checked, isServing: servingOf(cluster, checked) };
+    return { ...checked, isServing: servingOf(cluster, checkups, checked) };
   });
   return {
     ...cluster,

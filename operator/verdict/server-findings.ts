@@ -46,6 +46,12 @@ function refused(server: ServerView): Problem {
   return { code: 'certificate-refused', cause: `TLS with ${name} fails: ${error}.`, advice };
 }
 
+/** A replica joins only if it reaches the leader, and the leader reaches it. */
+function joining(leader: ServerView, { id }: ServerView): string {
+  const check = `check the network between ${id} and ${leader.id}, and read the log of ${id}`;
+  return `wait: it joins by itself. If this lasts, ${check}`;
+}
+
 function empty(cluster: ClusterView, server: ServerView): Problem {
   const { id, status, follower } = server;
   const cause = `${id} runs, but its data directory is empty.`;
@@ -57,7 +63,7 @@ function empty(cluster: ClusterView, server: ServerView): Problem {
   return {
     code: 'server-empty',
     cause: `${id} runs without data, and has not joined${reason ? `: ${reason}` : ' yet'}.`,
-    advice: [`wait: it joins by itself. If this lasts, read the log of ${id}`],
+    advice: [joining(cluster.leader, server)],
   };
 }
 
@@ -95,7 +101,7 @@ function otherService(cluster: ClusterView, server: ServerView): Problem {
 function stranger({ leader }: ClusterView, server: ServerView): Problem | null {
   const { id, status } = server;
   if (leader === null) return null;
-  const join = status?.isReplica ? 'wait: it joins by itself' : addCommand(leader.address, server);
+  const join = status?.isReplica ? joining(leader, server) : addCommand(leader.address, server);
   const advice = [`if it was removed, stop ${id}`, `if it is new, ${join}`];
   const why = status?.waitsFor ? `: ${status.waitsFor}` : '';
   return { code: 'not-a-member', cause: `${id} runs, but is not a member${why}.`, advice };

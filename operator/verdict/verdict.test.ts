@@ -163,6 +163,7 @@ it.each<[string, Checkups, number, boolean[]]>([
   ['falls behind', { a: lags(false, 'c') }, 0, [true, true, false]],
   ['does not reach the other follower', { c: misses('b') }, 0, [true, true, true]],
   ['does not reach the leader', { c: misses('a') }, 0, [true, true, false]],
+  ['gets no large message from the leader', { a: misses('c') }, 0, [true, true, false]],
 ])('says how many may fail and who serves, if c %s', (_, checkups, mayFail, serving) => {
   const { failureTolerance, servers } = verdictOf(surveyWith({}, MEMBERS, checkups));
   expect([failureTolerance, servers.map(({ isServing }) => isServing)]).toEqual([mayFail, serving]);
@@ -196,6 +197,15 @@ it('lets replicas join by themselves, and has plain nodes removed and added', ()
   expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toMatch(/remove \S+ c`\n.*\n.*members add/);
   const majority = { a: { ...LEADERLESS, ...PLAIN }, b: PLAIN_EMPTY, c: SILENT };
   expect(adviceOf(majority)).toContain('members add 10.0.0.1:7000 c 10.0.0.3:7000');
+});
+
+it('names the network as a cause when a replica does not get in', () => {
+  const two = { all: { members: MEMBERS.slice(0, 2) } };
+  expect(adviceOf({ c: NO_DATA })).toContain('check the network between c and a');
+  expect(adviceOf({ ...two, c: LEADERLESS })).toContain('check the network between c and a');
+  const replica = { ...REPLICA, expectedVoters: 3, peers: MEMBERS };
+  const { findings } = verdictOf(surveyWith({ ...two, c: SILENT }, MEMBERS, { a: { replica } }));
+  expect(findings[0]?.advice[0]).toContain('start c. If one runs, check its network');
 });
 
 it('names the entry to skip, and quotes a name in a command', () => {
