@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { replicatedMap, startReplica } from 'quorate/replica';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { storeApp } from './app.ts';
@@ -62,6 +62,20 @@ describe('the key-value store', () => {
     expect((await app.inject('/kv/hasOwnProperty')).statusCode).toBe(404);
     const all = Object.entries((await app.inject('/kv')).json());
     expect(all).toEqual([...Object.entries(values), ['__proto__', 'x']]);
+  });
+
+  it('lets the event loop run between the parts of all records, also for a fast client', async () => {
+    const hasRun: boolean[] = [];
+    vi.spyOn(records, 'entries').mockImplementationOnce(function* () {
+      for (const key of ['a', 'b', 'c']) {
+        let isRun = false;
+        setImmediate(() => (isRun = true));
+        yield [key, 'x'.repeat(70_000)];
+        hasRun.push(isRun);
+      }
+    });
+    await app.inject('/kv');
+    expect(hasRun).toEqual([true, true, true]);
   });
 
   it('sends all records as fast as the client reads, so they do not fill the memory', async () => {

@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import { setImmediate } from 'node:timers/promises';
 import type { FastifyInstance } from 'fastify';
 import type { Replica, ReplicatedMap } from 'quorate/replica';
 import { guardedApp } from '../guarded-app.ts';
@@ -13,7 +14,7 @@ const MAX_RECORDS = 1000;
 const PART_LENGTH = 65_536;
 
 /** All records as JSON. Clients that read slowly hold one part each in memory, not everything. */
-function* partsOf(records: Iterable<[string, unknown]>): Generator<string, void> {
+async function* partsOf(records: Iterable<[string, unknown]>): AsyncGenerator<string, void> {
   let part = '{';
   let separator = '';
   for (const [key, value] of records) {
@@ -22,6 +23,8 @@ function* partsOf(records: Iterable<[string, unknown]>): Generator<string, void>
     if (part.length < PART_LENGTH) continue;
     yield part;
     part = '';
+    // A stream never waits for a fast client, so without this the replica would send no heartbeats.
+    await setImmediate();
   }
   yield `${part}}`;
 }
