@@ -278,4 +278,17 @@ describe('a peer that answers', () => {
     expect(theOnly(out, 'sendAppend')).toMatchObject({ peer, first: 2, last: 2 });
     expect(peerTimersOf(out, peer)).toContain('retry=off');
   });
+
+  it('gets only a short pause if a request from before its return fails after the heartbeat', () => {
+    const { node, leadership } = newLeader();
+    const peer = peerOf(node, 'b');
+    const error = new Error('unreachable');
+    const heartbeat = { kind: 'heartbeatReply', peer, round: 1, sentAtMs: 0 } as const;
+    peer.failures = 20;
+    stepOfPeer(node, { ...heartbeat, outcome: { error } });
+    const reply = new AppendEntriesResponse({ term: leadership.term, success: true });
+    stepOfPeer(node, { ...heartbeat, outcome: { reply } });
+    const failed = stepOfPeer(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
+    expect(peerTimersOf(failed, peer)).toEqual(['retry=10']);
+  });
 });

@@ -135,8 +135,9 @@ export function backOff(peer: Progress, out: Effects): void {
  * seconds, in which the leader may need this peer to commit.
  */
 export function endPause(node: NodeState, peer: Progress, out: Effects): void {
-  if (!peer.backingOff) return;
+  // Also between two pauses: a request from before its return may still time out.
   peer.failures = 0;
+  if (!peer.backingOff) return;
   out.setPeerTimer(peer, 'retry', null);
   onReplicationTimer(node, peer, 'retry', out);
 }
