@@ -23,7 +23,7 @@ it('the demo stays up until Ctrl-C, and another one runs beside it on other port
   await staying.printed('Ctrl-C stops them');
   const [, url = ''] = /curl (\S+\/status)/.exec(staying.output) ?? [];
   const beside = await runProgram(DEMO);
-  expect(beside.out).toMatch(/^Verdict: good\..*\n\n\$ npx quorate status .*\n.* Writes work/m);
+  expect(beside.out).toMatch(/^Verdict: good\..*\n\n\$ npx quorate status .*\nHEALTHY /m);
   expect(beside.out).toMatch(/npm run demo -- --stay\n$/);
   expect(beside.code).toBe(0);
   expect((await fetch(url)).status).toBe(200);

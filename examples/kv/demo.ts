@@ -11,7 +11,7 @@ import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { Load } from './load.ts';
 import { type Entry, findPorts, NAMES, retry, Servers } from './servers.ts';
 
-const USAGE = 'usage: npm run demo [-- --stay]   (--stay keeps the servers up after the verdict)';
+const USAGE = 'usage: npm run demo [-- --stay]   (--stay keeps the servers up at the end)';
 const FIRST_PORT = 7001;
 const PROGRESS_INTERVAL_MS = 100;
 const PARENT_INTERVAL_MS = 500;
@@ -35,7 +35,7 @@ function readCities(): Entry[] {
 }
 
 async function start(servers: Servers): Promise<void> {
-  say('Starting a key-value store of three servers (a, b, c), each in a process of its own');
+  say('Starting a key-value store of three servers (a, b, c), each in its own process');
   const startMs = performance.now();
   await Promise.all(NAMES.map((name) => servers.start(name)));
   const leader = await servers.leader('a');
@@ -58,7 +58,14 @@ async function killLeader(servers: Servers, load: Load): Promise<void> {
   say(`  ${shown(load.written)} written: server ${victim} starts again`);
   const startMs = performance.now();
   await servers.start(victim);
-  say(`  server ${victim} has caught up after ${secondsSince(startMs)} s`);
+  say(`  server ${victim} has applied the whole log after ${secondsSince(startMs)} s`);
+}
+
+async function writeAll(load: Load): Promise<void> {
+  const startMs = performance.now();
+  await load.run();
+  const rate = (load.written / (performance.now() - startMs)) * 1000;
+  say(`  all written in ${secondsSince(startMs)} s, ${shown(rate)} a second`);
 }
 
 async function write(servers: Servers, records: readonly Entry[]): Promise<void> {
@@ -67,14 +74,11 @@ async function write(servers: Servers, records: readonly Entry[]): Promise<void>
   const progress = setInterval(() => {
     if (process.stdout.isTTY) process.stdout.write(`\r  ${shown(load.written)} written`);
   }, PROGRESS_INTERVAL_MS);
-  const startMs = performance.now();
   try {
-    await Promise.all([load.run(), killLeader(servers, load)]);
+    await Promise.all([writeAll(load), killLeader(servers, load)]);
   } finally {
     clearInterval(progress);
   }
-  const rate = (load.written / (performance.now() - startMs)) * 1000;
-  say(`  all written in ${secondsSince(startMs)} s, ${shown(rate)} a second`);
 }
 
 /** True when each server has the records that were written, and no others. */
@@ -150,7 +154,7 @@ if (code === 0 && stays) {
   await interrupted;
 }
 await servers.close();
-if (code === 1) say(`The data and the logs of the servers are kept in ${directory}`);
+if (code === 1) say(`Data and logs are kept in ${directory}`);
 else await rm(directory, { recursive: true });
 if (code === 0 && !stays) {
   say('The servers have stopped. To keep them up and try them: npm run demo -- --stay');
