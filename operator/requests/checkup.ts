@@ -73,19 +73,18 @@ export function sharedAttempts(
 export class Checkups {
   readonly handler: Handler = handlerOf(CHECKUP, (ids) => this.#answer(ids));
   readonly #target: AdminTarget;
-  /** Of its own: a large message that is lost blocks its connection. */
-  readonly #client: AdminClient;
+  /** One for each attempt in progress: an old connection does not tell what a new one can do. */
+  readonly #clients = new Set<AdminClient>();
   readonly #whyUnreached: (id: ServerID) => Promise<string | null>;
 
   constructor(target: AdminTarget) {
     this.#target = target;
-    this.#client = new AdminClient(target.dialler, target.clock, '');
     this.#whyUnreached = sharedAttempts(target.clock, (id) => this.#reach(id));
   }
 
   /** Fails the attempts in progress. */
-  close(): Promise<void> {
-    return this.#client.close();
+  async close(): Promise<void> {
+    await Promise.all(Array.from(this.#clients, (client) => client.close()));
   }
 
   async #answer(ids: readonly ServerID[]): Promise<Checkup> {
@@ -103,7 +102,11 @@ export class Checkups {
     if (member === undefined) throw new Error('it does not know that member yet');
     const body = encodeBody(new Uint8Array(PADDING_BYTES));
     const request = { kind: STATUS.kind, body, timeoutMs: ATTEMPT_LIMIT_MS };
-    const answer = await this.#client.call(member.address, request);
+    const client = new AdminClient(this.#target.dialler, this.#target.clock, '');
+    this.#clients.add(client);
+    const answer = await client
+      .call(member.address, request)
+      .finally(() => client.close().then(() => this.#clients.delete(client)));
     const found = decodeBody(STATUS.name, answer, STATUS.answer).id;
     if (found !== id) throw new Error(`${found} answers at ${member.address}`);
   }

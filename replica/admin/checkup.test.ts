@@ -1,0 +1,42 @@
+import { expect, it } from 'vitest';
+import { Register } from '../../dev/sim/replica/register.ts';
+import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
+import { AdminClient, diallerOver } from '../../operator/requests/admin-client.ts';
+import { decodeBody, encodeBody } from '../../operator/requests/bodies.ts';
+import { CHECKUP } from '../../operator/requests/checkup.ts';
+
+/** Three replicas, of which a has tried its links before. */
+async function setUp() {
+  const ids = ['a', 'b', 'c'];
+  const all = new SimulatedReplicas({ seed: 1, ids, machine: () => new Register() });
+  const unreachedByA = (): Promise<string[]> =>
+    all.asOperator(async (stream, clock) => {
+      const request = { kind: CHECKUP.kind, body: encodeBody(['b', 'c']), timeoutMs: 4000 };
+      const body = await new AdminClient(diallerOver(stream), clock, '').call('sim:a', request);
+      return decodeBody(CHECKUP.name, body, CHECKUP.answer).unreached.map(({ id }) => id);
+    });
+  all.start();
+  await all.allReady();
+  expect(await unreachedByA()).toEqual([]);
+  return { all, unreachedByA };
+}
+
+it('a checkup finds a link that loses only large messages', async () => {
+  const { all, unreachedByA } = await setUp();
+  all.network.holdLarge('sim:a', 'sim:c');
+  expect(await unreachedByA()).toEqual(['c']);
+});
+
+it('a checkup reaches a server whose machine has restarted since the last one', async () => {
+  const { all, unreachedByA } = await setUp();
+  all.crash(all.get('c'), 'power-loss');
+  all.start();
+  await all.allReady();
+  expect(await unreachedByA()).toEqual([]);
+});
+
+it('a checkup finds a link on which only old connections work', async () => {
+  const { all, unreachedByA } = await setUp();
+  all.network.lead('sim:a', 'sim:c', 'nowhere:0');
+  expect(await unreachedByA()).toEqual(['c']);
+});
