@@ -14,6 +14,7 @@ import { simulatedDatabaseBugs } from './simulated-databases.ts';
 import { snapshotBugs } from './snapshots.ts';
 import { storeBugs } from './store.ts';
 import { transportBugs } from './transport.ts';
+import { verdictBugs } from './verdict.ts';
 
 /** Every planted bug. */
 export const plantedBugs: readonly PlantedBug[] = [
@@ -31,5 +32,6 @@ export const plantedBugs: readonly PlantedBug[] = [
   ...replicaLockBugs,
   ...replicaMachineBugs,
   ...replicaMembershipBugs,
+  ...verdictBugs,
   ...gossipBugs,
 ];

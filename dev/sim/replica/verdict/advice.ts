@@ -5,6 +5,7 @@
  */
 import type { Finding, Verdict } from '../../../../operator/verdict/verdict-types.ts';
 import type { ServerID } from '../../../../raft/configuration.ts';
+import { clusterOf } from '../platform/service.ts';
 import { recover, reset } from '../platform/tools.ts';
 import { removeMember } from './commands.ts';
 import type { Estate } from './faults.ts';
@@ -29,22 +30,28 @@ function forEach(ids: readonly ServerID[], change: (id: ServerID) => boolean): b
   return ids.filter(change).length > 0;
 }
 
-/** Stops these servers, resets those that have data, and starts them. */
+/** Stops, resets and starts these servers. The cluster that has the writes is not given up. */
 async function resetAll(estate: Estate, ids: readonly ServerID[]): Promise<boolean> {
   for (const id of ids) estate.stop(id);
   for (const id of ids) {
     const host = estate.machineOf(id);
-    if (host && !estate.isGone(id)) await reset(estate.operator, host, true);
+    if (host && !estate.isGone(id)) {
+      await reset(estate.operator, host, clusterOf(host) !== estate.clusterID);
+    }
     estate.start(id);
   }
   return ids.length > 0;
 }
 
 /** Of two clusters, the operator chooses the one that has the writes of the clients. */
-function resetNamed({ estate, verdict, named }: Step): boolean | Promise<boolean> {
+function resetNamed({ estate, verdict, named }: Step): Promise<boolean> {
   const hasChoice = verdict.findings.some(({ code }) => code === 'two-clusters');
-  const isChosen = verdict.clusterID === estate.operator.site.judge.ledger.live;
-  return (!hasChoice || isChosen) && resetAll(estate, named);
+  if (!hasChoice || verdict.clusterID === estate.clusterID) return resetAll(estate, named);
+  const asked = estate.machines.filter((host) => clusterOf(host) === verdict.clusterID);
+  return resetAll(
+    estate,
+    asked.map(({ id }) => id),
+  );
 }
 
 async function recoverFirst({ estate, verdict, named: [id = '', ...others] }: Step) {
@@ -56,6 +63,7 @@ async function recoverFirst({ estate, verdict, named: [id = '', ...others] }: St
   const refusal = await recover(operator, survivor, estate.machines);
   estate.start(id);
   if (refusal !== null) return false;
+  estate.clusterID = clusterOf(survivor);
   await operator.site.until(() => survivor.raft !== null, START_MS);
   return resetAll(estate, others);
 }
@@ -79,17 +87,16 @@ const COMMANDS: readonly (readonly [RegExp, Remedy])[] = [
 
 /** A step may have several of these. The log of a replica, or its directory, says why it stops. */
 const CHORES: readonly (readonly [RegExp, (step: Step) => boolean])[] = [
-  [/check (the network|its network|DNS|that each)/, ({ estate, named }) => estate.mendLinks(named)],
-  [
-    /quorate status DIR|read .*log/,
-    ({ estate, named }) => forEach(named, (id) => estate.install(id)),
-  ],
+  [/check ((the|its).* network|DNS|that each)/, ({ estate, named }) => estate.mendLinks(named)],
+  [/status DIR|read .*log/, ({ estate, named }) => forEach(named, (id) => estate.repair(id))],
   [/\bstart\b/, start],
 ];
 
 function stepsOf(estate: Estate, verdict: Verdict, { id, advice }: Finding): Step[] {
+  const missing = estate.ids.filter((one) => !verdict.servers.some((row) => row.id === one));
   return advice.map((text) => {
-    const words = [...text.replace('the leader', verdict.leader).split(/\W+/), id];
+    const plain = text.replace('the leader', verdict.leader).replace('the missing', `${missing}`);
+    const words = [...plain.split(/\W+/), id];
     const named = [...new Set(words)].filter((word) => estate.ids.includes(word));
     return { estate, verdict, text, named };
   });

@@ -4,7 +4,7 @@ import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import { serves } from '../faults.ts';
 import { NOWHERE } from '../platform/names.ts';
 import type { Operator } from '../platform/operator.ts';
-import { clusterOf, type Host } from '../platform/service.ts';
+import { clusterOf, type Host, type Manifest } from '../platform/service.ts';
 import { CALL_MS } from '../platform/tools.ts';
 
 /** The version of the code that the service runs. */
@@ -20,15 +20,19 @@ interface BrokenLink {
   readonly mend: () => void;
 }
 
-/** The servers of a service with `peers`, and faults that last until the operator mends them. */
+/** The servers of a service, and faults that last until the operator mends them. */
 export class Estate {
   readonly operator: Operator;
   readonly ids: readonly ServerID[];
+  /** The cluster that has the writes: the first one, or that of the last recovery. */
+  clusterID = '';
+  readonly #manifest: Manifest;
   /** The machines that are off, and still have their disks. */
   readonly #off = new Map<ServerID, Host>();
   #links: BrokenLink[] = [];
 
-  constructor(operator: Operator, ids: readonly ServerID[]) {
+  constructor(operator: Operator, ids: readonly ServerID[], manifest: Manifest) {
+    this.#manifest = manifest;
     this.operator = operator;
     this.ids = ids;
     operator.site.network.crashed(FIREWALL, false);
@@ -70,7 +74,7 @@ export class Estate {
   /** Starts a server that is off; on a new machine, if it has none. False if it runs already. */
   start(id: ServerID): boolean {
     const host = this.machineOf(id);
-    if (host === undefined) this.operator.add(id, { peers: this.ids });
+    if (host === undefined) this.operator.add(id, this.#manifest);
     else if (this.#off.delete(id)) this.operator.regain(host);
     else return false;
     return true;
@@ -83,13 +87,18 @@ export class Estate {
     this.#off.delete(id);
   }
 
-  /** Restarts a server with a release of the code. False if it has that one. */
-  install(id: ServerID, release = RELEASE): boolean {
-    const { releases } = this.operator.site.service;
-    if (releases.get(id) === release) return false;
-    releases.set(id, release);
+  /** Restarts a server with a release of the code. That also ends the hanging of a disk. */
+  restart(id: ServerID, release: number): void {
+    this.operator.site.service.releases.set(id, release);
     this.stop(id);
     this.start(id);
+  }
+
+  /** Mends the code and the disk of a server. False if both work. */
+  repair(id: ServerID): boolean {
+    const isOld = this.operator.site.service.releases.get(id) !== RELEASE;
+    if (!isOld && !this.machineOf(id)?.disk.isHanging) return false;
+    this.restart(id, RELEASE);
     return true;
   }
 
@@ -184,7 +193,14 @@ async function droppedOut(estate: Estate, id: ServerID, random: Random): Promise
 /** The server cannot read the log, and stops after each start. It may have lost its disk, too. */
 function oldCode(estate: Estate, id: ServerID, random: Random): void {
   if (half(random)) estate.destroy(id, true);
-  estate.install(id, RELEASE - 1);
+  estate.restart(id, RELEASE - 1);
+}
+
+/** Only a write can show this, and `status` makes none. So the client writes. */
+function hangingDisk(estate: Estate, id: ServerID): void {
+  const host = estate.machineOf(id);
+  if (host) host.disk.nextFault = 'hang';
+  estate.operator.site.judge.isResting = false;
 }
 
 /** Faults after which the operator can still ask the server. */
@@ -198,6 +214,7 @@ export const SERVER_FAULTS: Readonly<Record<string, Fault>> = {
   dead: (estate, id, random) => estate.stop(id, half(random)),
   'gone for good': (estate, id, random) => estate.destroy(id, half(random)),
   'lost disk': lostDisk,
+  'hanging disk': hangingDisk,
   isolated,
   stranger,
   'dropped out': droppedOut,

@@ -10,7 +10,7 @@ import { Judge } from '../platform/judge.ts';
 import { NetworkWithNames } from '../platform/names.ts';
 import { Neighbour } from '../platform/neighbour.ts';
 import { Operator } from '../platform/operator.ts';
-import { Service } from '../platform/service.ts';
+import { type Host, Service } from '../platform/service.ts';
 import { CALL_MS } from '../platform/tools.ts';
 import { drawReplicaProfile } from '../profiles.ts';
 import { type RunOptions, type RunResult, resultOf } from '../run-result.ts';
@@ -31,6 +31,8 @@ const IDS = ['n1', 'n2', 'n3', 'n4', 'n5'];
 const PROFILE = { heartbeatTimeoutMs: 1000, rpcTimeoutMs: 10_000, limits: NODE_LIMITS };
 /** A fault stands for so long before the operator asks. */
 const STANDING_MS = [15_000, 30_000] as const;
+/** A trial may move the leader, and leaves large entries behind: the next one judges that. */
+const TRIALS = 2;
 /** The operator asks again after this time, and loses patience after so many rounds. */
 const ROUND_MS = 5000;
 const MAX_ROUNDS = 20;
@@ -43,6 +45,7 @@ class VerdictRun {
   readonly #estate: Estate;
   readonly #strikes: readonly number[];
   readonly #struck = new Map<string, number>();
+  readonly #asked = new Set<Host>();
   readonly #counts: Record<string, number> = {};
 
   constructor({ seed, strikes, traceLines = 0 }: RunOptions) {
@@ -66,7 +69,9 @@ class VerdictRun {
       until: (isDone, ms) => this.#until(isDone, ms),
     });
     const size = oneOf(random, [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5]);
-    this.#estate = new Estate(this.#operator, IDS.slice(0, size));
+    const peers = IDS.slice(0, size);
+    const manifest = size >= 3 && random.next() < 0.25 ? { expect: size } : { peers };
+    this.#estate = new Estate(this.#operator, peers, manifest);
     const drawn = [1, 2].slice(0, size === 1 ? 0 : oneOf(random, [0, 1, 1, 1, 2, 2, 2, 2, 2, 2]));
     this.#strikes = strikes ?? drawn;
   }
@@ -74,7 +79,7 @@ class VerdictRun {
   async run(): Promise<RunResult> {
     try {
       await this.#strike();
-      await this.#tryVerdict();
+      for (let trial = 0; trial < TRIALS; trial += 1) await this.#tryVerdict();
       await this.#heal();
     } catch (error) {
       this.#world.checker.violated('every-wait-ends', asError(error).message);
@@ -83,13 +88,14 @@ class VerdictRun {
     return resultOf(this.#world, faults, this.#counts);
   }
 
-  /** Starts the service, and lets its faults stand: while a client writes, or while none does. */
+  /** Starts the service, and lets its faults strike: while a client writes, or while none does. */
   async #strike(): Promise<void> {
     const [operator, estate, random] = [this.#operator, this.#estate, this.#random];
     const { judge, until } = operator.site;
     for (const id of estate.ids) estate.start(id);
     await operator.untilReady();
     await operator.expect('some writes', () => judge.writes >= 5);
+    estate.clusterID = judge.ledger.live ?? '';
     judge.isResting = random.next() < 0.4;
     const leader = operator.hosts.find(({ isLeader }) => isLeader)?.id;
     const spared = oneOf(random, estate.ids);
@@ -104,11 +110,11 @@ class VerdictRun {
       await until(() => false, randomInteger(own, 0, 2000));
     }
     if (random.next() < 0.5) await tryWrites(operator, operator.hosts, true, CALL_MS);
-    await until(() => false, randomInteger(random, ...STANDING_MS));
   }
 
   async #tryVerdict(): Promise<void> {
     const estate = this.#estate;
+    await this.#until(() => false, randomInteger(this.#random, ...STANDING_MS));
     const verdict = await this.#ask();
     this.#operator.site.count(verdict.health);
     if (this.#strikes.length === 0 && verdict.health !== 'HEALTHY') {
@@ -120,19 +126,15 @@ class VerdictRun {
 
   /** Follows the advice until the verdict is HEALTHY. Then each replica must have all writes. */
   async #heal(): Promise<void> {
-    const [operator, estate] = [this.#operator, this.#estate];
-    const { judge, until } = operator.site;
+    const estate = this.#estate;
     for (let round = 1; ; round += 1) {
-      await until(() => false, ROUND_MS);
+      await this.#until(() => false, ROUND_MS);
       const verdict = await this.#ask();
       if (verdict.health === 'HEALTHY') {
         // The judge compares the data of each replica that acknowledges a write.
         this.#judge(verdict, await lieAboutWrites(estate, verdict));
-        if (judge.ledger.live !== verdict.clusterID) {
-          this.#judge(verdict, [
-            'no-write-is-lost',
-            'the cluster that has the writes was given up',
-          ]);
+        if (verdict.clusterID !== estate.clusterID) {
+          this.#judge(verdict, ['no-write-is-lost', `the writes are in ${estate.clusterID}`]);
         }
         return;
       }
@@ -144,7 +146,10 @@ class VerdictRun {
   async #ask(): Promise<Verdict> {
     const [operator, estate] = [this.#operator, this.#estate];
     await operator.expect('a server to ask', () => estate.reachable.length > 0);
-    const asked = operator.anyOf(estate.reachable);
+    // Each in turn: a replica with gossip may be the only one that knows of its own trouble.
+    if (estate.reachable.every((host) => this.#asked.has(host))) this.#asked.clear();
+    const asked = operator.anyOf(estate.reachable.filter((host) => !this.#asked.has(host)));
+    this.#asked.add(asked);
     const verdict = await status(operator, asked.address);
     this.#judge(verdict, lieAboutCluster(estate, verdict, asked));
     return verdict;

@@ -35,12 +35,14 @@ export async function tryWrites(
 }
 
 /** The verdict is about the cluster of the server that was asked, if that has answered. */
-export function lieAboutCluster({ operator }: Estate, verdict: Verdict, asked: Host): Lie | null {
-  const { clusterName, clusterID, findings } = verdict;
+export function lieAboutCluster(estate: Estate, verdict: Verdict, asked: Host): Lie | null {
+  const { clusterName, clusterID, servers, findings } = verdict;
   if (findings.some(({ code }) => code === 'no-answer')) return null;
-  const isOurs = ['', clusterID].includes(clusterOf(asked));
-  if (clusterName === operator.site.service.name && isOurs) return null;
-  return ['the-asked-cluster-counts', `${asked.id} is not of "${clusterName}" ${clusterID}`];
+  const isOurs =
+    clusterName === estate.operator.site.service.name &&
+    ['', clusterID].includes(clusterOf(asked)) &&
+    servers.every(({ id }) => estate.ids.includes(id));
+  return isOurs ? null : ['the-asked-cluster-counts', `${asked.id} is of another cluster`];
 }
 
 /** "Writes work", the replicas that serve, HEALTHY and DOWN. */
@@ -48,11 +50,12 @@ export async function lieAboutWrites(estate: Estate, verdict: Verdict): Promise<
   const { operator, ids } = estate;
   const { health, servers } = verdict;
   if (health === 'UNKNOWN') return null;
+  const isLarge = operator.chance(0.5);
   if (health === 'DOWN') {
-    const done = await tryWrites(operator, operator.hosts, true, PROMPT_MS);
+    const done = await tryWrites(operator, operator.hosts, isLarge, PROMPT_MS);
     return done.length === 0 ? null : ['down-is-down', `a write on ${namesOf(done)} works at once`];
   }
-  const done = await tryWrites(operator, operator.hosts, operator.chance(0.5));
+  const done = await tryWrites(operator, operator.hosts, isLarge);
   if (done.length === 0) return ['writes-work', 'no replica takes a write'];
   const serving =
     health === 'HEALTHY' ? ids : servers.flatMap((row) => (row.isServing ? row.id : []));
@@ -60,7 +63,7 @@ export async function lieAboutWrites(estate: Estate, verdict: Verdict): Promise<
   return idle.length === 0 ? null : ['replicas-serve', `a write on ${idle.join(', ')} fails`];
 }
 
-/** Stops as many voters as may fail, mostly with the leader, and starts them again. */
+/** Stops as many voters as may fail, often with the leader, and starts them again. */
 export async function lieAboutTolerance(estate: Estate, verdict: Verdict): Promise<Lie | null> {
   const { operator } = estate;
   const { failureTolerance, servers, leader } = verdict;

@@ -1,0 +1,23 @@
+import type { PlantedBug } from '../planted-bug.ts';
+
+/** Bugs by which `quorate status` says what is not true. */
+export const verdictBugs: readonly PlantedBug[] = [
+  {
+    name: 'stranger-counts',
+    title: 'the verdict may be about the cluster of a stranger at the address of a member',
+    file: 'operator/verdict/survey.ts',
+    find: "if (answer.kind !== 'status' || isForeign(home, answer.status)) return null;",
+    replace: "return answer.kind === 'status' ? answer.status : null;",
+    search: 'verdict',
+    test: 'operator/verdict/verdict.test.ts',
+  },
+  {
+    name: 'writes-work-by-heartbeats',
+    title: 'writes are said to work whenever a majority hears the leader',
+    file: 'operator/verdict/progress-view.ts',
+    find: 'const commits = commitsOf(cluster, checkups, leader);',
+    replace: "const commits = 'work';",
+    search: 'verdict',
+    test: 'operator/verdict/verdict.test.ts',
+  },
+];
