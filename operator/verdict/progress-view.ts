@@ -33,7 +33,7 @@ export interface ProgressView extends Omit<ClusterView, 'servers' | 'leader'> {
   readonly servers: readonly CheckedServer[];
   readonly leader: CheckedServer | null;
   readonly writes: Writes;
-  /** The voters that are reliable. */
+  /** The voters on which this leader and any next one can count. */
   readonly reliable: number;
 }
 
@@ -116,6 +116,19 @@ function writesOf(cluster: ClusterView, checkups: Checkups, servers: CheckedServ
   return commits === 'work' && isUnserved ? 'unknown' : commits;
 }
 
+/**
+ * Votes and heartbeats are small. So a voter whose large messages are lost can win an election and
+ * stay leader, and it then commits only with the voters that it reaches.
+ */
+function reliableOf(voters: readonly CheckedServer[]): number {
+  const reliable = voters.filter(({ isReliable }) => isReliable);
+  const reachedBy = (next: CheckedServer): number =>
+    reliable.filter(
+      ({ id }) => id !== next.id && !next.checkup?.unreached.some((one) => one.id === id),
+    ).length;
+  return Math.min(reliable.length, ...voters.map((next) => reachedBy(next) + 1));
+}
+
 /** Decides whether writes commit, and on which servers the cluster can count. */
 export function progressOf(cluster: ClusterView, checkups: Checkups): ProgressView {
   const broken = brokenLinksOf(checkups, cluster.leader?.id ?? '');
@@ -134,6 +147,6 @@ export function progressOf(cluster: ClusterView, checkups: Checkups): ProgressVi
     servers,
     leader: servers.find(({ id }) => id === cluster.leader?.id) ?? null,
     writes: writesOf(cluster, checkups, servers),
-    reliable: servers.filter(({ isVoter, isReliable }) => isVoter && isReliable).length,
+    reliable: reliableOf(servers.filter(({ isVoter }) => isVoter)),
   };
 }

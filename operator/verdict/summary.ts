@@ -24,6 +24,7 @@ export function summaryOf(counts: Counts & { readonly reliable: number }): strin
   if (!hasLeader) return `Writes are refused. ${working} of ${voters} servers run, but none leads.`;
   const mayFail = toleranceOf({ voters, working: reliable });
   if (mayFail > 0) return `Writes work. ${mayFail} server${mayFail > 1 ? 's' : ''} may fail.`;
+  if (tolerance > 0) return 'Writes work, but may stop if one more server fails.';
   if (reliable < voters) return 'Writes work, but stop if one more server fails.';
   return voters === 1 ? 'Writes work while this server runs.' : 'Writes work. No server may fail.';
 }

@@ -170,6 +170,17 @@ it.each<[string, Checkups, number, boolean[]]>([
 });
 
 it.each([
+  [['b'], 'Writes work. 1 server may fail.'],
+  [['b', 'b2'], 'Writes work, but may stop if one more server fails.'],
+])('counts with c as the next leader of five, if it does not reach %j', (ids, summary) => {
+  const five = [
+    ...MEMBERS,
+    ...MEMBERS.slice(1).map((one) => ({ ...one, id: `${one.id}2`, address: `${one.address}2` })),
+  ];
+  expect(verdictOf(surveyWith({}, five, { c: misses(...ids) })).summary).toBe(summary);
+});
+
+it.each([
   [{}, 'HEALTHY', []],
   [{ a: SILENT }, 'UNKNOWN', ['server-down', 'no-answer']],
   [{ a: REFUSED }, 'UNKNOWN', ['certificate-refused', 'no-answer']],
