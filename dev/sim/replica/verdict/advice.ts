@@ -87,7 +87,8 @@ const COMMANDS: readonly (readonly [RegExp, Remedy])[] = [
 
 /** A step may have several of these. The log of a replica, or its directory, says why it stops. */
 const CHORES: readonly (readonly [RegExp, (step: Step) => boolean])[] = [
-  [/check ((the|its).* network|DNS|that each)/, ({ estate, named }) => estate.mendLinks(named)],
+  [/check its network/, ({ estate, named }) => forEach(named, (id) => estate.mendLinks([id]))],
+  [/check (.*the network|DNS|that each)/, ({ estate, named }) => estate.mendLinks(named)],
   [/status DIR|read .*log/, ({ estate, named }) => forEach(named, (id) => estate.repair(id))],
   [/\bstart\b/, start],
 ];
