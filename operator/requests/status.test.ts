@@ -4,8 +4,8 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { applyFailure } from '../../raft/apply-failure.ts';
 import { wrapError } from '../../raft/errors.ts';
+import { failureOf } from '../../raft/failure.ts';
 import { EMPTY_STATUS } from '../../raft/node-status.ts';
-import { failureOf } from '../../raft/runtime/metrics/failure.ts';
 import { decodeBody, encodeBody } from './bodies.ts';
 import { STATUS, statusHandlers } from './status.ts';
 

@@ -14,7 +14,7 @@ import {
   surveyWith,
 } from '../../dev/documentation/surveys.ts';
 import { RaftError } from '../../internal/raft-error.ts';
-import { reasonOf } from '../../raft/runtime/metrics/failure.ts';
+import { reasonOf } from '../../raft/failure.ts';
 import { summaryOf } from './summary.ts';
 import { verdictOf } from './verdict.ts';
 import type { Finding } from './verdict-types.ts';

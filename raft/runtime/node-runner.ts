@@ -32,7 +32,7 @@ import { MainLane } from './main-lane/main-lane.ts';
 import { NodeTimers } from './main-lane/node-timers.ts';
 import { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
 import { Requests } from './main-lane/requests.ts';
-import { failureOf } from './metrics/failure.ts';
+import { failureOf } from '../failure.ts';
 import { PeerFailures } from './metrics/peer-failures.ts';
 import type { Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';

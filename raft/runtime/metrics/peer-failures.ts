@@ -1,7 +1,7 @@
 import type { PeerInput } from '../../core/input.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import { ErrPipelineShutdown, hasCode } from '../../errors.ts';
-import { type Reason, reasonOf } from './failure.ts';
+import { type Reason, reasonOf } from '../../failure.ts';
 
 /** They are kept apart: a follower may answer heartbeats while it takes no entries. */
 type Traffic = 'heartbeats' | 'entries';

@@ -1,8 +1,8 @@
-import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
-import type { Clock } from '../../../internal/time/clock.ts';
-import { ApplyError } from '../../apply-failure.ts';
-import { codeOf, hasCode, isDamage } from '../../errors.ts';
-import type { NodeFailure } from '../../node-status.ts';
+import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
+import type { Clock } from '../internal/time/clock.ts';
+import { ApplyError } from './apply-failure.ts';
+import { codeOf, hasCode, isDamage } from './errors.ts';
+import type { NodeFailure } from './node-status.ts';
 
 /** A failure without its time. */
 export type Reason = Omit<NodeFailure, 'timeMs'>;
