@@ -15,7 +15,6 @@ import { type Parts, selfOf } from './runtime/parts.ts';
 import { logAfter, readConfigurations } from './runtime/startup.ts';
 
 export type { BarrierReader, StateParts } from './runtime/fsm/barrier-reads.ts';
-export { failureOf } from './failure.ts';
 
 /** The inside of a running node. */
 export interface NodeAccess extends StateSource {

@@ -102,7 +102,15 @@ export interface NodeStatus {
   readonly snapshotFailure: SnapshotFailure | null;
   /** Why it has stopped, or why its last run stopped; `null` if not by a failure. */
   readonly failure: NodeFailure | null;
+  /**
+   * How often it has started in the last 15 minutes after a failure or a kill. Closing the store
+   * without a failure sets this back to 0.
+   */
+  readonly restarts: number;
 }
+
+/** Holds three restarts at the longest back-off of Kubernetes, which is five minutes. */
+export const RESTART_WINDOW_MS = 15 * 60_000;
 
 /** The role of a replica whose node has not started. */
 export const WAITING = 'Waiting';
@@ -136,4 +144,5 @@ export const EMPTY_STATUS: NodeStatus = {
   certificateEndMs: null,
   snapshotFailure: null,
   failure: null,
+  restarts: 0,
 };

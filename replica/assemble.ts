@@ -3,9 +3,12 @@ import { checkObject, invalidConfig } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
+import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
+import { asError } from '../raft/errors.ts';
+import { failureOf } from '../raft/failure.ts';
 import type { Transport } from '../raft/ports/transport.ts';
 import type { NetworkTransportConfig } from '../transport/network/network-transport-config.ts';
 import { newNetworkTransportWithConfig } from '../transport/network/new-network-transport.ts';
@@ -252,6 +255,7 @@ export async function assembleReplica<
     });
     return new Replica<M, Others>(node, new Secrets(stream, discovery));
   } catch (error) {
+    await store?.diskReport?.keepFailure(failureOf(asError(error), systemClock));
     await layer?.close();
     await stream?.close();
     await closeStores();

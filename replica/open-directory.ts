@@ -7,6 +7,9 @@ import type { ReplicaStore } from './options.ts';
 
 const RETAINED_SNAPSHOTS = 2;
 
+/** The directory of the store of a replica. */
+export const storeIn = (data: string): string => join(data, 'raft');
+
 /**
  * Opens the stores in the data directory of a replica.
  *
@@ -18,7 +21,7 @@ export async function openDirectory(
 ): Promise<Required<ReplicaStore>> {
   // Before the store is made: nothing is written into the directory of a Go server.
   await refuseGoFiles(data, 1);
-  const store = await newWALStore({ path: join(data, 'raft') });
+  const store = await newWALStore({ path: storeIn(data) });
   try {
     const snapshots = await newFileSnapshotStore(data, RETAINED_SNAPSHOTS, logger);
     return Object.assign(store, { snapshots });

@@ -3,7 +3,6 @@ import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { systemRandom } from '../internal/random.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
-import { failureOf } from '../raft/access.ts';
 import {
   Configuration,
   inConfiguration,
@@ -11,6 +10,7 @@ import {
   type ServerID,
 } from '../raft/configuration.ts';
 import { asError, ErrLeadershipTransferInProgress } from '../raft/errors.ts';
+import { failureOf } from '../raft/failure.ts';
 import type { Observation } from '../raft/observation.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Timeout } from '../raft/timeout.ts';
@@ -119,6 +119,7 @@ export class ReplicaRunner {
   static async open(parts: RunnerParts, newAdmin: NewAdmin): Promise<ReplicaRunner> {
     const isEmpty = !(await hasData(parts));
     await refuseFilledDatabases(parts, isEmpty);
+    if (isEmpty) void parts.logs.diskReport?.keepFailure(null);
     const node = new ReplicaRunner(parts, !isEmpty, newAdmin);
     if (isEmpty) return node;
     try {
@@ -381,8 +382,7 @@ export class ReplicaRunner {
     this.#session.close(reason);
     this.#closing.abort(reason);
     await this.#joining.starting;
-    // Records the failure after a pending start has ended, because a start clears the record.
-    // Closing the stores waits for the write.
+    // After a pending start, which clears the record. Closing the stores waits for the write.
     if (cause !== null)
       void this.#parts.logs.diskReport?.keepFailure(failureOf(cause, this.#clock));
     const error = (await this.#raft?.shutdown({ transferLeadership }).error()) ?? null;

@@ -2,12 +2,13 @@ import { invalidConfig } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
 import { writeArchive } from '../operator/archive/archive.ts';
+import { keepRefusal } from '../store/failure-file.ts';
 import { splitHostPort } from '../transport/stream/socket-address.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { addressesBeside, checkKeys, GossipDiscovery } from './membership/discovery.ts';
-import { openDirectory } from './open-directory.ts';
+import { openDirectory, storeIn } from './open-directory.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';
 
@@ -73,5 +74,9 @@ export function startReplica<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
 >(options: ReplicaOptions<M, Others>): Promise<Replica<M, Others>> {
-  return assembleReplica(options, node);
+  return assembleReplica(options, node).catch(async (error: unknown) => {
+    // Wrong options are refused before a store is open that could keep the reason.
+    if (typeof options?.data === 'string') await keepRefusal(storeIn(options.data), error);
+    throw error;
+  });
 }

@@ -1,6 +1,6 @@
 import { stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { FAILURE_FILE, FailureFile, readFailureFile } from './failure-file.ts';
 
@@ -21,14 +21,41 @@ it('has its size from the start, and cuts a reason that would not fit', async ()
   await file.close();
   expect(await sizeBytes()).toBe(4096);
   const detail = FAILURE.detail.slice(0, 512);
-  expect(await readFailureFile(directory)).toEqual({ ...FAILURE, detail });
+  expect(await readFailureFile(directory)).toEqual({
+    failure: { ...FAILURE, detail },
+    startsMs: [],
+  });
 });
 
 it('ignores a damaged file, and writes nothing into the directory of another process', async () => {
   const directory = await temporaryDirectory(onTestFinished);
-  await writeFile(join(directory, FAILURE_FILE), JSON.stringify({ ...FAILURE, timeMs: 9e15 }));
+  const runs = { failure: { ...FAILURE, timeMs: 9e15 }, startsMs: [] };
+  await writeFile(join(directory, FAILURE_FILE), JSON.stringify(runs));
   const file = await FailureFile.open(directory, () => false);
   await file.keepFailure(FAILURE);
   await file.close();
-  expect(await readFailureFile(directory)).toBeNull();
+  expect((await readFailureFile(directory)).failure).toBeNull();
+});
+
+it('counts the recent starts after a kill or a failure, until a clean end', async () => {
+  const directory = await temporaryDirectory(onTestFinished);
+  vi.useFakeTimers({ toFake: ['Date'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const run = async (end: 'killed' | 'failed' | 'clean'): Promise<number> => {
+    let isAlive = true;
+    const file = await FailureFile.open(directory, () => isAlive);
+    await file.keepFailure(null);
+    await file.keepFailure(null);
+    const restarts = file.restarts();
+    if (end === 'failed') await file.keepFailure(FAILURE);
+    isAlive = end !== 'killed';
+    await file.close();
+    return restarts;
+  };
+  expect([await run('killed'), await run('failed'), await run('killed')]).toEqual([0, 1, 2]);
+  // A command opens the store, and starts no node.
+  await (await FailureFile.open(directory, () => true)).close();
+  expect(await run('killed')).toBe(3);
+  vi.advanceTimersByTime(15 * 60_000);
+  expect([await run('clean'), await run('clean'), await run('clean')]).toEqual([1, 0, 0]);
 });

@@ -1,9 +1,12 @@
-import { constants, type FileHandle, open, readFile, statfs } from 'node:fs/promises';
+import { constants, type FileHandle, open, readFile, realpath, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '../internal/bytes.ts';
-import { objectOf, readNumber, readString } from '../internal/readers.ts';
-import type { NodeFailure } from '../raft/node-status.ts';
+import { listOf, objectOf, orNull, readNumber, readString } from '../internal/readers.ts';
+import { asError, hasCause } from '../raft/errors.ts';
+import { reasonOf } from '../raft/failure.ts';
+import { type NodeFailure, RESTART_WINDOW_MS } from '../raft/node-status.ts';
 import type { DiskReport } from '../raft/ports/log.ts';
+import { DirectoryLock } from './directory-lock.ts';
 
 /** Says why the node has stopped, in the directory of the store. */
 export const FAILURE_FILE = 'failure';
@@ -12,6 +15,16 @@ export const FAILURE_FILE = 'failure';
 const FILE_BYTES = 4096;
 const MEASUREMENT_INTERVAL_MS = 1000;
 const SPACE = 0x20;
+const MAX_STARTS = 20;
+
+/** What the file says. */
+export interface LastRuns {
+  readonly failure: NodeFailure | null;
+  /** When nodes have started since the last clean end, in milliseconds since 1970. */
+  readonly startsMs: readonly number[];
+}
+
+const NO_RUNS: LastRuns = { failure: null, startsMs: [] };
 
 const readFailure = objectOf<NodeFailure>({
   code: readString,
@@ -21,29 +34,54 @@ const readFailure = objectOf<NodeFailure>({
   timeMs: readNumber,
 });
 
+const readRuns = objectOf<LastRuns>({ failure: orNull(readFailure), startsMs: listOf(readNumber) });
+
 /** One line of JSON, filled with spaces; a text that does not fit loses its end. */
-function encode(failure: NodeFailure | null): Uint8Array {
+function encode(runs: LastRuns): Uint8Array {
   const bytes = new Uint8Array(FILE_BYTES).fill(SPACE);
-  if (failure === null) return bytes;
   for (let length = FILE_BYTES; ; length >>= 1) {
     const cut = (_: string, value: unknown) =>
       typeof value === 'string' ? value.slice(0, length) : value;
-    const line = utf8(`${JSON.stringify(failure, cut)}\n`);
+    const line = utf8(`${JSON.stringify(runs, cut)}\n`);
     if (line.length > FILE_BYTES) continue;
     bytes.set(line);
     return bytes;
   }
 }
 
-/** The failure in the directory of a store; `null` if the file is blank, missing or damaged. */
-export async function readFailureFile(directory: string): Promise<NodeFailure | null> {
+/** Reads the file in the directory of a store. One that is missing or damaged says nothing. */
+export async function readFailureFile(directory: string): Promise<LastRuns> {
   try {
     const text = await readFile(join(directory, FAILURE_FILE), 'utf8');
-    const failure = readFailure('failure', JSON.parse(text));
-    return Number.isNaN(new Date(failure.timeMs).getTime()) ? null : failure;
+    const runs = readRuns('runs', JSON.parse(text));
+    return Number.isNaN(new Date(runs.failure?.timeMs ?? 0).getTime()) ? NO_RUNS : runs;
   } catch {
-    return null;
+    return NO_RUNS;
   }
+}
+
+/** See `NodeStatus.restarts`. The first start has followed a clean end. */
+export function restartsIn({ startsMs }: LastRuns): number {
+  return startsMs.slice(1).filter((ms) => Math.abs(Date.now() - ms) < RESTART_WINDOW_MS).length;
+}
+
+/**
+ * Keeps why a start was refused, in the directory of a closed store. Never rejects. It writes only
+ * into a file that exists, and not while another process has the directory.
+ */
+export async function keepRefusal(directory: string, error: unknown): Promise<void> {
+  if (hasCause(error, ['ERR_STORE_LOCKED'])) return;
+  const failure = { ...reasonOf(asError(error)), timeMs: Date.now() };
+  let file: FileHandle | undefined;
+  let lock: DirectoryLock | undefined;
+  try {
+    file = await open(join(directory, FAILURE_FILE), 'r+');
+    lock = await DirectoryLock.take(await realpath(directory));
+    await file.write(encode({ ...(await readFailureFile(directory)), failure }), 0, FILE_BYTES, 0);
+  } catch {
+    // The caller of the start still gets the reason.
+  }
+  await Promise.allSettled([file?.close(), lock?.release()]);
 }
 
 /** The {@link DiskReport} of a store in a directory. */
@@ -51,7 +89,8 @@ export class FailureFile implements DiskReport {
   readonly #directory: string;
   readonly #file: FileHandle;
   readonly #isOurs: () => boolean;
-  #failure: NodeFailure | null = null;
+  #runs = NO_RUNS;
+  #hasStarted = false;
   #freeBytes: number | null = null;
   #nextMeasurementMs = 0;
   #writing: Promise<void> = Promise.resolve();
@@ -71,8 +110,8 @@ export class FailureFile implements DiskReport {
     const found = await readFailureFile(directory);
     const handle = await open(join(directory, FAILURE_FILE), constants.O_RDWR | constants.O_CREAT);
     const file = new FailureFile(directory, handle, isOurs);
-    file.#failure = found;
-    if (found === null) await file.#write(null).catch(() => {});
+    file.#runs = found;
+    if (found === NO_RUNS) await file.#write(found).catch(() => {});
     await file.#measure();
     return file;
   }
@@ -91,28 +130,42 @@ export class FailureFile implements DiskReport {
   }
 
   lastFailure(): NodeFailure | null {
-    return this.#failure && { ...this.#failure };
+    return this.#runs.failure && { ...this.#runs.failure };
+  }
+
+  restarts(): number {
+    return restartsIn(this.#runs);
   }
 
   keepFailure(failure: NodeFailure | null): Promise<void> {
-    if (failure === null && this.#failure === null) return this.#writing;
-    const kept = failure && { ...failure };
-    this.#failure = kept;
-    // A disk that takes no write at all loses the reason; the log of the process still has it.
-    this.#writing = this.#writing
-      .then(() => this.#write(kept))
-      .then(() => this.#file.datasync())
-      .catch(() => {});
-    return this.#writing;
+    const { startsMs } = this.#runs;
+    if (failure !== null || this.#hasStarted) {
+      return this.#keep({ failure: failure && { ...failure }, startsMs });
+    }
+    this.#hasStarted = true;
+    return this.#keep({ failure, startsMs: [...startsMs, Date.now()].slice(-MAX_STARTS) });
   }
 
-  /** Waits for the write in progress, and closes the file. */
+  /** Notes a clean end if a node has run and not failed, and closes the file. */
   async close(): Promise<void> {
+    if (this.#hasStarted && this.#runs.failure === null) void this.#keep(NO_RUNS);
     await this.#writing;
     await this.#file.close();
   }
 
-  async #write(failure: NodeFailure | null): Promise<void> {
-    if (this.#isOurs()) await this.#file.write(encode(failure), 0, FILE_BYTES, 0);
+  /** Only a reason is synced: the starts need only outlive the process. */
+  #keep(runs: LastRuns): Promise<void> {
+    const needsSync = runs.failure !== this.#runs.failure;
+    this.#runs = runs;
+    // A disk that takes no write at all loses the reason; the log of the process still has it.
+    this.#writing = this.#writing
+      .then(() => this.#write(runs))
+      .then(() => (needsSync ? this.#file.datasync() : undefined))
+      .catch(() => {});
+    return this.#writing;
+  }
+
+  async #write(runs: LastRuns): Promise<void> {
+    if (this.#isOurs()) await this.#file.write(encode(runs), 0, FILE_BYTES, 0);
   }
 }

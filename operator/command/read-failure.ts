@@ -11,7 +11,7 @@ import { findPlaces } from '../stored/places.ts';
  */
 export async function readFailure(directory: string): Promise<NodeFailure | null> {
   for (const file of (await findPlaces(directory)).stores) {
-    const failure = await readFailureFile(dirname(file));
+    const { failure } = await readFailureFile(dirname(file));
     if (failure !== null) return failure;
   }
   return null;

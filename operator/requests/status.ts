@@ -61,6 +61,7 @@ const readStatus = objectOf<NodeStatus>(
     certificateEndMs: orNull(readNumber),
     snapshotFailure: orNull(objectOf<SnapshotFailure>({ ...REASON, count: readNumber })),
     failure: orNull(readFailure),
+    restarts: readNumber,
   },
   EMPTY_STATUS,
 );

@@ -45,6 +45,11 @@ async function holders(directory: string, name: string, depth: number): Promise<
   return found;
 }
 
+/** The directories of those stores in a data directory whose reset did not finish. */
+export function interruptedResets(directory: string): Promise<string[]> {
+  return holders(directory, RESET_MARK, 1);
+}
+
 /** No server can start on these directories during `work`. */
 async function whileLocked<T>(
   directories: readonly string[],
@@ -123,7 +128,7 @@ export async function resetDirectory(
 ): Promise<ResetResult> {
   const home = resolve(directory);
   await readdir(home); // a path that is mistyped is not an empty server
-  const marked = await holders(home, RESET_MARK, 1);
+  const marked = await interruptedResets(home);
   if (marked.length > 0) return finish(marked);
   const { files, snapshots } = await placesIn(home);
   const found = filledOf([...maps, ...(await holders(home, MAP_FILE, MAP_DEPTH))]);

@@ -1,5 +1,5 @@
 import { shownBytes, shownDuration } from '../../internal/log/units.ts';
-import type { NodeStatus } from '../../raft/node-status.ts';
+import { type NodeStatus, RESTART_WINDOW_MS } from '../../raft/node-status.ts';
 import { command } from './advice.ts';
 import { textOf } from './failure-finding.ts';
 import { type CheckedServer, isStuck } from './progress-view.ts';
@@ -16,8 +16,25 @@ export const LIMITS = Object.freeze({
   diskFreeBytes: 250_000_000,
   diskFullInMs: 3_600_000,
   failedSnapshots: 2,
+  restarts: 3,
   certificateMs: 14 * 86_400_000,
 });
+
+/** A server that ends again and again, although it may run at this moment. */
+export function crashLoop(status: Pick<NodeStatus, 'id' | 'restarts' | 'failure'>): Problem | null {
+  const { id, restarts, failure } = status;
+  if (restarts < LIMITS.restarts) return null;
+  const often = `${restarts} times in the last ${shownDuration(RESTART_WINDOW_MS)}`;
+  const why = failure === null ? 'its process was ended' : textOf(failure);
+  return {
+    code: 'crash-loop',
+    cause: `${id || 'This server'} has crashed and started again ${often}. The last time: ${why}.`,
+    advice: [
+      `on ${id || 'its machine'}, read the log before each start, and \`dmesg\` for a lack of ` +
+        'memory; check that no liveness probe ends it. A clean restart ends this finding',
+    ],
+  };
+}
 
 function slowApply(status: NodeStatus): Problem | null {
   const { id, applyMs, applyLagMs } = status;
@@ -89,6 +106,7 @@ export function resourceProblems(
   timeMs: number,
 ): (Problem | null)[] {
   return [
+    crashLoop(status),
     slowApply(status),
     lowDisk(status, checkup?.diskFullInMs ?? null),
     failingSnapshots(status, address),

@@ -94,7 +94,12 @@ export interface DiskReport {
   freeBytes(): number | null;
   /** What was kept last, also by an earlier process; `null` for nothing. */
   lastFailure(): NodeFailure | null;
-  /** Keeps why the node stops, even if the disk is full. A node that starts passes `null`. */
+  /** See `NodeStatus.restarts`. */
+  restarts(): number;
+  /**
+   * Keeps why the node stops or does not start, even if the disk is full. A node that starts passes
+   * `null`.
+   */
   keepFailure(failure: NodeFailure | null): Promise<void>;
 }
 

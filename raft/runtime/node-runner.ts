@@ -9,6 +9,7 @@ import type { MainInput, PeerInput } from '../core/input.ts';
 import type { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown } from '../errors.ts';
+import { failureOf } from '../failure.ts';
 import type { NodeFailure } from '../node-status.ts';
 import type { ObservationData } from '../observation.ts';
 import { supportsClose } from '../ports/transport.ts';
@@ -32,7 +33,6 @@ import { MainLane } from './main-lane/main-lane.ts';
 import { NodeTimers } from './main-lane/node-timers.ts';
 import { InFlightEntries, PendingReplies } from './main-lane/pending-replies.ts';
 import { Requests } from './main-lane/requests.ts';
-import { failureOf } from '../failure.ts';
 import { PeerFailures } from './metrics/peer-failures.ts';
 import type { Telemetry } from './metrics/telemetry.ts';
 import { Observers } from './observers.ts';
@@ -153,7 +153,11 @@ export class NodeRunner implements NodeContext {
   /** Reads the stores, builds the node and starts its lanes. Go: `NewRaft`. */
   static async start(given: Parts, owner: () => unknown): Promise<NodeRunner> {
     checkReleased(given);
-    const runner = new NodeRunner(given, await readNode(given), owner);
+    const started = await readNode(given).catch(async (error: unknown) => {
+      await given.logs?.diskReport?.keepFailure(failureOf(asError(error), clockOf(given.config)));
+      throw error;
+    });
+    const runner = new NodeRunner(given, started, owner);
     runner.#listen();
     if (given.config.restoreCommittedLogs === true) {
       await runner.fsm.untilFinished(runner.node.lastApplied)?.catch(async (error: unknown) => {

@@ -37,6 +37,7 @@ export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
     diskFreeBytes: logs.diskReport?.freeBytes() ?? null,
     certificateEndMs: layer.certificateEnd?.getTime() ?? null,
     failure: logs.diskReport?.lastFailure() ?? null,
+    restarts: logs.diskReport?.restarts() ?? 0,
   };
   const members = node.members.length > 0 ? node.members : expectedMembers(parts);
   // Without a reason, it may only be replaying the entry that has opened its cluster.

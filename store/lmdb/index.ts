@@ -24,6 +24,7 @@ import type {
 } from '../../raft/ports/log.ts';
 import { checkLogs, checkRange, collectRange } from '../arguments.ts';
 import { decodeRecord, decodeUint64, encodeLog, encodeUint64, type Pair } from '../entry-codec.ts';
+import { keepRefusal } from '../failure-file.ts';
 import { StableKeys } from '../stable-keys.ts';
 import { StagedCommitIndex } from '../staged-commit-index.ts';
 import { LMDBEnvironment } from './lmdb-environment.ts';
@@ -227,6 +228,7 @@ export async function newLMDBStore(options: LMDBStoreOptions): Promise<LMDBStore
     return new LMDBStore(environment);
   } catch (thrown) {
     await environment.close();
+    await keepRefusal(options.path, thrown);
     throw thrown;
   }
 }

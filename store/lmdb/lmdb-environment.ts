@@ -11,7 +11,7 @@ import { onDisk } from '../../internal/thread-pool.ts';
 import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS, syncDirectory } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
 import type { Pair } from '../entry-codec.ts';
-import { FailureFile } from '../failure-file.ts';
+import { FailureFile, keepRefusal } from '../failure-file.ts';
 import { checkKeys, type KeyDatabase, type SegmentEnd } from '../stable-keys.ts';
 import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
@@ -161,7 +161,9 @@ export class LMDBEnvironment implements KeyDatabase {
       return await LMDBEnvironment.#open(lock, opener, await checkDirectory(lock.path));
     } catch (thrown) {
       await lock?.release();
-      throw openError(thrown, path);
+      const error = openError(thrown, path);
+      await keepRefusal(path, error);
+      throw error;
     }
   }
 

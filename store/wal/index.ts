@@ -14,6 +14,7 @@
 import { checkObject } from '../../internal/checks.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { wholeNumber } from '../../internal/readers.ts';
+import { keepRefusal } from '../failure-file.ts';
 import { LMDBEnvironment } from '../lmdb/lmdb-environment.ts';
 import { openError } from '../lmdb/lmdb-errors.ts';
 import { openSegments, WALStore } from './wal-store.ts';
@@ -57,6 +58,8 @@ export async function newWALStore(options: WALStoreOptions): Promise<WALStore> {
     return new WALStore(environment, await openSegments(parts));
   } catch (thrown) {
     await environment.close();
-    throw openError(thrown, path);
+    const error = openError(thrown, path);
+    await keepRefusal(path, error);
+    throw error;
   }
 }

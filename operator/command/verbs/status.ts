@@ -1,6 +1,8 @@
 import { stat } from 'node:fs/promises';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { nullIfMissing } from '../../../store/data-files.ts';
+import { isAddress } from '../../stored/places.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
 import type { Health } from '../../verdict/verdict-types.ts';
 import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
@@ -73,9 +75,11 @@ export function addStatus({ command, terminal, exit }: Program): void {
     .option('--watch', 'ask again every second, until Ctrl-C')
     .option('--json', 'print one line of JSON')
     .action(async (target: string, flags: Flags) => {
-      const isDirectory = (await stat(target).catch(() => null))?.isDirectory() === true;
-      if (!isDirectory && !/:\d+$/.test(target)) {
-        const text = `expected host:port or a data directory, got ${target}`;
+      const found = isAddress(target) ? null : await stat(target).catch(nullIfMissing);
+      const isDirectory = found?.isDirectory() === true;
+      if (!isDirectory && !isAddress(target)) {
+        const what = found === null ? 'does not exist' : 'is a file';
+        const text = `expected host:port or a data directory, got ${target}, which ${what}`;
         throw new Failure(Exit.CouldNotAsk, text);
       }
       exit(await (isDirectory ? showDirectory : showCluster)(target, flags, terminal));

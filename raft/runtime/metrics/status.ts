@@ -46,6 +46,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     certificateEndMs: parts.trans.certificateEnd?.getTime() ?? null,
     snapshotFailure: runner.snapshots.failure,
     failure: failure && { ...failure },
+    restarts: parts.logs.diskReport?.restarts() ?? 0,
   };
 }
 
