@@ -31,9 +31,9 @@ function textOf(line: string, row: number): string {
   return `<text x="${MARGIN_PX}" y="${y}" xml:space="preserve">${content}</text>`;
 }
 
-/** A terminal of 100 columns with these lines. */
+/** A terminal of 80 columns with these lines. */
 export function terminalPicture(lines: readonly string[]): string {
-  const [width, height] = [100 * COLUMN_PX + 2 * MARGIN_PX, lines.length * LINE_PX + 2 * MARGIN_PX];
+  const [width, height] = [80 * COLUMN_PX + 2 * MARGIN_PX, lines.length * LINE_PX + 2 * MARGIN_PX];
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" width="${width}" height="${height}" fill="#e6edf3"`,
     ` viewBox="0 0 ${width} ${height}" font-family="Menlo, Consolas, monospace" font-size="14">`,

@@ -77,6 +77,14 @@ async function adviceOf({ tlsCert }: ConnectionFlags): Promise<string> {
   return `it may refuse your certificate (${own})`;
 }
 
+/** With line breaks, the error of a server could forge a line of advice. */
+function inOneLine(error: unknown): never {
+  if (error instanceof Error && error.message.includes('\n')) {
+    error.message = error.message.replaceAll('\n', ' ');
+  }
+  throw error;
+}
+
 /** A server that is asked. The id is empty if only the address is known. */
 export type Recipient = Pick<Server, 'id' | 'address'>;
 
@@ -158,7 +166,7 @@ export class Connection {
     timeoutMs: number,
   ): Promise<Answer> {
     const encoded = { kind: request.kind, body: encodeBody(question), timeoutMs };
-    const body = await this.#send(route, this.#clients[request.right], encoded);
+    const body = await this.#send(route, this.#clients[request.right], encoded).catch(inOneLine);
     return decodeBody(request.name, body, request.answer);
   }
 

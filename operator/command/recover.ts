@@ -82,7 +82,7 @@ async function request(
   );
   const answers = await askFormerMembers(members, flags);
   const others = answers.filter(({ member }) => member.id !== id);
-  for (const answer of others) terminal.print(describe(answer));
+  for (const answer of others) terminal.print(printable(describe(answer)));
   const objection = validateRecovery(survivor, answers);
   if (objection !== null) throw refusal(objection);
   const heard = answers.flatMap(({ status }) => (status instanceof Error ? [] : [status.id]));
@@ -102,9 +102,8 @@ async function request(
 export async function recover(
   directory: string,
   flags: RecoverFlags,
-  given: Terminal,
+  terminal: Terminal,
 ): Promise<void> {
-  const terminal = { ...given, print: (line: string) => given.print(printable(line)) };
   const { mayStart, lines } = await verify(directory);
   if (!mayStart) {
     for (const line of lines) terminal.print(line);

@@ -5,6 +5,8 @@ import { isSystemError } from '../stored/findings.ts';
 import { NotADataDirectory } from '../stored/places.ts';
 import { Command, CommanderError } from './libraries.ts';
 import { Exit, Failure } from './terminal/exit.ts';
+import { WIDTH } from './terminal/format.ts';
+import { guarded } from './terminal/guarded.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { addBackup, addInspect, addRestore } from './verbs/backup.ts';
 import { addCompare } from './verbs/compare.ts';
@@ -55,14 +57,16 @@ const PATH_MISTAKES = new Map([
 ]);
 
 /** Runs `quorate` with these arguments, and returns its exit code. */
-export async function run(args: readonly string[], terminal: Terminal): Promise<Exit> {
+export async function run(args: readonly string[], given: Terminal): Promise<Exit> {
+  const terminal = guarded(given);
   const { version } = createRequire(import.meta.url)('quorate/package.json');
   const command = new Command('quorate')
     .description('See, steer and save a quorate cluster.')
     .version(version)
     .addHelpText('after', EXIT_CODES)
+    .configureHelp({ helpWidth: WIDTH })
     .configureOutput({
-      writeOut: (text) => terminal.print(text.trimEnd()),
+      writeOut: (text) => terminal.print(text.trimEnd(), 'verbatim'),
       writeErr: (text) => terminal.note(text.trimEnd()),
     })
     .exitOverride();

@@ -25,7 +25,7 @@ import { PIPE, withProgress } from './pipes.ts';
 
 const POLL_MS = 250;
 const STEPS_FOR_REPLICAS = `These are replicas: a restore makes a new cluster of them.
-do: 1. stop every replica, and run for each: npx quorate reset DIR   (it says what to add)
+do: 1. stop every replica, and run "npx quorate reset DIR" for each (it says what to add)
     2. on one of them, run: npx quorate restore FILE DIR
     3. start all of them`;
 

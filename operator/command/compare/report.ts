@@ -66,10 +66,10 @@ function replaceAdvice({ members, isReplica }: Comparison, good: Server, odd: Se
   const steps = members
     .filter(({ id }) => odd.includes(id))
     .flatMap(({ id, address, suffrage }) => {
-      const empty = `do: stop ${id}, run npx quorate reset DIR there, and start it`;
+      const empty = `do: stop ${id}, run "npx quorate reset DIR" there, and start it`;
       const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
       const add = `do: npx quorate members add ${good.address} ${id} ${address}${flag}`;
-      const wait = `do: wait until npx quorate status ${good.address} says HEALTHY`;
+      const wait = `do: wait until "npx quorate status ${good.address}" says HEALTHY`;
       return isReplica ? [empty, wait] : [empty, add, wait];
     });
   return [

@@ -102,7 +102,7 @@ export class Session {
   /** Nobody can say yet what became of a change. */
   unknown(what: string, error: Error | null): Failure {
     const why = error === null ? '' : ` (${printable(error.message)})`;
-    const advice = `look with npx quorate status ${this.address} before you try again`;
+    const advice = `look with "npx quorate status ${this.address}" before you try again`;
     return new Failure(Exit.Unknown, `unknown: ${what}${why}\ndo: ${advice}`);
   }
 }

@@ -13,7 +13,8 @@ import {
 } from '../../../dev/documentation/surveys.ts';
 import { terminalPicture, withEscapes } from '../../../dev/documentation/terminal-picture.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
-import { jsonLine, statusLines } from './lines.ts';
+import { jsonOf } from '../terminal/format.ts';
+import { statusLines } from './lines.ts';
 
 const PICTURED: Changes[] = [
   {},
@@ -40,15 +41,21 @@ it('the picture in the documents shows what is printed', async () => {
   await expect(picture).toMatchFileSnapshot('../../../docs/pictures/status.svg');
 });
 
-it('fits 100 columns with long names', () => {
+it.each([
+  ['cfg-', '.cfg.default.svc.cluster.local:7000'],
+  ['settings-service-production-eu-central-', '.example.com:7000'],
+])('fits 80 columns, and shows ids like %s and their addresses whole', (prefix, domain) => {
   const members = MEMBERS.map((one) => ({
     ...one,
-    id: one.id === 'a' ? 'a' : one.id.repeat(36),
-    address: `${one.id}.quorate.default.svc.cluster.local:7000`,
+    id: one.id === 'a' ? 'a' : prefix + one.id,
+    address: prefix + one.id + domain,
   }));
-  for (const changes of [{}, { all: LEADERLESS }]) {
+  for (const changes of [{}, { all: LEADERLESS }, { all: { certificateEndMs: NOW_MS + DAY_MS } }]) {
     const lines = statusLines(verdictOf(surveyWith(changes, members)), (_, text) => text);
-    expect(lines.filter((line) => line.length > 100)).toEqual([]);
+    expect(lines.filter((line) => line.length > 80)).toEqual([]);
+    const text = lines.join(' ').replaceAll(/ +/g, ' ');
+    for (const { id, address } of members) expect(text).toContain(`${id} at ${address}`);
+    expect(lines.filter((line) => /^\S+-[bc] +(follower|WAITING)/.test(line))).toHaveLength(2);
   }
 });
 
@@ -59,7 +66,7 @@ it('prints no control character that a server has sent', () => {
   );
   const changes: Changes = { all: { clusterName: evil }, [evil]: { kind: 'silent', error: evil } };
   const verdict = verdictOf(surveyWith(changes, members));
-  const text = statusLines(verdict, (_, content) => content).join('') + jsonLine(verdict);
+  const text = statusLines(verdict, (_, content) => content).join('') + jsonOf(verdict);
   expect(text).toContain('x[2J is down');
   expect(text).not.toMatch(/[\p{Cc}\p{Cf}]/u);
 });

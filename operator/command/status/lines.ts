@@ -2,46 +2,38 @@ import { printable } from '../../../internal/log/printable.ts';
 import { shownBytes, shownCount, shownDuration } from '../../../internal/log/units.ts';
 import { LIMITS } from '../../verdict/resource-findings.ts';
 import type { Finding, ServerRow, Verdict } from '../../verdict/verdict-types.ts';
-import { tableOf } from '../terminal/format.ts';
+import { tableOf, WIDTH, wrapped } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 
 type Style = Terminal['style'];
 type Colour = 'green' | 'yellow' | 'red' | 'bold' | 'dim';
 type Cell = readonly [text: string, colour?: Colour | false];
 
-const WIDTH = 100;
 const MIN_NAME_WIDTH = 10;
 const COLOURS = { HEALTHY: 'green', 'AT RISK': 'yellow', DOWN: 'red', UNKNOWN: 'red' } as const;
-const HEADINGS = 'server,address,role,stored,applied,heard,disk free,certificate'.split(',');
+const HEADINGS = 'server,address,role,stored,applied,heard,disk free,cert'.split(',');
 
-/** Breaks a text between words. A command in backticks stays whole, so that it can be copied. */
-function wrapped(text: string, width: number): string[] {
-  const lines: string[] = [];
-  for (const word of printable(text).match(/(`[^`]*`|\S)+/g) ?? []) {
-    const last = lines.at(-1);
-    if (last === undefined || last.length + word.length >= width) lines.push(word);
-    else lines[lines.length - 1] = `${last} ${word}`;
-  }
-  return lines;
-}
+/** A text of a server is one paragraph: with line breaks it could forge a step. */
+const paragraph = (text: string, width = WIDTH, indent = ''): string[] =>
+  wrapped(printable(text), width, indent);
 
 /** The cause of a finding, and then its advice. */
 export function findingLines({ cause, advice }: Finding, style: Style): string[] {
   const label = 'do: ';
   const steps = advice.flatMap((step) =>
-    wrapped(step, WIDTH - label.length).map(
+    paragraph(step, WIDTH - label.length).map(
       (line, i) => (i === 0 ? style('cyan', label) : ' '.repeat(label.length)) + line,
     ),
   );
-  return [...wrapped(cause, WIDTH).map((line) => style('bold', line)), ...steps];
+  return [...paragraph(cause).map((line) => style('bold', line)), ...steps];
 }
 
 function headLines(verdict: Verdict, style: Style): string[] {
   const { health, summary, clusterID, clusterName, term, commitIndex } = verdict;
-  const [first = '', ...rest] = wrapped(summary, WIDTH - health.length - 2);
-  const head = `${style('bold', style(COLOURS[health], health))}  ${first}`;
+  const [first = '', ...rest] = paragraph(`${health}  ${summary}`);
+  const head = `${style('bold', style(COLOURS[health], health))}${first.slice(health.length)}`;
   if (term === 0) return [head, ...rest];
-  const name = printable(clusterName || clusterID.slice(0, 8) || '?').slice(0, 40);
+  const name = printable(clusterName || clusterID.slice(0, 8) || '?').slice(0, 32);
   const facts = `cluster ${name}, term ${term}, entry ${shownCount(commitIndex)}`;
   const gap = WIDTH - `${health}  ${summary}${facts}`.length;
   return gap < 2
@@ -78,26 +70,39 @@ function cellsOf(row: ServerRow, verdict: Verdict): Cell[] {
   ];
 }
 
-/** Cuts the addresses, and then the names, as far as the table needs it to fit. */
-function fitted(rows: readonly (readonly Cell[])[]): Cell[][] {
-  const widths = (rows[0] ?? []).map((_, i) =>
-    Math.max(...rows.map((row) => row[i]?.[0].length ?? 0)),
-  );
-  for (const column of [1, 0]) {
-    const excess = widths.reduce((sum, width) => sum + 2 + width) - WIDTH;
-    widths[column] = Math.max((widths[column] ?? 0) - Math.max(excess, 0), MIN_NAME_WIDTH);
-  }
-  const cut = (text: string, width = 0): string =>
-    text.length > width ? `${text.slice(0, width - 1)}…` : text;
-  return rows.map((row) => row.map(([text, colour = false], i) => [cut(text, widths[i]), colour]));
+function widthOf(rows: readonly (readonly Cell[])[]): number {
+  const widths = HEADINGS.map((_, i) => Math.max(...rows.map((row) => row[i]?.[0].length ?? -2)));
+  return widths.reduce((sum, width) => sum + 2 + width);
 }
 
+/** Cuts the middle out of long names: those of one cluster often differ only at their end. */
+function withShortNames(rows: readonly (readonly Cell[])[]): Cell[][] {
+  const longest = Math.max(...rows.map((row) => row[0]?.[0].length ?? 0));
+  const half = Math.floor(Math.max(longest - (widthOf(rows) - WIDTH) - 1, MIN_NAME_WIDTH) / 2);
+  const cut = (name: string): string =>
+    name.length > 2 * half + 1 ? `${name.slice(0, half)}…${name.slice(-half)}` : name;
+  return rows.map((row) =>
+    row.map((cell, i) => (i === 0 ? [cut(cell[0]), cell[1] ?? false] : cell)),
+  );
+}
+
+/** Addresses that do not fit into the table follow it, whole, so that they can be copied. */
 function tableLines(verdict: Verdict, style: Style): string[] {
   const hasTLS = verdict.servers.some(({ certificateEndMs }) => certificateEndMs !== null);
   const headings = HEADINGS.map((text): Cell => [text, 'dim']);
-  const rows = [headings, ...verdict.servers.map((row) => cellsOf(row, verdict))];
-  const shown = fitted(rows.map((row) => (hasTLS ? row : row.slice(0, -1))));
-  return tableOf(shown.map((row) => row.map(([text, tint]) => (tint ? style(tint, text) : text))));
+  const all = [headings, ...verdict.servers.map((row) => cellsOf(row, verdict))];
+  const rows = all.map((row) => (hasTLS ? row : row.slice(0, -1)));
+  const linesOf = (shown: readonly (readonly Cell[])[]): string[] =>
+    tableOf(shown.map((row) => row.map(([text, tint]) => (tint ? style(tint, text) : text))));
+  if (widthOf(rows) <= WIDTH) return linesOf(rows);
+  const narrow = rows.map((row) => row.toSpliced(1, 1));
+  const addresses = verdict.servers.flatMap(({ id, address }) =>
+    paragraph(`${id || '?'} at ${address}`, WIDTH, '  '),
+  );
+  return [
+    ...linesOf(widthOf(narrow) <= WIDTH ? narrow : withShortNames(narrow)),
+    ...addresses.map((line) => style('dim', line)),
+  ];
 }
 
 /** Says why the table has little of some servers. */
@@ -105,7 +110,7 @@ function raftOnlyLines({ servers }: Verdict, style: Style): string[] {
   const ids = servers.filter(({ isRaftOnly }) => isRaftOnly).map(({ id }) => id);
   if (ids.length === 0) return [];
   const text = `Only Raft answers at ${ids.join(', ')}. If that is Node, serveOperator() shows more.`;
-  return wrapped(text, WIDTH).map((line) => style('dim', line));
+  return paragraph(text).map((line) => style('dim', line));
 }
 
 /** The version in force of each state machine, and the replicas whose code has another. */
@@ -115,23 +120,18 @@ function versionLines({ machines }: Verdict): string[] {
     const notes = others.map(({ id, version }) => `${id} has ${version || 'none'}`).join(', ');
     return `${name || 'machine'} ${inForce}${notes && ` (${notes})`}`;
   });
-  return shown.length === 0 ? [] : wrapped(`versions: ${shown.join(', ')}`, WIDTH);
+  return shown.length === 0 ? [] : paragraph(`versions: ${shown.join(', ')}`, WIDTH, '  ');
 }
 
 /** What `quorate status` prints: the verdict, the facts, and what to do. */
 export function statusLines(verdict: Verdict, style: Style): string[] {
   const versions = versionLines(verdict).map((line) => style('dim', line));
   const table = [...tableLines(verdict, style), ...versions, ...raftOnlyLines(verdict, style)];
-  const notes = verdict.notes.flatMap(({ cause }) => wrapped(`note: ${cause}`, WIDTH));
+  const notes = verdict.notes.flatMap(({ cause }) => paragraph(`note: ${cause}`, WIDTH, '      '));
   return [
     ...headLines(verdict, style),
     ...(verdict.term === 0 && verdict.health === 'UNKNOWN' ? [] : table),
-    ...notes,
+    ...(notes.length === 0 ? [] : ['', ...notes]),
     ...verdict.findings.flatMap((finding) => ['', ...findingLines(finding, style)]),
   ];
-}
-
-/** One line of JSON. `JSON.stringify` alone lets some control characters pass. */
-export function jsonLine(value: object): string {
-  return JSON.stringify(value, (_, one) => (typeof one === 'string' ? printable(one) : one));
 }

@@ -21,6 +21,13 @@ it('the help of each verb has an example of it', async () => {
   }
 });
 
+it('each help fits 80 columns', async () => {
+  for (const verb of [[], ...(await verbsOf())]) {
+    const lines = (await quorate(...verb, '--help')).out.split('\n');
+    expect(lines.filter((line) => line.length > 80)).toEqual([]);
+  }
+});
+
 it('--version prints the version of the package', async () => {
   const { version } = JSON.parse(await readFile('package.json', 'utf8'));
   expect(await quorate('--version')).toEqual({ code: 0, out: version, err: '' });

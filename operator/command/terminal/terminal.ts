@@ -2,11 +2,12 @@ import process from 'node:process';
 import { styleText } from 'node:util';
 import { confirm, isCancel, text } from '../libraries.ts';
 import { Exit, Failure } from './exit.ts';
+import { wrappedMessage } from './format.ts';
 
 /** How a verb talks to the person who runs it. Tests bring their own. */
 export interface Terminal {
-  /** Writes a line of the result to standard output. */
-  print(line: string): void;
+  /** Writes a line of the result to standard output. A screen wraps it, unless it is verbatim. */
+  print(line: string, form?: 'verbatim'): void;
   /** Writes a line about the run to standard error. */
   note(line: string): void;
   /** Colours text, if standard output is a terminal that wants colours. */
@@ -21,10 +22,15 @@ export interface Terminal {
 
 const canAsk = (): boolean => process.stdin.isTTY && process.stderr.isTTY;
 
+/** A pipe or a file gets each message as one line, which `grep` finds. */
+function fitted(message: string, { isTTY }: { readonly isTTY?: boolean }): string {
+  return isTTY ? wrappedMessage(message) : message;
+}
+
 /** The terminal of this process. */
 export const processTerminal: Terminal = {
-  print: (line) => console.log(line),
-  note: (line) => console.error(line),
+  print: (line, form) => console.log(form === 'verbatim' ? line : fitted(line, process.stdout)),
+  note: (line) => console.error(fitted(line, process.stderr)),
   style: (format, content) =>
     process.stdout.isTTY && process.stdout.hasColors() ? styleText(format, content) : content,
   clear: () => console.clear(),

@@ -3,7 +3,7 @@ import type { NodeStatus } from '../../../raft/node-status.ts';
 import { LOCKS, type LockList } from '../../../replica/admin/locks.ts';
 import { STATUS } from '../../requests/status.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
-import { tableOf } from '../terminal/format.ts';
+import { jsonOf, tableOf } from '../terminal/format.ts';
 import { addVerb, type Program } from './verb.ts';
 
 const NO_LOCKS: LockList = { requests: [], count: 0 };
@@ -41,7 +41,7 @@ export function addLocks({ command, terminal }: Program): void {
         const locks = status.isReplica ? await connection.call(to, LOCKS, null) : NO_LOCKS;
         const warning = warningOf(status);
         if (warning !== null) terminal.note(warning);
-        if (flags.json) terminal.print(JSON.stringify(locks, null, 2));
+        if (flags.json) terminal.print(jsonOf(locks, 2), 'verbatim');
         else if (status.isReplica) for (const line of linesOf(locks)) terminal.print(line);
       }),
     );

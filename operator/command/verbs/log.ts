@@ -1,5 +1,4 @@
 import { stat } from 'node:fs/promises';
-import { printable } from '../../../internal/log/printable.ts';
 import { shownCount } from '../../../internal/log/units.ts';
 import { isEntryName } from '../../../raft/apply-failure.ts';
 import type { EntryExcerpt, LogPage } from '../../requests/read-log.ts';
@@ -9,7 +8,7 @@ import { InvalidArgumentError, Option } from '../libraries.ts';
 import { describeEntry } from '../log/describe-entry.ts';
 import { type Selection, selectFromDirectory, selectFromServer } from '../log/select-entries.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
-import { tableOf } from '../terminal/format.ts';
+import { jsonOf, tableOf } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { addVerb, type Program, wholeFlag } from './verb.ts';
 
@@ -70,7 +69,7 @@ function shownEntry(entry: EntryExcerpt, maxLength: number) {
 function print(page: LogPage, flags: LogFlags, terminal: Terminal): void {
   const maxLength = flags.json || flags.entry !== undefined ? FULL_LENGTH : ROW_LENGTH;
   const entries = page.entries.map((entry) => shownEntry(entry, maxLength));
-  if (flags.json) return terminal.print(JSON.stringify({ ...page, entries }, null, 2));
+  if (flags.json) return terminal.print(jsonOf({ ...page, entries }, 2), 'verbatim');
   const rows = entries.map(({ name, time, kind }) => [name, time ?? '-', kind]);
   const [head = '', ...lines] = tableOf([['index@term:checksum', 'time', 'kind'], ...rows]);
   // The content is no column of the table, which would pad all rows to the longest.
@@ -97,7 +96,7 @@ export function addLog({ command, terminal, exit }: Program): void {
     .option('--json', 'print JSON')
     .action(async (source: string, flags: LogFlags) => {
       const page = await select(source, flags, (text) => {
-        terminal.note(printable(text));
+        terminal.note(text);
         exit(Exit.Problem);
       });
       if (flags.entry !== undefined) expectEntry(page, flags.entry);

@@ -7,9 +7,10 @@ import { verdictOf } from '../../verdict/verdict.ts';
 import type { Health } from '../../verdict/verdict-types.ts';
 import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
 import { directoryFinding, NO_FAILURE } from '../status/directory.ts';
-import { findingLines, jsonLine, statusLines } from '../status/lines.ts';
+import { findingLines, statusLines } from '../status/lines.ts';
 import { examine } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
+import { jsonOf } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { addVerb, type Program } from './verb.ts';
 
@@ -29,8 +30,8 @@ interface Flags extends ConnectionFlags {
 async function showDirectory(directory: string, flags: Flags, terminal: Terminal): Promise<Exit> {
   if (flags.watch) throw new Failure(Exit.CouldNotAsk, '--watch needs an address, got a directory');
   const finding = await directoryFinding(directory);
-  const lines = flags.json ? [jsonLine(finding)] : findingLines(finding, terminal.style);
-  terminal.print(lines.join('\n'));
+  const lines = flags.json ? [jsonOf(finding)] : findingLines(finding, terminal.style);
+  terminal.print(lines.join('\n'), 'verbatim');
   return finding.code === NO_FAILURE ? Exit.Good : Exit.Problem;
 }
 
@@ -55,12 +56,12 @@ function showCluster(address: string, flags: Flags, terminal: Terminal): Promise
   return Connection.use(flags, (connection) => {
     const show = async (): Promise<Exit> => {
       const verdict = verdictOf(await examine(connection, address));
-      const lines = flags.json ? [jsonLine(verdict)] : statusLines(verdict, terminal.style);
+      const lines = flags.json ? [jsonOf(verdict)] : statusLines(verdict, terminal.style);
       if (flags.watch && !flags.json) {
         terminal.clear?.();
         lines.push('', terminal.style('dim', new Date(verdict.timeMs).toISOString()), '');
       }
-      terminal.print(lines.join('\n'));
+      terminal.print(lines.join('\n'), 'verbatim');
       return EXITS[verdict.health];
     };
     return flags.watch ? watch(show) : show();
