@@ -1,5 +1,6 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
@@ -20,6 +21,7 @@ import { PROBE_KIND, RELAY_KIND, type RelayQuestion, readRaftFacts } from '../re
 import type { AdminRequest, Right } from '../requests/request.ts';
 import { tokenOfProcess } from '../requests/token.ts';
 import type { RaftFacts } from '../verdict/survey.ts';
+import { isStream, readStream } from './backup/pipes.ts';
 import type { Command } from './libraries.ts';
 import { Routes } from './survey/routes.ts';
 
@@ -48,6 +50,17 @@ export function withConnectionFlags(verb: Command): Command {
     .option('--header <byte>', 'the first byte, if the port also carries other protocols');
 }
 
+const pemFiles = new WeakMap<ConnectionFlags, Map<string, Promise<Buffer>>>();
+
+/** Reads each file of a run once, because it may be a pipe. */
+function readPEM(flags: ConnectionFlags, path: string): Promise<Buffer> {
+  const files = pemFiles.get(flags) ?? new Map<string, Promise<Buffer>>();
+  const read = () => (isStream(path) ? buffer(readStream(path)) : readFile(path));
+  const bytes = files.get(path) ?? read();
+  pemFiles.set(flags, files.set(path, bytes));
+  return bytes;
+}
+
 async function openLayer(flags: ConnectionFlags): Promise<StreamLayer> {
   const { tlsCa: ca, tlsCert: cert, tlsKey: key, tlsServerName: serverName } = flags;
   if ((ca ?? cert ?? key ?? serverName) === undefined) return newTCPStreamLayer(UNUSED_PORT, null);
@@ -56,9 +69,9 @@ async function openLayer(flags: ConnectionFlags): Promise<StreamLayer> {
     throw new RaftError('ERR_INVALID_ARGUMENT', text);
   }
   return newTLSStreamLayer(UNUSED_PORT, null, {
-    ca: await readFile(ca),
-    cert: await readFile(cert),
-    key: await readFile(key),
+    ca: await readPEM(flags, ca),
+    cert: await readPEM(flags, cert),
+    key: await readPEM(flags, key),
     logger: silentLogger,
     ...(serverName !== undefined && { serverName }),
   });
@@ -70,10 +83,11 @@ function headerOf({ header }: ConnectionFlags): number | null {
   throw new RaftError('ERR_INVALID_ARGUMENT', `expected --header from 0 to 255, got ${header}`);
 }
 
-async function adviceOf({ tlsCert }: ConnectionFlags): Promise<string> {
+async function adviceOf(flags: ConnectionFlags): Promise<string> {
+  const { tlsCert } = flags;
   if (tlsCert === undefined)
     return 'is it the Raft port? Then it may need the --tls flags, or --header';
-  const own = describeCertificate(new X509Certificate(await readFile(tlsCert)));
+  const own = describeCertificate(new X509Certificate(await readPEM(flags, tlsCert)));
   return `it may refuse your certificate (${own})`;
 }
 

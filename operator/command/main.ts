@@ -2,14 +2,23 @@
 /** The command `npx quorate`. */
 import process from 'node:process';
 import { hasCode } from '../../raft/errors.ts';
-import { run } from './run.ts';
+import { describeError, run } from './run.ts';
+import { Exit } from './terminal/exit.ts';
 import { processTerminal } from './terminal/terminal.ts';
 
 // After `| head -1`, a change must still run to its end, and keep its exit code.
-for (const stream of [process.stdout, process.stderr]) {
-  stream.on('error', (error) => {
-    if (!hasCode(error, 'EPIPE')) throw error;
-  });
-}
+let lostOutput: Error | null = null;
+process.stdout.on('error', (error) => {
+  if (!hasCode(error, 'EPIPE')) lostOutput = error;
+});
+process.stderr.on('error', () => {});
 
-process.exitCode = await run(process.argv.slice(2), processTerminal);
+const code = await run(process.argv.slice(2), processTerminal);
+process.exitCode = code;
+
+// The error of the last write comes after the run.
+process.once('beforeExit', () => {
+  if (lostOutput === null || code === Exit.CouldNotAsk) return;
+  processTerminal.note(`standard output: ${describeError(lostOutput)}`);
+  process.exitCode = code || Exit.CouldNotAsk;
+});

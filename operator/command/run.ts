@@ -1,4 +1,5 @@
 import { createRequire } from 'node:module';
+import { MsgpackError } from '../../internal/msgpack/error.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError, codeOf } from '../../raft/errors.ts';
 import { isSystemError } from '../stored/findings.ts';
@@ -50,11 +51,23 @@ const EXIT_CODES = `
 Exit codes: 0 good; 1 a problem was found, or a check refused; 2 could not ask;
 3 the cluster takes no writes; 4 the outcome of a change is unknown.`;
 
-const PATH_MISTAKES = new Map([
-  ['ENOENT', 'expected a file or its directory to exist: '],
-  ['ENOTDIR', 'expected a directory, got a file: '],
-  ['EISDIR', 'expected a file, got a directory: '],
+const MISTAKES = new Map([
+  ['ENOENT', 'expected a file or directory that exists'],
+  ['ENOTDIR', 'expected a directory, got a file'],
+  ['EISDIR', 'expected a file, got a directory'],
+  ['ENOSPC', 'the disk is full, so nothing whole was written'],
+  ['EPIPE', 'the pipe was closed before all was written'],
 ]);
+
+/** One line for what a person can mend, and the stack for a bug. */
+export function describeError(error: Error): string {
+  const ours = [Failure, NotADataDirectory, RaftError, MsgpackError];
+  if (ours.some((type) => error instanceof type)) return error.message;
+  if (!isSystemError(error)) return error.stack ?? error.message;
+  const mistake = MISTAKES.get(codeOf(error));
+  if (mistake === undefined) return error.message;
+  return 'path' in error ? `${mistake}: ${error.path}` : mistake;
+}
 
 /** Runs `quorate` with these arguments, and returns its exit code. */
 export async function run(args: readonly string[], given: Terminal): Promise<Exit> {
@@ -64,7 +77,7 @@ export async function run(args: readonly string[], given: Terminal): Promise<Exi
     .description('See, steer and save a quorate cluster.')
     .version(version)
     .addHelpText('after', EXIT_CODES)
-    .configureHelp({ helpWidth: WIDTH })
+    .configureHelp({ helpWidth: WIDTH, minWidthToWrap: 20 })
     .configureOutput({
       writeOut: (text) => terminal.print(text.trimEnd(), 'verbatim'),
       writeErr: (text) => terminal.note(text.trimEnd()),
@@ -80,10 +93,7 @@ export async function run(args: readonly string[], given: Terminal): Promise<Exi
     return code;
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode === 0 ? Exit.Good : Exit.CouldNotAsk;
-    const isOurs = [Failure, NotADataDirectory, RaftError].some((type) => error instanceof type);
-    const { message, stack = message } = asError(error);
-    const mistake = PATH_MISTAKES.get(codeOf(asError(error))) ?? '';
-    terminal.note(isOurs || isSystemError(error) ? mistake + message : stack);
+    terminal.note(describeError(asError(error)));
     return error instanceof Failure ? error.exit : Exit.CouldNotAsk;
   }
 }

@@ -1,7 +1,7 @@
 import type { ClusterView, ServerView } from './cluster-view.ts';
 
 /** A word of a command line. Names come from other machines, and advice is pasted into shells. */
-function quoted(word: string): string {
+export function quoted(word: string): string {
   return /^[\w.:@/[\]-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }
 

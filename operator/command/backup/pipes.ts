@@ -1,9 +1,11 @@
-import { createWriteStream } from 'node:fs';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { createReadStream, createWriteStream, fstatSync, statSync } from 'node:fs';
+import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
+import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import { isatty } from 'node:tty';
 import { shownBytes } from '../../../internal/log/units.ts';
 import { type Backup, readArchive, writeArchive } from '../../archive/archive.ts';
 import { checkBackup, writeArchiveFile } from '../../archive/archive-file.ts';
@@ -11,43 +13,81 @@ import { Exit, Failure } from '../terminal/exit.ts';
 
 /** In place of a file: standard input or output. */
 export const PIPE = '-';
+const DESCRIPTOR = /^\/(dev\/std(in|out)|(dev|proc\/self)\/fd\/\d+)$/;
 const CLEAR_LINE = '\r\u001B[K';
 
 /** Throws if the bytes of an archive would come from a person, or go to one. */
 export function expectPipe(stream: { readonly isTTY?: boolean }): void {
   if (stream.isTTY !== true) return;
-  throw new Failure(Exit.CouldNotAsk, `expected a pipe or a file for "${PIPE}", got a terminal`);
+  throw new Failure(Exit.CouldNotAsk, 'expected a pipe or a file, got a terminal');
 }
 
-/** Writes an archive to standard output, and checks the bytes that were written. */
-async function writeArchiveToPipe(archive: AsyncIterable<Uint8Array>): Promise<void> {
-  // The callback of `write` gets the same error.
-  process.stdout.once('error', () => {});
+/** True for a pipe, a device or an open descriptor: it is read once, and has no name to replace. */
+export function isStream(file: string): boolean {
+  if (file === PIPE || DESCRIPTOR.test(file)) return true;
+  const found = statSync(file, { throwIfNoEntry: false });
+  return found !== undefined && (found.isFIFO() || found.isCharacterDevice());
+}
+
+/** True if the bytes for this file go where the command prints. */
+export function isStandardOutput(file: string): boolean {
+  if (file === PIPE) return true;
+  const [found, own] = [statSync(file, { throwIfNoEntry: false }), fstatSync(1)];
+  return isStream(file) && found?.dev === own.dev && found.ino === own.ino;
+}
+
+/** The bytes of a file for which {@link isStream} is true. */
+export function readStream(file: string): Readable {
+  if (file !== PIPE && file !== '/dev/stdin') return createReadStream(file);
+  expectPipe(process.stdin);
+  return process.stdin;
+}
+
+/** Writes an archive chunk by chunk, and checks the bytes that were written. */
+async function writeChecked(
+  archive: AsyncIterable<Uint8Array>,
+  write: (chunk: Uint8Array) => Promise<void>,
+): Promise<void> {
   async function* written(): AsyncGenerator<Uint8Array, void> {
     for await (const chunk of archive) {
-      await new Promise<void>((resolve, reject) => {
-        process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
-      });
+      await write(chunk);
       yield chunk;
     }
   }
   await readArchive(written(), checkBackup);
 }
 
-/** Writes the archive of a backup to a file or to standard output. */
-export function saveBackup(file: string, backup: Backup): Promise<void> {
-  const archive = writeArchive(backup);
-  return file === PIPE ? writeArchiveToPipe(archive) : writeArchiveFile(file, archive);
+function writeStandardOutput(chunk: Uint8Array): Promise<void> {
+  return new Promise((resolve, reject) => {
+    process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
+  });
 }
 
-/** Calls `use` with a path that can be read several times: standard input is copied to a file. */
+/** Writes the archive of a backup to a file or a stream. */
+export async function saveBackup(file: string, backup: Backup): Promise<void> {
+  const archive = writeArchive(backup);
+  if (!isStream(file)) return writeArchiveFile(file, archive);
+  if (isStandardOutput(file)) {
+    // The callback of `write` gets the same error.
+    process.stdout.once('error', () => {});
+    return writeChecked(archive, writeStandardOutput);
+  }
+  const stream = await open(file, 'w');
+  try {
+    expectPipe({ isTTY: isatty(stream.fd) });
+    await writeChecked(archive, (chunk) => stream.writeFile(chunk));
+  } finally {
+    await stream.close();
+  }
+}
+
+/** Calls `use` with a path that can be read several times: a stream is copied to a file. */
 export async function withFile<T>(file: string, use: (path: string) => Promise<T>): Promise<T> {
-  if (file !== PIPE) return use(file);
-  expectPipe(process.stdin);
+  if (!isStream(file)) return use(file);
   const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
   try {
     const path = join(directory, 'backup.tar.gz');
-    await pipeline(process.stdin, createWriteStream(path, { mode: 0o600 }));
+    await pipeline(readStream(file), createWriteStream(path, { mode: 0o600 }));
     return await use(path);
   } finally {
     await rm(directory, { recursive: true, force: true });

@@ -81,7 +81,7 @@ it('a backup has all writes before it, is never half, and is stale only on reque
   expect(await backUp()).toMatchObject({ code: 0 });
 
   vi.restoreAllMocks();
-  expect((await quorate('backup', cluster.addresses[leader], directory)).err).toMatch('no file');
+  expect((await quorate('backup', cluster.addresses[leader], directory)).err).toMatch('is neither');
   await cluster.stop(leader, other);
   expect(await backUp()).toMatchObject({ code: 3, err: expect.stringContaining('add --stale') });
   expect(await backUp('--stale')).toMatchObject({ code: 0, out: expect.stringMatching('STALE') });

@@ -6,6 +6,8 @@ import { wrappedMessage } from './format.ts';
 
 /** How a verb talks to the person who runs it. Tests bring their own. */
 export interface Terminal {
+  /** The person is root, and so owns the files that a verb makes. */
+  readonly isRoot?: boolean;
   /** Writes a line of the result to standard output. A screen wraps it, unless it is verbatim. */
   print(line: string, form?: 'verbatim'): void;
   /** Writes a line about the run to standard error. */
@@ -29,6 +31,7 @@ function fitted(message: string, { isTTY }: { readonly isTTY?: boolean }): strin
 
 /** The terminal of this process. */
 export const processTerminal: Terminal = {
+  isRoot: process.getuid?.() === 0,
   print: (line, form) => console.log(form === 'verbatim' ? line : fitted(line, process.stdout)),
   note: (line) => console.error(fitted(line, process.stderr)),
   style: (format, content) =>

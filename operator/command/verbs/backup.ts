@@ -9,12 +9,13 @@ import { isAddress, refuseBareHost } from '../../stored/places.ts';
 import { download, reach } from '../backup/download.ts';
 import { backUp } from '../backup/from-disk.ts';
 import { inspect, linesOf } from '../backup/inspect.ts';
-import { expectPipe, PIPE, withFile } from '../backup/pipes.ts';
+import { expectPipe, isStandardOutput, isStream, readStream, withFile } from '../backup/pipes.ts';
 import { restoreCluster } from '../backup/restore-cluster.ts';
 import { restoreDirectory } from '../backup/restore-directory.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { expectYes, type Terminal } from '../terminal/terminal.ts';
+import { noteOwner } from './owner.ts';
 import { addVerb, type Program, wholeFlag } from './verb.ts';
 
 /** Waits for work that reads a backup. If that is damaged, the verb ends with exit code 1. */
@@ -28,11 +29,11 @@ async function failOnDamage<T>(file: string, advice: string, work: Promise<T>): 
 }
 
 async function expectPlaceFor(file: string, terminal: Terminal, flags: { yes?: boolean }) {
-  if (file === PIPE) return expectPipe(process.stdout);
+  if (isStandardOutput(file)) expectPipe(process.stdout);
+  if (isStream(file)) return;
   const found = statSync(file, { throwIfNoEntry: false });
-  // The rename at the end would replace a device such as /dev/stdout.
   if (found?.isFile() === false) {
-    const text = `expected the name of a file or "${PIPE}", got ${file}, which is no file`;
+    const text = `expected the name of a file or a pipe, got ${file}, which is neither`;
     throw new Failure(Exit.CouldNotAsk, text);
   }
   if (found === undefined || flags.yes) return;
@@ -62,7 +63,7 @@ export function addBackup({ command, terminal }: Program): void {
             return download(connection, server, file, flags.stale === true);
           })
         : await backUp(source, file);
-      if (file === PIPE) terminal.note(line);
+      if (isStandardOutput(file)) terminal.note(line);
       else terminal.print(line);
     });
 }
@@ -100,9 +101,10 @@ export function addRestore({ command, terminal }: Program): void {
           await Connection.use(flags, (open) =>
             restoreCluster(open, terminal, path, target, flags),
           );
-        } else
-          for (const line of await restoreDirectory(path, target, tokensAbove))
-            terminal.print(line);
+          return;
+        }
+        for (const line of await restoreDirectory(path, target, tokensAbove)) terminal.print(line);
+        await noteOwner(target, terminal);
       };
       await failOnDamage(file, 'Nothing was changed.', withFile(file, restore));
     });
@@ -113,9 +115,9 @@ export function addInspect({ command, terminal }: Program): void {
   const description = 'check a backup, and show its age and what is in it';
   const examples = ['inspect monday.tar.gz', 'inspect - < monday.tar.gz'] as const;
   addVerb(command, 'inspect <file>', description, ...examples).action(async (file) => {
-    const isPipe = file === PIPE;
-    if (isPipe) expectPipe(process.stdin);
-    const reading = isPipe ? readArchive(process.stdin, inspect) : readArchiveFile(file, inspect);
+    const reading = isStream(file)
+      ? readArchive(readStream(file), inspect)
+      : readArchiveFile(file, inspect);
     const backup = await failOnDamage(file, 'do: copy it again, or use another backup', reading);
     for (const line of linesOf(backup)) terminal.print(line);
   });

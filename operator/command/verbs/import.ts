@@ -2,6 +2,7 @@ import { IMPORT_STORES, importDirectory } from '../import/import.ts';
 import { DamagedSource } from '../import/source-file.ts';
 import { Option } from '../libraries.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
+import { noteOwner } from './owner.ts';
 import { addVerb, type Program } from './verb.ts';
 
 const REPLACE_GO_SERVER =
@@ -22,5 +23,6 @@ export function addImport({ command, terminal }: Program): void {
       throw new Failure(Exit.Problem, text);
     }
     terminal.print(`ok: start the server on ${to}, and never again on ${from}`);
+    await noteOwner(to, terminal);
   });
 }

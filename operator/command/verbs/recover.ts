@@ -1,5 +1,6 @@
 import { withConnectionFlags } from '../connection.ts';
 import { recover } from '../recover.ts';
+import { noteOwner } from './owner.ts';
 import { addVerb, type Program } from './verb.ts';
 
 /** Adds `quorate recover`. */
@@ -8,5 +9,8 @@ export function addRecover({ command, terminal }: Program): void {
   withConnectionFlags(addVerb(command, 'recover <dir>', description, 'recover /data'))
     .option('-y, --yes', 'silent members are lost for good')
     .option('--cancel', 'take the request back before the next start')
-    .action((directory, flags) => recover(directory, flags, terminal));
+    .action(async (directory, flags) => {
+      await recover(directory, flags, terminal);
+      await noteOwner(directory, terminal);
+    });
 }

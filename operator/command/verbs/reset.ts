@@ -11,6 +11,7 @@ import type { StoredData } from '../../reset/stored-data.ts';
 import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import type { Terminal } from '../terminal/terminal.ts';
+import { noteOwner } from './owner.ts';
 import { addVerb, type Program } from './verb.ts';
 
 interface ResetFlags extends ConnectionFlags {
@@ -66,6 +67,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
   });
   const moved = movedTo.map((path) => `moved: to ${path}, which you may delete later`);
   for (const line of [`ok: ${reason}`, ...moved, ...steps]) terminal.print(printable(line));
+  await noteOwner(directory, terminal);
 }
 
 /** Adds `quorate reset`. */
