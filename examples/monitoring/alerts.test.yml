@@ -53,6 +53,8 @@ tests:
     input_series:
       - series: 'raft_failure_tolerance{server_id="a"}'
         values: 1x5 0x7 NaN NaN NaN
+      - series: 'raft_voters{server_id="a"}'
+        values: 3x20
     alert_rule_test:
       - { alertname: QuorateNoFailureTolerance, eval_time: 10m }
       - alertname: QuorateNoFailureTolerance
@@ -135,3 +137,49 @@ tests:
               summary: 'The certificate of a ends in less than 14 days.'
               do: 'Renew it now. After its end, the server gets no new connections.'
       - { alertname: QuorateCertificateEnds, eval_time: 12m }
+  # All processes die; later their nodes have stopped, and then Prometheus has no targets.
+  - interval: 1m
+    input_series:
+      - series: 'raft_running{server_id="a"}'
+        values: 1x5 stale _x4 0x4 1x4
+      - series: 'raft_running{server_id="b"}'
+        values: 1x2 stale
+    alert_rule_test:
+      - { alertname: QuorateAllDown, eval_time: 6m }
+      - alertname: QuorateAllDown
+        eval_time: 8m
+        exp_alerts: &allDown
+          - exp_labels: { severity: 'critical' }
+            exp_annotations:
+              summary: 'No server runs, so writes are refused.'
+              do: 'Run "npx quorate status DIR" on each machine. It says why, and what to do.'
+      - { alertname: QuorateAllDown, eval_time: 14m, exp_alerts: *allDown }
+      - { alertname: QuorateAllDown, eval_time: 18m }
+      - { alertname: QuorateAllDown, eval_time: 40m, exp_alerts: *allDown }
+  - interval: 1m
+    input_series:
+      - series: 'raft_commit_wait_seconds{server_id="a"}'
+        values: 0x5 30+60x4 NaN NaN
+    alert_rule_test:
+      - { alertname: QuorateWritesHang, eval_time: 6m }
+      - alertname: QuorateWritesHang
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: 'critical', server_id: 'a' }
+            exp_annotations:
+              summary: 'a leads, but its writes are not committed.'
+              do: 'Run "npx quorate status ADDRESS". It names the server or the link that fails.'
+      - { alertname: QuorateWritesHang, eval_time: 12m }
+  # A cluster of one that pauses once for half a minute: nothing ever fires.
+  - interval: 15s
+    input_series:
+      - { series: 'up{job="quorate",instance="a:9464"}', values: 1x39 0 0 1x80 }
+      - { series: 'raft_running{server_id="a"}', values: 1x39 stale _ 1x80 }
+      - { series: 'raft_has_leader{server_id="a"}', values: 1x39 stale _ 0 1x80 }
+      - { series: 'raft_commit_wait_seconds{server_id="a"}', values: 0x39 stale _ 30 0x80 }
+      - { series: 'raft_leader_changes{server_id="a"}', values: 1x42 2x80 }
+      - { series: 'raft_failure_tolerance{server_id="a"}', values: 0x120 }
+      - { series: 'raft_voters{server_id="a"}', values: 1x120 }
+    promql_expr_test:
+      - expr: 'count_over_time(ALERTS{alertstate="firing"}[30m])'
+        eval_time: 30m

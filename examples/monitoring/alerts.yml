@@ -9,6 +9,21 @@ groups:
         annotations:
           summary: 'The server at {{ $labels.instance }} does not run.'
           do: 'Run "npx quorate status ADDRESS" with any member. It says why, and what to do.'
+      # If one Prometheus watches several clusters, repeat this rule with the label of each.
+      - alert: QuorateAllDown
+        expr: absent(raft_running == 1)
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No server runs, so writes are refused.'
+          do: 'Run "npx quorate status DIR" on each machine. It says why, and what to do.'
+      - alert: QuorateWritesHang
+        expr: raft_commit_wait_seconds > 5
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.server_id }} leads, but its writes are not committed.'
+          do: 'Run "npx quorate status ADDRESS". It names the server or the link that fails.'
       - alert: QuorateNoLeader
         expr: raft_has_leader == 0 and raft_running == 1
         for: 1m
@@ -16,8 +31,9 @@ groups:
         annotations:
           summary: '{{ $labels.server_id }} has no leader, so it refuses writes.'
           do: 'Run "npx quorate status ADDRESS". Start the servers that are down, or mend the network.'
+      # One or two voters never have a server to spare.
       - alert: QuorateNoFailureTolerance
-        expr: raft_failure_tolerance == 0
+        expr: raft_failure_tolerance == 0 and raft_voters > 2
         for: 5m
         labels: { severity: warning }
         annotations:

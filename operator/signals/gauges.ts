@@ -45,6 +45,7 @@ export const GAUGES: Readonly<Record<string, Gauge>> = {
   'raft.disk_free_bytes': ({ status }) => status.diskFreeBytes,
   'raft.certificate_end_seconds': ({ status: { certificateEndMs: endMs } }) =>
     endMs === null ? null : endMs / 1000,
+  'raft.voters': ({ status }) => votersOf(status).length,
   'raft.failure_tolerance': failureTolerance,
   'raft.follower.lag_entries': ({ status: { followers, lastIndex } }) =>
     new Map(followers.map(({ id, matchIndex }) => [id, Math.max(lastIndex - matchIndex, 0)])),
