@@ -69,6 +69,6 @@ export async function refuseGoFiles(path: string, depth: number): Promise<void> 
     `${file} is a file of ${kind}, in which a Go server keeps its log and its vote, and quorate ` +
       'cannot run on it: stop that server, convert its data directory with "npx quorate import ' +
       'FROM TO", and start on TO (docs/mixed-clusters.md). If the file belongs to no Raft server, ' +
-      'move it away',
+      'give this server a directory of its own',
   );
 }

@@ -18,7 +18,7 @@ export const UNFINISHED_RESTORE: Pending = {
 const RESTORE: Pending = {
   what: 'A restored backup waits in this directory: the next start makes a new cluster of it.',
   advice: [
-    'if the old cluster is gone, start this replica, and the others empty',
+    'if the old cluster is gone, start this replica, and the others after their reset',
     'if the old cluster works, give the backup up, and this replica joins: npx quorate reset DIR',
   ],
 };

@@ -29,7 +29,7 @@ const NEW_CLUSTER = 'at its next start, this server becomes the only member of a
 /** No record says where a database is. A start without it fails before the recovery begins. */
 const WITH_DATABASE = [
   `not checked: the database. If it is there and whole, ${NEW_CLUSTER}`,
-  'do: keep the database of this server, and empty those of the others',
+  'do: keep the database of this server; the others get new ones after their reset',
 ];
 
 const NEXT_STEPS = [

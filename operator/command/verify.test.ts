@@ -314,9 +314,9 @@ describe('verify', () => {
     const id = await snapshot(7, 1);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'state of 8');
     expect(await text()).toMatch(/bad: .*state\.bin: expected checksum/);
-    expect(await text()).toMatch(/do: .*quorate reset/);
+    expect(await text()).toMatch(/do: Do not start .*quorate reset/);
     await snapshot(4, 1);
-    expect(await text()).toMatch(/do: Move the directory of that snapshot away/);
+    expect(await text()).toMatch(/do: No write is lost, as the log has what that snapshot had/);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'short');
     expect(await text()).toMatch(/state\.bin: expected 10 bytes, it has 5/);
     await writeFile(join(directory, 'snapshots', id, 'meta.json'), '{');
@@ -347,7 +347,7 @@ describe('verify', () => {
     const id = await snapshot(7, 1);
     await snapshot(4, 1);
     await writeFile(join(directory, 'snapshots', id, 'state.bin'), 'state of 8');
-    expect(await text()).toMatch(/do: Move the directory of that snapshot away/);
+    expect(await text()).toMatch(/do: No write is lost, as the log has what that snapshot had/);
     const lmdb = await newLMDBStore({ path: join(directory, 'raft') });
     await lmdb.deleteRange(5, 5);
     await lmdb.close();

@@ -20,7 +20,7 @@ import { readPending, UNFINISHED_RESTORE } from './read-pending.ts';
 const NO_STORE = 'log: none; a server does not start without its log, term and vote';
 const IN_A_DATABASE =
   'state: in a database, which only a start checks; the snapshots are checkpoints without its ' +
-  'data. Keep the database with the log, and empty it after a reset';
+  'data. Keep the database with the log; after a reset, the server needs a new one';
 /** No record says where a database is. */
 const UNCHECKED = 'not checked: whether the database is there and whole. All else is good';
 

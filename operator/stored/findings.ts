@@ -27,8 +27,8 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     `Do not start the server on this data: ${REPLACE}. ` +
     'Without a quorum of healthy nodes: see "npx quorate recover" or "npx quorate restore".',
   'drop-snapshot':
-    'Move the directory of that snapshot away: the node starts from its log, and from an older ' +
-    'snapshot if there is one.',
+    `No write is lost, as the log has what that snapshot had: ${REPLACE}. ` +
+    'If no other server can lead, see "The only copy" in docs/damaged-data.md.',
   none:
     'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
     'place. Check the disk.',

@@ -114,7 +114,7 @@ it('an empty replica neither founds nor joins while a database has commands', as
   const address = await freeAddress();
   for (const options of [{}, { peers: undefined, address, join: [await freeAddress()] }]) {
     const starting = start('new', database.machine(), options);
-    await expect(starting).rejects.toThrow(/the log of this replica is missing.*empty it/);
+    await expect(starting).rejects.toThrow(/the log of this replica is missing.*a new database/);
   }
 });
 

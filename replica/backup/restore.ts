@@ -85,7 +85,7 @@ export async function checkRecovery(store: ReplicaStore, isFounder: boolean): Pr
 
 /** The error of a restore that would replace data. */
 export function notEmpty(got: string): RaftError {
-  const advice = 'take a new one, or empty it with "npx quorate reset DIR"';
+  const advice = 'take a new one, or run "npx quorate reset DIR"';
   return new RaftError('ERR_CANT_BOOTSTRAP', `expected an empty directory, got ${got}: ${advice}`);
 }
 

@@ -158,7 +158,7 @@ export class ReplicaSnapshots {
       const error = new RaftError(
         'ERR_STARTUP',
         `expected ${nameOfMachine(name)} ${before}, as in the last checkpoint, got one ${now}: ` +
-          'to change it, run "npx quorate reset DIR", and empty all databases of this replica',
+          'to change it, run "npx quorate reset DIR", and give this replica new databases',
       );
       this.#state.refuse(error);
     }

@@ -26,6 +26,6 @@ export async function keepClusterName(stable: StableStore, name: string): Promis
   throw new RaftError(
     'ERR_INVALID_CONFIG',
     `expected cluster "${stored}", to which the data of this replica belongs, got "${name}": ` +
-      `start it with cluster: '${stored}', or with an empty directory`,
+      `start it with cluster: '${stored}', or correct the path of its data`,
   );
 }

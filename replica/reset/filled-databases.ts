@@ -19,11 +19,11 @@ export async function refuseFilledDatabases(parts: RunnerParts, isEmpty: boolean
     const how =
       machine instanceof MapMachine
         ? 'run "npx quorate reset DIR --map MAP --give-up unknown"'
-        : 'empty it';
+        : 'give it a new database';
     const text = isEmpty
       ? 'the log of this replica is missing: put the data directory back. Only if the others ' +
         `take writes without this replica, ${how}`
-      : 'the data directory has a backup: give the machine an empty database';
+      : 'the data directory has a backup: give the machine a new database';
     throw new RaftError(
       'ERR_WRONG_DATABASE',
       `${database} is at entry ${database.index}, but ${text}`,

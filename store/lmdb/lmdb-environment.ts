@@ -110,7 +110,7 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
   throw new RaftError(
     'ERR_STORE_VERSION',
     `its format is "${format}", made by another release, and this one reads "${expected}": ` +
-      'use the release that wrote it, or empty this server with "npx quorate reset DIR"',
+      'use the release that wrote it, or run "npx quorate reset DIR"',
   );
 }
 

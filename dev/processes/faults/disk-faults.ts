@@ -181,7 +181,7 @@ async function damagedSnapshot(context: FaultContext): Promise<void> {
     return;
   }
   const advice = await damage(context, id, target);
-  if (!advice.includes('Move the directory of that snapshot away')) {
+  if (!advice.includes('the log has what that snapshot had')) {
     await replaceMember(context, id);
     return;
   }

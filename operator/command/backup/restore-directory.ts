@@ -31,6 +31,6 @@ export async function restoreDirectory(
     `the backup is whole: cluster ${printable(cluster)}, up to entry ${index}`,
     `writes after ${info.time.toISOString()} are lost; jobs of once since then may run again`,
     ...(info.isStale === true ? ['the backup is STALE: the same may hold for earlier ones'] : []),
-    `ok: start the replica on ${directory}, and all others on empty directories`,
+    `ok: start the replica on ${directory}, and the others; first reset those with old data`,
   ];
 }

@@ -66,11 +66,11 @@ function replaceAdvice({ members, isReplica }: Comparison, good: Server, odd: Se
   const steps = members
     .filter(({ id }) => odd.includes(id))
     .flatMap(({ id, address, suffrage }) => {
-      const empty = `do: stop ${id}, run "npx quorate reset DIR" there, and start it`;
+      const reset = `do: stop ${id}, run "npx quorate reset DIR" there, and start it`;
       const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
       const add = `do: npx quorate members add ${good.address} ${id} ${address}${flag}`;
       const wait = `do: wait until "npx quorate status ${good.address}" says HEALTHY`;
-      return isReplica ? [empty, wait] : [empty, add, wait];
+      return isReplica ? [reset, wait] : [reset, add, wait];
     });
   return [
     `do: save the state of the majority: npx quorate backup ${good.address} majority.snap`,
@@ -86,7 +86,8 @@ function restoreAdvice(isReplica: boolean, address: string): string[] {
     '    1. stop all clients: later writes would be lost',
     `    2. take a new backup: npx quorate backup ${address} right.snap`,
     isReplica
-      ? '    3. stop all servers, and start a new cluster: npx quorate restore right.snap EMPTY_DIR'
+      ? '    3. stop all servers, and give each a new directory. On one, before they start: ' +
+        'npx quorate restore right.snap NEW_DIR'
       : `    3. give it to all servers: npx quorate restore right.snap ${address}`,
   ];
 }

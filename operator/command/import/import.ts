@@ -39,7 +39,9 @@ function checkTarget(from: string, to: string, unfinished: string): void {
   }
   if (existsSync(to)) throw new NotADataDirectory(`expected a target that is new, got ${to}`);
   if (existsSync(unfinished)) {
-    throw new NotADataDirectory(`${unfinished} exists: if no other import runs, remove it`);
+    throw new NotADataDirectory(
+      `${unfinished} exists: another import runs, or was killed. Name another target`,
+    );
   }
 }
 

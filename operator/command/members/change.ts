@@ -26,7 +26,7 @@ function stateOf(members: readonly Server[], id: string): string {
 async function expectAnswer(session: Session, { id, address }: Plan): Promise<void> {
   const [asked] = (await session.survey(address)).servers;
   if (asked !== undefined && !('error' in asked.answer)) return;
-  throw refusal(`${id} does not answer at ${address}`, `start ${id} with an empty directory`);
+  throw refusal(`${id} does not answer at ${address}`, `start ${id} first`);
 }
 
 /**

@@ -6,7 +6,7 @@ import { noteOwner } from './owner.ts';
 import { addVerb, type Program } from './verb.ts';
 
 const REPLACE_GO_SERVER =
-  'Remove the server from the cluster, start it on an empty directory and add it again ' +
+  'Take this server out with "npx quorate members remove", and add a new one in its place ' +
   '(docs/mixed-clusters.md).';
 
 /** Adds `quorate import`. */

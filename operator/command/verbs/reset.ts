@@ -40,7 +40,10 @@ async function nextSteps(data: StoredData): Promise<string[]> {
   const names = await durableMachines(data);
   if (names.length === 0 && (await data.record(DATABASES)).length === 0) return [start];
   const which = names.length === 0 ? '' : ` (${names.join(', ')})`;
-  return [`do: empty the database of each state machine on disk${which} that was not moved`, start];
+  return [
+    `do: give a new database to each state machine on disk${which} that was not moved`,
+    start,
+  ];
 }
 
 async function reset(directory: string, flags: ResetFlags, terminal: Terminal): Promise<void> {
@@ -65,7 +68,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
       ? new Failure(Exit.Problem, `refused: ${message}`)
       : error;
   });
-  const moved = movedTo.map((path) => `moved: to ${path}, which you may delete later`);
+  const moved = movedTo.map((path) => `moved: to ${path}`);
   for (const line of [`ok: ${reason}`, ...moved, ...steps]) terminal.print(printable(line));
   await noteOwner(directory, terminal);
 }

@@ -19,7 +19,7 @@ import { replicate } from '../replication/replication.ts';
 import type { RequestID } from '../request-id.ts';
 import { type CatchUp, type Leadership, Progress } from '../state-parts.ts';
 
-const RESET = 'Empty it with "npx quorate reset DIR"';
+const RESET = 'Run "npx quorate reset DIR" for it';
 
 /** Rounds in which a new server must catch up. */
 const MAX_ROUNDS = 10;

@@ -13,7 +13,7 @@ import type { DurableState } from './durable-state.ts';
 
 /** What an operator does when a database and the stores do not belong together. */
 export const JOIN_AFRESH =
-  'run "npx quorate reset DIR", empty the database, and let this server join again';
+  'run "npx quorate reset DIR", and let this server join again with a new database';
 
 interface Starting {
   readonly stable: StableStore;
@@ -110,7 +110,7 @@ async function expectEmpty(database: Database): Promise<void> {
   await database.open();
   if (database.position === null) return;
   const text = `expected ${database} to be empty, as it is new to this data directory`;
-  const got = `got one at entry ${database.index}: move it away, and the start fills a new one`;
+  const got = `got one at entry ${database.index}: give it a new path, which the start fills`;
   throw new RaftError('ERR_WRONG_DATABASE', `${text}, ${got}`);
 }
 

@@ -33,7 +33,7 @@ export async function startFsm(
     throw new RaftError(
       'ERR_STATE_DAMAGED',
       'the last run ended while the state machine restored a snapshot, and the store has none: ' +
-        'put it back, or delete the data of the state machine and start once without ' +
+        'put it back, or start once with a new state machine and without ' +
         'noSnapshotRestoreOnStart',
     );
   }
