@@ -25,6 +25,7 @@ it('the demo stays up until Ctrl-C, and another one runs beside it on other port
   const beside = await runProgram(DEMO);
   expect(beside.out).toMatch(/^Verdict: good\..*\n\n\$ npx quorate status .*\nHEALTHY /m);
   expect(beside.out).toMatch(/npm run demo -- --stay\n$/);
+  expect(beside.out).not.toMatch(/^.{81}/m);
   expect(beside.code).toBe(0);
   expect((await fetch(url)).status).toBe(200);
   expect(leftData()).toHaveLength(1);
