@@ -183,7 +183,7 @@ describe('quorate reset', () => {
       if (outcome.code === 0) break;
       await expect(start('a')).rejects.toMatchObject({ code: 'ERR_RESET_UNFINISHED' });
     }
-    const [, movedTo = ''] = /finished now\nmoved: to (.*),/.exec(outcome.out) ?? [];
+    const [, movedTo = ''] = /finished now\nmoved: to (.*)/.exec(outcome.out) ?? [];
     expect(await filesIn(movedTo)).toEqual(before);
     expect((await start('a')).map.size).toBe(0);
   });
