@@ -17,7 +17,7 @@ import { serveOperator } from '../index.ts';
 import { PROTOCOL_HEADER } from '../protocol/frames.ts';
 import { RequestClient } from '../protocol/request-client.ts';
 import { decodeBody, encodeBody } from '../requests/bodies.ts';
-import { STATUS } from '../requests/status.ts';
+import { PADDING_BYTES, STATUS } from '../requests/status.ts';
 
 const SOON = { timeout: GENEROUS_MS };
 const FAST = { heartbeatTimeout: 300, electionTimeout: 300, leaderLeaseTimeout: 300 };
@@ -151,6 +151,6 @@ it('a plain node tells its status only with the operator, and answers no replica
     });
   }
   await expect(ask('a', 1)).rejects.toThrow('a newRaft() node');
-  await expect(ask('a', STATUS.kind, 'x'.repeat(5000))).rejects.toThrow(peers.a);
+  await expect(ask('a', STATUS.kind, 'x'.repeat(2 * PADDING_BYTES))).rejects.toThrow(peers.a);
   await expect(ask('b')).rejects.toThrow('without an answer');
 });

@@ -169,7 +169,7 @@ describe('a survey', () => {
     const { a, b, c } = cluster.addresses;
     await cluster.stop('c');
     const look = () => Connection.use({}, async (open) => summaryOf(await survey(open, a)));
-    expect(await look()).toEqual(['a status', 'b raft', 'c silent a']);
+    expect(await look()).toEqual(['a status', 'b raft', 'c silent']);
     hide([b, c], [a]);
     expect(await look()).toEqual(['a status', 'b raft a', 'c silent a']);
   });

@@ -18,6 +18,7 @@ import { newTCPStreamLayer } from '../../../transport/stream/tcp-stream-layer.ts
 import { newTLSStreamLayer, type TLSOptions } from '../../../transport/stream/tls-stream-layer.ts';
 import { AdminClient, diallerOver } from '../../requests/admin-client.ts';
 import { encodeBody } from '../../requests/bodies.ts';
+import { CHECKUP } from '../../requests/checkup.ts';
 import { RELAY_KIND, RELAYED_KIND } from '../../requests/relay.ts';
 import { STATUS } from '../../requests/status.ts';
 import { operatorProtocol } from '../../serve-operator.ts';
@@ -82,7 +83,7 @@ it('a stranger at a port without TLS gets the status, and no other request works
   const before = membersOf(cluster.server('a').raft);
   const layer = await newTCPStreamLayer(ANY_PORT, null);
   onTestFinished(() => layer.close());
-  expect(await kindsThatWork(layer, cluster.addresses.a)).toEqual([STATUS.kind]);
+  expect(await kindsThatWork(layer, cluster.addresses.a)).toEqual([STATUS.kind, CHECKUP.kind]);
   expect(membersOf(cluster.server('a').raft)).toEqual(before);
 });
 
@@ -91,7 +92,7 @@ describe("a reader's certificate", () => {
     const cluster = await replicaCluster(() => ({ tls: member }));
     const before = membersOf(cluster.server('a').raft);
     const layer = await tlsLayer(reader);
-    expect(await kindsThatWork(layer, cluster.addresses.a)).toEqual([STATUS.kind]);
+    expect(await kindsThatWork(layer, cluster.addresses.a)).toEqual([STATUS.kind, CHECKUP.kind]);
     const stream = await layer.dial(cluster.addresses.a, GENEROUS_MS);
     const close = () => stream.destroy();
     stream.start({ received() {}, drained() {}, ended: close, failed: close });
