@@ -115,6 +115,11 @@ export class AdminServer {
   /** Only handlers answer here, so a request is never passed on a second time. */
   #answerRelayed(body: unknown, stream: StreamConnection): Promise<Uint8Array> {
     const question = decodeBody('relayed request', body, readRelayed);
+    const maxBytes = this.maxRequestBytes(question.kind);
+    if (question.body.length > maxBytes) {
+      const text = `expected a request of at most ${maxBytes} bytes, got ${question.body.length}`;
+      throw new RaftError('ERR_MALFORMED_MESSAGE', text);
+    }
     const { id } = this.#target.status();
     const isStatus = this.#handlers.get(question.kind)?.right === 'status';
     if (!isStatus && question.id !== id) {

@@ -25,6 +25,8 @@ import { PADDING_BYTES, STATUS } from './status.ts';
 /** How long a server waits for each of its attempts, in milliseconds. */
 export const ATTEMPT_LIMIT_MS = 2000;
 
+const UNKNOWN = 'it does not know that member yet';
+
 const readReplica = objectOf<ReplicaCheckup>({
   callError: orNull(readShown),
   expectedVoters: readNumber,
@@ -43,7 +45,7 @@ export const CHECKUP: AdminRequest<readonly ServerID[], Checkup> = {
   answer: objectOf<Checkup>({
     commitWaitMs: readNumber,
     isCommitting: readFlag,
-    lagging: listOf(objectOf<Lagging>({ id: readShown, isCatchingUp: readFlag })),
+    lagging: orNull(listOf(objectOf<Lagging>({ id: readShown, isCatchingUp: readFlag }))),
     diskFullInMs: orNull(readNumber),
     unreached: listOf(objectOf<Unreached>({ id: readShown, error: readShown })),
     replica: orNull(readReplica),
@@ -88,9 +90,11 @@ export class Checkups {
   }
 
   async #answer(ids: readonly ServerID[]): Promise<Checkup> {
+    const known = new Set(this.#target.status().members.map(({ id }) => id));
+    const whyUnreached = (id: ServerID) => (known.has(id) ? this.#whyUnreached(id) : UNKNOWN);
     const [replica = null, ...links] = await Promise.all([
       this.#target.checkReplica?.(),
-      ...[...new Set(ids)].map(async (id) => ({ id, error: await this.#whyUnreached(id) })),
+      ...[...new Set(ids)].map(async (id) => ({ id, error: await whyUnreached(id) })),
     ]);
     const unreached = links.flatMap(({ id, error }) => (error === null ? [] : { id, error }));
     return { ...this.#target.progress(), unreached, replica };
@@ -99,7 +103,7 @@ export class Checkups {
   /** A caller never gives the address: it could then reach every host that this server reaches. */
   async #reach(id: ServerID): Promise<void> {
     const member = this.#target.status().members.find((one) => one.id === id);
-    if (member === undefined) throw new Error('it does not know that member yet');
+    if (member === undefined) throw new Error(UNKNOWN);
     const body = encodeBody(new Uint8Array(PADDING_BYTES));
     const request = { kind: STATUS.kind, body, timeoutMs: ATTEMPT_LIMIT_MS };
     const client = new AdminClient(this.#target.dialler, this.#target.clock, '');

@@ -24,7 +24,9 @@ const isLeader = ({ role }: NodeStatus) => role === 'Leader';
 function failureTolerance({ status, progress, silenceMs }: Reading): number | null {
   if (!isLeader(status)) return null;
   const voters = votersOf(status);
-  const behind = progress.lagging.flatMap(({ id, isCatchingUp }) => (isCatchingUp ? [] : id));
+  const behind = (progress.lagging ?? []).flatMap(({ id, isCatchingUp }) =>
+    isCatchingUp ? [] : id,
+  );
   const failed = status.followers
     .filter(({ id }) => voters.includes(id))
     .filter((one) => one.silenceMs >= silenceMs || one.matchIndex === 0 || behind.includes(one.id));

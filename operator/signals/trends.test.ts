@@ -35,7 +35,11 @@ it.each<[string, (second: number) => number, boolean[]]>([
     lastIndex: 10_000 + 100 * second,
     followers: [{ ...follower, matchIndex: matchIndexAt(second) }],
   }));
-  expect(lagging.map(({ isCatchingUp }) => isCatchingUp)).toEqual(expected);
+  expect(lagging?.map(({ isCatchingUp }) => isCatchingUp)).toEqual(expected);
+});
+
+it('does not know who lags in a term that has just begun', () => {
+  expect(progressAfter(20, (second) => ({ term: second < 18 ? 1 : 2 })).lagging).toBeNull();
 });
 
 it.each<[string, (second: number) => number, number | null]>([

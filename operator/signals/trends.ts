@@ -34,7 +34,6 @@ class Past<Value> {
 type Indexes = Pick<NodeStatus, 'term' | 'lastIndex' | 'followers'>;
 
 function laggingOf(before: Indexes, now: Indexes): Lagging[] {
-  if (before.term !== now.term) return [];
   const matched = new Map<ServerID, number>(
     before.followers.map(({ id, matchIndex }) => [id, matchIndex]),
   );
@@ -73,7 +72,7 @@ export class Trends {
     return {
       commitWaitMs: this.#isWaiting(status) ? nowMs - this.#awaited.sinceMs : 0,
       isCommitting: status.commitIndex > index || nowMs - atMs < PROGRESS_WINDOW_MS,
-      lagging: before === undefined ? [] : laggingOf(before.value, status),
+      lagging: before?.value.term === status.term ? laggingOf(before.value, status) : null,
       diskFullInMs: this.#diskFullInMs(status.diskFreeBytes, nowMs),
     };
   }

@@ -16,8 +16,8 @@ export interface Progress {
   readonly commitWaitMs: number;
   /** Its commit index has risen within the window. */
   readonly isCommitting: boolean;
-  /** None unless it leads. */
-  readonly lagging: readonly Lagging[];
+  /** None unless it leads; `null` until its term is as old as the window. */
+  readonly lagging: readonly Lagging[] | null;
   /** When its disk is full at the pace of the last ten minutes; `null` if it does not fill. */
   readonly diskFullInMs: number | null;
 }

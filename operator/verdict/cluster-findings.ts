@@ -1,6 +1,6 @@
 import { shownCount, shownDuration } from '../../internal/log/units.ts';
 import { addCommand, command } from './advice.ts';
-import { byNewestLog, type ClusterView, type ServerView } from './cluster-view.ts';
+import { byNewestLog, type ClusterView, type ServerView, twinsOf } from './cluster-view.ts';
 import { toleranceOf } from './summary.ts';
 import type { Finding } from './verdict-types.ts';
 
@@ -24,7 +24,7 @@ function recovery({ servers, clusterID }: ClusterView): string[] {
     !servers.some(({ id, isMember }) => isMember && id === answer.status.id);
   const unread = servers.filter(
     (server) =>
-      ['starting', 'refused', 'other-cluster'].includes(server.condition) ||
+      ['starting', 'refused'].includes(server.condition) ||
       (server.condition === 'other-server' && hasWrongID(server)),
   );
   if (unread.length > 0) return [`first do what is said of ${namesOf(unread)}, then ask again`];
@@ -55,15 +55,19 @@ function majorityLost(cluster: ClusterView): Finding {
   const needed = -toleranceOf(cluster.counts);
   const some =
     needed === 1 ? missing.map(({ id }) => id).join(' or ') : `${needed} of ${namesOf(missing)}`;
+  const twins = twinsOf(cluster);
   const which = needed < missing.length ? some : namesOf(missing);
   return {
     code: 'majority-lost',
     id: '',
     cause: `${noLeaderSince(cluster)}: too many servers are missing.`,
-    advice: [
-      `if their disks still exist, start ${which} with the old data. Nothing is lost then`,
-      ...recovery(cluster),
-    ],
+    advice:
+      twins.length > 0
+        ? [`first do what is said of ${namesOf(twins)}, then ask again`]
+        : [
+            `if their disks still exist, start ${which} with the old data. Nothing is lost then`,
+            ...recovery(cluster),
+          ],
   };
 }
 

@@ -63,6 +63,10 @@ const statusIn = (answer: Answer): NodeStatus | null =>
 export const idIn = (answer: Answer): ServerID =>
   answer.kind === 'raft' ? answer.id : (statusIn(answer)?.id ?? '');
 
+/** The members that run in another cluster of this name, as after a recovery. */
+export const twinsOf = ({ servers }: ClusterView): ServerView[] =>
+  servers.filter(({ condition }) => condition === 'other-cluster');
+
 /** Sorts the newest log first. */
 export const byNewestLog = (one: NodeStatus, other: NodeStatus): number =>
   other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex;

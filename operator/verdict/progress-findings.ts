@@ -34,7 +34,9 @@ function behind(cluster: ProgressView, server: CheckedServer): Problem | null {
   const check = `read the log of ${id}, and check its disk and the network from the leader to it`;
   const [state, advice] = follower?.getsSnapshot
     ? ['gets a snapshot', `wait: a large state takes minutes. If it lasts, ${check}`]
-    : ['does not catch up', check];
+    : cluster.leader?.checkup?.lagging
+      ? ['does not catch up', check]
+      : ['has not been seen to catch up', `ask again in ten seconds. If it lasts, ${check}`];
   const cause = `${id} lacks ${lacking(cluster, server)}, and ${state}${reason}.`;
   return { code: 'server-behind', cause, advice: [advice] };
 }
@@ -113,6 +115,7 @@ export function missingVoters({ servers, counts, writes, leader }: ProgressView)
   const option = absent.length > 0 ? 'peers' : 'discover.expect';
   const stopped = absent.filter((id) => !servers.some((one) => one.id === id && one.status));
   const who = stopped.join(' and ') || 'the missing ones';
+  const reset = command('reset', 'DIR');
   const start =
     absent.length > 0 && stopped.length === 0
       ? `do what is said of ${absent.join(' and ')}`
@@ -121,6 +124,10 @@ export function missingVoters({ servers, counts, writes, leader }: ProgressView)
   const has = `${counts.voters} ${counts.voters === 1 ? 'voter' : 'voters'}`;
   const cause = `The cluster has ${has}, but \`${option}\` of ${most.id} asks for ${most.expectedVoters}.`;
   const advice = [
+    // Old data of a majority would go on as the old cluster.
+    ...(stopped.length > 0 || absent.length === 0
+      ? [`if this cluster was recovered or restored, first run ${reset} for old data of ${who}`]
+      : []),
     start,
     `if the cluster is meant to be smaller, change \`${option}\`, and restart one replica at a time`,
   ];

@@ -5,7 +5,7 @@ import type { ClusterView, ServerView } from './cluster-view.ts';
 import { type BrokenLink, brokenLinksOf } from './links.ts';
 import { toleranceOf } from './summary.ts';
 
-/** While writes go on under a leader that gives no checkup, a smaller gap may be a burst. */
+/** While writes go on under a leader that tells no trend, a smaller gap may be a burst. */
 const BEHIND_ENTRIES = 10_000;
 /** The default timeout of a replica's `apply`. */
 const CALLER_TIMEOUT_MS = 10_000;
@@ -63,9 +63,9 @@ const seesCommits = (checkups: Checkups): boolean =>
 function paceOf(cluster: ClusterView, checkups: Checkups, server: ServerView): Pace {
   const { leader } = cluster;
   if (leader === null || leader === server) return 'keeps-up';
-  const seen = checkups.get(leader.id);
-  if (seen !== undefined) {
-    const lagging = seen.lagging.find(({ id }) => id === server.id);
+  const seen = checkups.get(leader.id)?.lagging;
+  if (seen) {
+    const lagging = seen.find(({ id }) => id === server.id);
     if (lagging === undefined) return 'keeps-up';
     return lagging.isCatchingUp ? 'catches-up' : 'behind';
   }

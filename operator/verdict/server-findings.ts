@@ -1,6 +1,6 @@
 import { shownDuration } from '../../internal/log/units.ts';
 import { addCommand, command, removal, replacement } from './advice.ts';
-import { type ClusterView, idIn, type ServerView } from './cluster-view.ts';
+import { type ClusterView, idIn, type ServerView, twinsOf } from './cluster-view.ts';
 import { failureFinding, knownFailureFinding, textOf } from './failure-finding.ts';
 import { catchingUp, progressProblems } from './progress-findings.ts';
 import type { CheckedServer, ProgressView } from './progress-view.ts';
@@ -11,6 +11,11 @@ const errorOf = ({ answer }: ServerView): string => ('error' in answer ? answer.
 
 function down(cluster: ClusterView, server: ServerView): Problem {
   const { id, follower, status } = server;
+  if (cluster.leader === null && twinsOf(cluster).length > 0) {
+    // With its old data, it could give a majority to a cluster that was given up.
+    const advice = [`leave ${id} stopped until you have chosen one of the two clusters`];
+    return { code: 'server-down', cause: `${id} is down: ${errorOf(server)}.`, advice };
+  }
   if (status?.failure) {
     const when = `${shownDuration(Math.max(cluster.timeMs - status.failure.timeMs, 0))} ago`;
     return failureFinding({ id, directory: 'DIR', failure: status.failure, when });

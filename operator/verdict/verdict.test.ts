@@ -69,6 +69,11 @@ const CASES: Record<string, [Changes, string, Checkups?]> = {
   'a lag that grows': [{}, 'AT RISK server-behind:c', { a: lags(false, 'c') }],
   'a lag that shrinks': [{}, 'HEALTHY (server-catches-up:c)', { a: lags(true, 'c') }],
   'a lag under a Go leader': [{ a: GO, c: { lastIndex: 9 } }, 'AT RISK server-behind:c'],
+  'a lag under a new leader': [
+    { c: { lastIndex: 9 } },
+    'AT RISK server-behind:c',
+    { a: { lagging: null } },
+  ],
   'a Go leader whose entries wait': [
     { a: { ...GO, lastIndex: LAST + 1 } },
     'UNKNOWN commits-unknown:a',
@@ -203,6 +208,14 @@ it('advises no recovery while a server has data that it has not read', () => {
   expect(adviceOf(changes)).not.toContain('recover');
 });
 
+it('advises to start no server with old data beside a recovered cluster', () => {
+  const recovered = { ...OTHERS, id: 'b', leader: 'b' };
+  expect(adviceOf({ a: LEADERLESS, b: recovered, c: SILENT })).not.toMatch(/start .* data/);
+  const replica = { ...REPLICA, peers: MEMBERS, expectedVoters: 3 };
+  const [finding] = verdictOf(surveyWith({}, MEMBERS.slice(0, 1), { a: { replica } })).findings;
+  expect(finding?.advice.join('\n')).toMatch(/recovered.*reset DIR.* b and c\nstart b and c/);
+});
+
 it('lets replicas join by themselves, and has plain nodes removed and added', () => {
   expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins by itself/);
   expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toMatch(/remove \S+ c`\n.*\n.*members add/);
@@ -216,7 +229,7 @@ it('names the network as a cause when a replica does not get in', () => {
   expect(adviceOf({ ...two, c: LEADERLESS })).toContain('check the network between c and a');
   const replica = { ...REPLICA, expectedVoters: 3, peers: MEMBERS };
   const { findings } = verdictOf(surveyWith({ ...two, c: SILENT }, MEMBERS, { a: { replica } }));
-  expect(findings[0]?.advice[0]).toContain('start c. If one runs, check its network');
+  expect(findings[0]?.advice[1]).toContain('start c. If one runs, check its network');
 });
 
 it('names the entry to skip, and quotes a name in a command', () => {

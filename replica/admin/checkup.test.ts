@@ -4,6 +4,7 @@ import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { AdminClient, diallerOver } from '../../operator/requests/admin-client.ts';
 import { decodeBody, encodeBody } from '../../operator/requests/bodies.ts';
 import { CHECKUP } from '../../operator/requests/checkup.ts';
+import { RELAYED_KIND } from '../../operator/requests/relay.ts';
 
 /** Three replicas, of which a has tried its links before. */
 async function setUp() {
@@ -25,6 +26,20 @@ it('a checkup finds a link that loses only large messages', async () => {
   const { all, unreachedByA } = await setUp();
   all.network.holdLarge('sim:a', 'sim:c');
   expect(await unreachedByA()).toEqual(['c']);
+});
+
+it('a checkup that was passed on may be no larger than another', async () => {
+  const { all } = await setUp();
+  const inner = { kind: CHECKUP.kind, body: encodeBody(Array(5000).fill('b')) };
+  const body = encodeBody({ ...inner, id: 'a', caller: 'x', right: 'status' });
+  const asking = all.asOperator((stream, clock) =>
+    new AdminClient(diallerOver(stream), clock, '').call('sim:a', {
+      kind: RELAYED_KIND,
+      body,
+      timeoutMs: 4000,
+    }),
+  );
+  await expect(asking).rejects.toThrow('at most 4096 bytes');
 });
 
 it('a checkup reaches a server whose machine has restarted since the last one', async () => {

@@ -41,6 +41,8 @@ it.runIf(isLinux)('a backup goes through pipes, and a full disk gives one line',
   expect(await quorate('backup', address, '/dev/full')).toEqual({ code: 2, out: '', err: FULL });
 
   expect(await shell(`q backup ${address} /dev/fd/1 > file`)).toMatch(/^saved .*checked\n$/);
+  const limit = `trap '' XFSZ; prlimit --pid $$ --fsize=$(($(wc -c < file) / 2))`;
+  expect(await shell(`${limit}; q backup ${address} - > cut; echo $?; rm cut`)).toMatch(/^2\n/);
   const lost = await shell('q inspect <(cat file) > /dev/full; echo $?');
   expect(lost).toBe(`2\nstandard output: ${FULL}\n`);
   expect(await readdir(cwd)).toEqual(['a', 'file', 'pipe']);

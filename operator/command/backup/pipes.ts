@@ -1,4 +1,4 @@
-import { createReadStream, createWriteStream, fstatSync, statSync } from 'node:fs';
+import { createReadStream, createWriteStream, fstatSync, statSync, writeFileSync } from 'node:fs';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -57,7 +57,9 @@ async function writeChecked(
   await readArchive(written(), checkBackup);
 }
 
-function writeStandardOutput(chunk: Uint8Array): Promise<void> {
+async function writeStandardOutput(chunk: Uint8Array): Promise<void> {
+  // For a file, `process.stdout` does not notice that only a part was written.
+  if (fstatSync(1).isFile()) return writeFileSync(1, chunk);
   return new Promise((resolve, reject) => {
     process.stdout.write(chunk, (error) => (error ? reject(error) : resolve()));
   });

@@ -21,7 +21,7 @@ import {
   withStream,
 } from './download.ts';
 import { type Inspected, inspect, originOf } from './inspect.ts';
-import { isStandardOutput, isStream, withProgress } from './pipes.ts';
+import { isStream, withProgress } from './pipes.ts';
 
 const POLL_MS = 250;
 const STEPS_FOR_REPLICAS = `These are replicas: a restore makes a new cluster of them.
@@ -155,8 +155,8 @@ export async function restoreCluster(
   await expectFitting(connection, leader, backup, flags);
   const now = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '');
   const { saveTo = `before-restore-${now}.tar.gz` } = flags;
-  const isTaken = !isStream(saveTo) && (await stat(saveTo).catch(nullIfMissing)) !== null;
-  if (isTaken || isStandardOutput(saveTo)) {
+  // Nobody can tell whether the other end of a pipe has kept the only copy.
+  if (isStream(saveTo) || (await stat(saveTo).catch(nullIfMissing)) !== null) {
     throw refusal(`--save-to needs the name of a new file, got ${saveTo}`, Exit.CouldNotAsk);
   }
   const { clusterID, members } = leader.status;

@@ -105,7 +105,9 @@ it('a restore asks, saves the state, lets writes go on during the upload, and ne
 
   expect(await quorate(...args())).toMatchObject({ code: 2 });
   expect(await quorateAnswering([false], ...args())).toMatchObject({ code: 1 });
-  expect((await quorate(...args(), '-y', '--save-to', file)).err).toMatch('a new file');
+  for (const saveTo of [file, '-', '/dev/fd/2']) {
+    expect((await quorate(...args(), '-y', '--save-to', saveTo)).err).toMatch('a new file');
+  }
   intercept('write upload', () => raft.apply(utf8('meanwhile')).then(lost));
   expect((await quorate(...args(), '-y')).err).toBe('Nothing was changed. The upload failed: cut');
   intercept('write upload', (send, _, question) => {

@@ -53,6 +53,17 @@ it('names a port in use and wrong options, until a start succeeds', async () => 
   await expectStatus(data, 0, 'No failure is recorded');
 });
 
+it('names a restore that waits, beside the refusal of a start', async () => {
+  const { root, address, start } = await replicaPlace();
+  const [file, data] = [join(root, 'backup'), join(root, 'restored')];
+  const replica = await start();
+  await replica.apply({ set: ['limit', 10] }, GENEROUS_MS);
+  await quorate('backup', address, file).finally(() => replica.close());
+  expect(await quorate('restore', file, data)).toMatchObject({ code: 0 });
+  await expect(start({ id: 'x', data })).rejects.toThrow();
+  for (const text of ['one of the peers', 'a new cluster']) await expectStatus(data, 1, text);
+});
+
 it('a refused start says nothing of the running server, and makes no file', async () => {
   const { data, start } = await replicaPlace();
   await expect(start({ id: 'x' })).rejects.toThrow();

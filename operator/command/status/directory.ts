@@ -41,6 +41,20 @@ async function noFailure(path: string): Promise<Problem> {
   };
 }
 
+async function failureIn(directory: string, stores: readonly string[]): Promise<Problem | null> {
+  const failure = await readFailure(directory);
+  if (failure !== null) {
+    const when = `${shownDuration(Math.max(Date.now() - failure.timeMs, 0))} ago`;
+    return failureFinding({ id: '', directory, failure, when });
+  }
+  for (const file of stores) {
+    const restarts = restartsIn(await readFailureFile(dirname(file)));
+    const problem = (await unwritable(file)) ?? crashLoop({ id: '', restarts, failure });
+    if (problem !== null) return problem;
+  }
+  return null;
+}
+
 async function problemOf(directory: string): Promise<Problem> {
   await refuseGoFiles(directory, 1);
   if ((await interruptedResets(directory)).length > 0) {
@@ -52,18 +66,14 @@ async function problemOf(directory: string): Promise<Problem> {
   if (pending === UNFINISHED_RESTORE) {
     return { code: 'unfinished-restore', cause: pending.what, advice: pending.advice };
   }
-  const failure = await readFailure(directory);
-  if (failure !== null) {
-    const when = `${shownDuration(Math.max(Date.now() - failure.timeMs, 0))} ago`;
-    return failureFinding({ id: '', directory, failure, when });
+  const problem = await failureIn(directory, places.stores);
+  if (pending === null) {
+    return problem ?? noFailure(dirname(places.stores[0] ?? places.snapshots ?? directory));
   }
-  for (const file of places.stores) {
-    const restarts = restartsIn(await readFailureFile(dirname(file)));
-    const problem = (await unwritable(file)) ?? crashLoop({ id: '', restarts, failure });
-    if (problem !== null) return problem;
-  }
-  if (pending !== null) return { code: NO_FAILURE, cause: pending.what, advice: pending.advice };
-  return noFailure(dirname(places.stores[0] ?? places.snapshots ?? directory));
+  if (problem === null) return { code: NO_FAILURE, cause: pending.what, advice: pending.advice };
+  // The start that follows the mend also performs the recovery.
+  const advice = [...pending.advice, ...problem.advice];
+  return { ...problem, cause: `${problem.cause} ${pending.what}`, advice };
 }
 
 /** Why the server of a data directory has stopped or does not start, and what to do. */

@@ -54,6 +54,14 @@ function resetNamed({ estate, verdict, named }: Step): Promise<boolean> {
   );
 }
 
+function resetOfOldCluster({ estate, named }: Step): Promise<boolean> {
+  const old = estate.machines.filter((host) => !['', estate.clusterID].includes(clusterOf(host)));
+  return resetAll(
+    estate,
+    named.filter((id) => !estate.isGone(id) && old.some((host) => host.id === id)),
+  );
+}
+
 async function recoverFirst({ estate, verdict, named: [id = '', ...others] }: Step) {
   const { operator } = estate;
   const missing = verdict.servers.filter(({ isVoter, isWorking }) => isVoter && !isWorking);
@@ -81,6 +89,7 @@ function start({ estate, text, named }: Step): boolean {
 /** A step that names one of these commands says nothing else that counts. */
 const COMMANDS: readonly (readonly [RegExp, Remedy])[] = [
   [/quorate recover/, recoverFirst],
+  [/was recovered.*quorate reset/, resetOfOldCluster],
   [/quorate reset/, resetNamed],
   [/quorate members remove/, removeIfGone],
 ];
