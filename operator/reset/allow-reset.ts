@@ -67,17 +67,24 @@ function statusesIn(heard: Heard): NodeStatus[] {
 }
 
 function noLeader({ clusterID }: Owner, heard: Heard): RaftError {
+  const other = statusesIn(heard).find((one) => ![clusterID, ''].includes(one.clusterID));
   const answers = Array.from(heard, ([address, one]) => {
     if (one instanceof Error) return `${address}: ${one.message}`;
     if (one.clusterID === clusterID) return `${one.id} does not lead`;
     return `${one.id} has ${one.clusterID === '' ? 'no cluster' : `the cluster ${one.clusterID}`}`;
   });
+  const start =
+    'start all other servers, and try again. If no majority of them is intact, keep this data, ' +
+    'and see "npx quorate recover" or "npx quorate restore"';
+  const giveUp = `add --give-up ${clusterID}`;
   return refusal(
     `no leader of the cluster ${clusterID} confirms that a majority has the data without this ` +
       `server (${answers.join('; ') || 'the data name no member: give an --address'})`,
-    'start all other servers, and try again. If no majority of them is intact, keep this data, ' +
-      'and see "npx quorate recover" or "npx quorate restore". Only if this data may be lost, ' +
-      `as after one of those two, add --give-up ${clusterID}`,
+    // Servers that start with their old data would go on as the old cluster.
+    other === undefined
+      ? `${start}. Only if this data may be lost, as after one of those two, ${giveUp}`
+      : `if ${other.id} was recovered or restored, start no server with old data, and ${giveUp}. ` +
+          `Otherwise ${start}`,
   );
 }
 

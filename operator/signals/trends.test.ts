@@ -44,6 +44,8 @@ it('does not know who lags in a term that has just begun', () => {
 
 it.each<[string, (second: number) => number, number | null]>([
   ['a steady loss', (second) => 1e9 - 1e6 * second, 100_000],
+  ['a fast loss in the last minute', (second) => 6e8 - 5e6 * Math.max(second - 840, 0), 60_000],
+  ['a slow loss', (second) => 1e9 - 1e5 * second, null],
   ['one large file', (second) => (second < 800 ? 1e9 : 1e8), null],
   ['a log that grows and shrinks', (second) => 1e9 - 1e6 * (second % 120), null],
 ])('foresees a full disk: %s', (_, freeAt, expected) => {

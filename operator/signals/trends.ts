@@ -4,8 +4,10 @@ import { type Lagging, PROGRESS_WINDOW_MS, type Progress } from '../verdict/chec
 
 /** A follower catches up if its gap shrinks by this share in a window: it ends in 10 minutes. */
 const MIN_GAIN = 0.01;
-/** Longer than the time between snapshots, so that the log has grown and shrunk in it. */
-const DISK_WINDOW_MS = 300_000;
+/** The second is longer than the time between snapshots, so the log grows and shrinks in it. */
+const DISK_WINDOWS_MS = [20_000, 300_000];
+/** A disk is taken to go on filling for so many windows. */
+const FORECAST_WINDOWS = 12;
 const SAMPLES_PER_WINDOW = 5;
 
 /** Keeps a few samples, of which the oldest is a little older than the window. */
@@ -31,6 +33,33 @@ class Past<Value> {
   }
 }
 
+/** Tells whether a disk has filled in each of the last two windows: one large file is no trend. */
+class DiskTrend {
+  readonly #windowMs: number;
+  readonly #pasts: readonly Past<number>[];
+
+  constructor(windowMs: number) {
+    this.#windowMs = windowMs;
+    this.#pasts = [new Past(2 * windowMs), new Past(windowMs)];
+  }
+
+  add(nowMs: number, freeBytes: number): void {
+    for (const past of this.#pasts) past.add(nowMs, () => freeBytes);
+  }
+
+  /** At the slower pace of the two; `null` if that is later than the forecast goes. */
+  fullInMs(nowMs: number, freeBytes: number): number | null {
+    const [first, second] = this.#pasts.map((past) => past.before(nowMs));
+    if (first === undefined || second === undefined) return null;
+    const bytesPerMs = Math.min(
+      (first.value - second.value) / (second.atMs - first.atMs),
+      (second.value - freeBytes) / (nowMs - second.atMs),
+    );
+    const isSoon = freeBytes < bytesPerMs * FORECAST_WINDOWS * this.#windowMs;
+    return isSoon ? freeBytes / bytesPerMs : null;
+  }
+}
+
 type Indexes = Pick<NodeStatus, 'term' | 'lastIndex' | 'followers'>;
 
 function laggingOf(before: Indexes, now: Indexes): Lagging[] {
@@ -48,8 +77,7 @@ function laggingOf(before: Indexes, now: Indexes): Lagging[] {
 /** Compares the status of a node with its earlier ones. So no write reads a clock for this. */
 export class Trends {
   readonly #indexes = new Past<Indexes>(PROGRESS_WINDOW_MS);
-  readonly #disk = new Past<number>(DISK_WINDOW_MS);
-  readonly #earlierDisk = new Past<number>(2 * DISK_WINDOW_MS);
+  readonly #disks = DISK_WINDOWS_MS.map((windowMs) => new DiskTrend(windowMs));
   /** The last entry at that time. The next one is chosen when it is committed, or deleted. */
   #awaited = { index: 0, sinceMs: 0 };
   #committed: { readonly index: number; readonly atMs: number } | null = null;
@@ -62,7 +90,7 @@ export class Trends {
     if (commitIndex > this.#committed.index) this.#committed = { index: commitIndex, atMs: nowMs };
     this.#indexes.add(nowMs, () => ({ term, lastIndex, followers }));
     if (diskFreeBytes === null) return;
-    for (const past of [this.#disk, this.#earlierDisk]) past.add(nowMs, () => diskFreeBytes);
+    for (const disk of this.#disks) disk.add(nowMs, diskFreeBytes);
   }
 
   /** What has changed up to this status. */
@@ -81,14 +109,8 @@ export class Trends {
     return commitIndex < this.#awaited.index && this.#awaited.index <= lastIndex;
   }
 
-  /** The slower of two windows counts: one large file is no trend. */
   #diskFullInMs(freeBytes: number | null, nowMs: number): number | null {
-    const [first, second] = [this.#earlierDisk.before(nowMs), this.#disk.before(nowMs)];
-    if (freeBytes === null || first === undefined || second === undefined) return null;
-    const bytesPerMs = Math.min(
-      (first.value - second.value) / (second.atMs - first.atMs),
-      (second.value - freeBytes) / (nowMs - second.atMs),
-    );
-    return bytesPerMs > 0 ? freeBytes / bytesPerMs : null;
+    if (freeBytes === null) return null;
+    return this.#disks.flatMap((disk) => disk.fullInMs(nowMs, freeBytes) ?? [])[0] ?? null;
   }
 }

@@ -18,7 +18,7 @@ export interface Progress {
   readonly isCommitting: boolean;
   /** None unless it leads; `null` until its term is as old as the window. */
   readonly lagging: readonly Lagging[] | null;
-  /** When its disk is full at the pace of the last ten minutes; `null` if it does not fill. */
+  /** When its disk is full at the recent pace; `null` if not within an hour. */
   readonly diskFullInMs: number | null;
 }
 

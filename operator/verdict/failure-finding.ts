@@ -60,6 +60,12 @@ export function knownFailureFinding({ id, directory, failure, when }: Stopped): 
   }
   if (!DAMAGED.has(failure.code)) return null;
   const advice = [`run ${command('verify', directory)} on its machine, and do what it says`];
+  if (failure.code === 'ERR_STATE_DAMAGED') {
+    advice.push(
+      `if it finds nothing, start ${name} with the database that belongs to this directory. ` +
+        `If that is lost, run ${command('reset', directory)}`,
+    );
+  }
   return { code: 'data-damaged', id, cause: `${stopped}: ${textOf(failure)}.`, advice };
 }
 

@@ -58,6 +58,8 @@ function failedCall({ leader, writes }: ProgressView, server: CheckedServer): Pr
   const { id, checkup } = server;
   const error = checkup?.replica?.callError ?? null;
   if (error === null || leader === null || writes === 'not-committed') return null;
+  // The leader answers a read only after its own `apply`, which has a finding then.
+  if (isStuck(leader.status)) return null;
   if (checkup?.unreached.some((one) => one.id === leader.id)) return null;
   return {
     code: 'calls-fail',

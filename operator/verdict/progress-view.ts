@@ -7,8 +7,6 @@ import { toleranceOf } from './summary.ts';
 
 /** While writes go on under a leader that tells no trend, a smaller gap may be a burst. */
 const BEHIND_ENTRIES = 10_000;
-/** The default timeout of a replica's `apply`. */
-const CALLER_TIMEOUT_MS = 10_000;
 
 /** What becomes of a write that the leader takes now. */
 export type Writes = 'work' | 'refused' | 'not-committed' | 'not-applied' | 'unknown';
@@ -43,10 +41,10 @@ export function lastIndexOf({ status, answer, condition }: ServerView): number |
   return status?.lastIndex ?? (isProbed ? answer.lastIndex : null);
 }
 
-/** True if committed entries have waited so long for the state machine. */
-export function isStuck(status: NodeStatus | null, limitMs = PROGRESS_WINDOW_MS): boolean {
+/** True if committed entries have waited long for the state machine. */
+export function isStuck(status: NodeStatus | null): boolean {
   if (status === null) return false;
-  return status.finishedIndex < status.commitIndex && status.applyLagMs >= limitMs;
+  return status.finishedIndex < status.commitIndex && status.applyLagMs >= PROGRESS_WINDOW_MS;
 }
 
 /** The highest entry that a running server knows to be committed. */
@@ -104,7 +102,7 @@ function commitsOf(cluster: ClusterView, checkups: Checkups, leader: ServerView)
 /** A caller waits for the state machine of its replica, or of the leader of plain nodes. */
 function areAnswersStuck({ servers }: ClusterView, leader: ServerView): boolean {
   const callers = leader.status?.isReplica ? servers.filter((one) => one.isWorking) : [leader];
-  return callers.every(({ status }) => isStuck(status, CALLER_TIMEOUT_MS));
+  return callers.every(({ status }) => isStuck(status));
 }
 
 function writesOf(cluster: ClusterView, checkups: Checkups, servers: CheckedServer[]): Writes {

@@ -14,7 +14,6 @@ export const LIMITS = Object.freeze({
   eventLoopDelayMs: 1000,
   /** Room for a few files of the log. */
   diskFreeBytes: 250_000_000,
-  diskFullInMs: 3_600_000,
   failedSnapshots: 2,
   restarts: 3,
   certificateMs: 14 * 86_400_000,
@@ -67,7 +66,7 @@ export function pastPause({ id, eventLoopDelayMs }: NodeStatus): Problem | null 
 }
 
 function lowDisk({ id, diskFreeBytes }: NodeStatus, fullInMs: number | null): Problem | null {
-  const isFilling = fullInMs !== null && fullInMs < LIMITS.diskFullInMs;
+  const isFilling = fullInMs !== null;
   if (diskFreeBytes === null || !(isFilling || diskFreeBytes < LIMITS.diskFreeBytes)) return null;
   const when = isFilling ? `: in about ${shownDuration(fullInMs)}` : '';
   return {

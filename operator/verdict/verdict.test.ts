@@ -102,7 +102,15 @@ const CASES: Record<string, [Changes, string, Checkups?]> = {
     { b: { replica: { ...REPLICA, expectedVoters: 4 } } },
   ],
   'a disk that is full in half an hour': [{}, 'AT RISK disk-low:b', { b: { diskFullInMs: 1.8e6 } }],
-  'a disk that is full in a week': [{}, 'HEALTHY', { b: { diskFullInMs: 7 * DAY_MS } }],
+  'calls that wait for the apply of the leader': [
+    { a: { applyLagMs: 1e4, finishedIndex: 1 } },
+    'AT RISK apply-slow:a',
+    { a: { replica: { ...REPLICA, callError: 'no answer' } } },
+  ],
+  'an apply that has hung for 6 s on a plain leader': [
+    { all: PLAIN, a: { applyLagMs: 6000, finishedIndex: 1 } },
+    'DOWN apply-slow:a',
+  ],
   'one failed snapshot': [{ b: { snapshotFailure: FAILED } }, 'HEALTHY'],
   'snapshots that keep failing': [
     { b: { snapshotFailure: { ...FAILED, count: 2 } } },

@@ -71,6 +71,9 @@ function headlineOf(cluster: ProgressView, hasFindings: boolean): [Health, strin
     return ['UNKNOWN', 'It is not known whether writes work.'];
   }
   if (counts.voters === 0) return ['DOWN', 'Writes are refused here: no members are known.'];
+  if (!reference.hasData && counts.working === 0) {
+    return ['DOWN', 'Writes are refused: no server that answers has data.'];
+  }
   if (leader?.status?.isClosed) return ['DOWN', 'Writes are refused: the cluster is closed.'];
   if (writes === 'not-committed') return ['DOWN', 'Writes hang: they are not committed.'];
   if (writes === 'not-applied') return ['DOWN', 'Writes hang: they are stored, but not applied.'];

@@ -127,7 +127,7 @@ it('takes no word of the leader of another cluster, but the ID of its own', asyn
   const { ids, clusterID, reset, confirm } = await cluster('abc');
   const store = await storeOf('d', OTHER);
   expect(await reset(store)).toMatch(
-    new RegExp(`a has the cluster ${clusterID}.*up ${OTHER}`, 's'),
+    new RegExp(`a has the cluster ${clusterID}.*start no server with old data.*up ${OTHER}`, 's'),
   );
   await expect(confirm(ids[0], 'd', OTHER)).rejects.toMatchObject({ code: 'ERR_OTHER_CLUSTER' });
   expect(await reset(store, { giveUp: clusterID })).toMatch(/^refused: expected data of/);
