@@ -1,6 +1,5 @@
-import { access, constants, open, readdir, stat, statfs, truncate } from 'node:fs/promises';
+import { access, constants, readdir, stat, statfs, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { syncDirectory as syncNames } from '../internal/files/sync-directory.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
@@ -132,9 +131,4 @@ export async function freeBytes(path: string): Promise<number> {
 export async function growTo(path: string, sizeBytes: number): Promise<void> {
   const { size } = await stat(path);
   if (size < sizeBytes) await truncate(path, sizeBytes);
-}
-
-/** Syncs a directory, if the file system supports it. */
-export function syncDirectory(path: string): Promise<void> {
-  return syncNames(() => open(path, 'r'));
 }

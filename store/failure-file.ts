@@ -1,6 +1,7 @@
 import { constants, type FileHandle, open, readFile, realpath, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '../internal/bytes.ts';
+import { syncFile } from '../internal/files/node-file-system.ts';
 import { listOf, objectOf, orNull, readNumber, readString } from '../internal/readers.ts';
 import { asError, hasCause } from '../raft/errors.ts';
 import { reasonOf } from '../raft/failure.ts';
@@ -160,7 +161,7 @@ export class FailureFile implements DiskReport {
     // A disk that takes no write at all loses the reason; the log of the process still has it.
     this.#writing = this.#writing
       .then(() => this.#write(runs))
-      .then(() => (needsSync ? this.#file.datasync() : undefined))
+      .then(() => (needsSync ? syncFile(this.#file.fd) : undefined))
       .catch(() => {});
     return this.#writing;
   }

@@ -1,8 +1,9 @@
+/** The only module that syncs, renames and removes files, because each system has its rules. */
 import fs, { type Mode, type OpenMode } from 'node:fs';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { lstat, mkdir, readdir } from 'node:fs/promises';
 import { devNull } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { platform } from 'node:process';
+import process from 'node:process';
 import { promisify } from 'node:util';
 import { onDisk } from '../thread-pool.ts';
 import type {
@@ -11,6 +12,7 @@ import type {
   ReadableFile,
   WritableFile,
 } from './file-system.ts';
+import { whileRefused } from './refusals.ts';
 import { syncDirectory as syncNames } from './sync-directory.ts';
 import { WatchedFile } from './watched-file.ts';
 
@@ -19,16 +21,19 @@ function limited<A extends unknown[], T>(operation: (...args: A) => Promise<T>) 
   return (...args: A): Promise<T> => onDisk(() => operation(...args));
 }
 
+/** Syncs an open file. Yarn's Plug'n'Play replaces `FileHandle` by one that cannot sync. */
+export const syncFile: (fd: number) => Promise<void> = promisify(fs.fsync);
+
 const open = limited(promisify(fs.open));
 const close = limited(promisify(fs.close));
-const sync = limited(promisify(fs.fsync));
+const sync = limited(syncFile);
 const syncData = limited(promisify(fs.fdatasync));
 const statFile = promisify(fs.fstat);
 const readFile = promisify(fs.read);
 const writeFile = promisify(fs.write);
 
 /** Elsewhere the flag does not exist, or leaves the bytes in the cache of the drive. */
-const WRITES_THROUGH = platform === 'linux';
+const WRITES_THROUGH = process.platform === 'linux';
 
 /** Node.js cannot read or write more than 2 GiB at once. */
 const MAX_BYTES = 2 ** 30;
@@ -121,11 +126,34 @@ async function editableFile(path: string): Promise<EditableFile> {
   };
 }
 
-function syncDirectory(path: string): Promise<void> {
+/** See {@link EditableFileSystem.syncDirectory}. */
+export function syncDirectory(path: string): Promise<void> {
   return syncNames(async () => {
     const fd = await openFile(path, 'r');
     return { sync: () => sync(fd), close: closeOnce(fd) };
   });
+}
+
+/** Syncs a file, or a directory with all it holds. */
+export async function syncTree(path: string): Promise<void> {
+  if ((await lstat(path)).isDirectory()) {
+    for (const name of await readdir(path)) await syncTree(join(path, name));
+    return syncDirectory(path);
+  }
+  // Windows syncs only a file that is open for writing.
+  const fd = await openFile(path, 'r+');
+  await sync(fd).finally(closeOnce(fd));
+}
+
+/** Close the files first: Windows neither renames nor replaces a file that is open. */
+export function rename(from: string, to: string): Promise<void> {
+  return whileRefused(process.platform, () => onDisk(() => fs.promises.rename(from, to)));
+}
+
+/** Removes a file, or a directory with all it holds, if it exists. Close the files first. */
+export function remove(path: string, { recursive = true } = {}): Promise<void> {
+  const options = { recursive, force: true };
+  return whileRefused(process.platform, () => onDisk(() => fs.promises.rm(path, options)));
 }
 
 async function makeDirectory(path: string): Promise<void> {
@@ -149,7 +177,7 @@ export const nodeFileSystem: EditableFileSystem = Object.freeze({
   create: async (path: string) => writableFile(await openFile(path, 'w', 0o666)),
   open: async (path: string) => readableFile(await openFile(path, 'r')),
   edit: editableFile,
-  rename: limited(rename),
-  remove: (path: string) => onDisk(() => rm(path, { recursive: true, force: true })),
+  rename,
+  remove,
   syncDirectory,
 });

@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
-import { open, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { open, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { invalidArgument } from '../../internal/checks.ts';
-import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { remove, rename, syncDirectory, syncFile } from '../../internal/files/node-file-system.ts';
 import { type Backup, readArchive } from './archive.ts';
 
 async function* chunksOf(path: string): AsyncGenerator<Uint8Array, void> {
@@ -31,16 +31,16 @@ export async function writeArchiveFile(
 ): Promise<void> {
   const temporary = `${path}.tmp`;
   try {
-    await rm(temporary, { force: true });
+    await remove(temporary, { recursive: false });
     const file = await open(temporary, 'wx', 0o600);
     await writeFile(file, archive)
-      .then(() => file.sync())
+      .then(() => syncFile(file.fd))
       .finally(() => file.close());
     await readArchiveFile(temporary, checkBackup);
     await rename(temporary, path);
   } catch (error) {
-    await rm(temporary, { force: true });
+    await remove(temporary, { recursive: false });
     throw error;
   }
-  await nodeFileSystem.syncDirectory(dirname(path));
+  await syncDirectory(dirname(path));
 }

@@ -1,10 +1,16 @@
 /** Moves files so that no start finds a part of them, also after a crash. */
-import { cp, lstat, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { cp, lstat, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
-import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import {
+  nodeFileSystem,
+  remove,
+  rename,
+  syncDirectory,
+  syncTree,
+} from '../../internal/files/node-file-system.ts';
 import { listOf, objectOf, readText } from '../../internal/readers.ts';
 import { codeOf } from '../../raft/errors.ts';
-import { nullIfMissing, RESET_MARK, syncDirectory } from '../../store/data-files.ts';
+import { nullIfMissing, RESET_MARK } from '../../store/data-files.ts';
 
 /** A file or a directory, and where it goes. */
 export interface Move {
@@ -13,15 +19,6 @@ export interface Move {
 }
 
 const readMoves = listOf(objectOf<Move>({ from: readText, to: readText }));
-
-async function syncTree(path: string): Promise<void> {
-  if ((await lstat(path)).isDirectory()) {
-    for (const name of await readdir(path)) await syncTree(join(path, name));
-    return syncDirectory(path);
-  }
-  const file = await open(path, 'r+');
-  await file.sync().finally(() => file.close());
-}
 
 /** Can be repeated. A copy to another disk gets its name only when it is whole. */
 async function move({ from, to }: Move): Promise<void> {
@@ -37,7 +34,7 @@ async function move({ from, to }: Move): Promise<void> {
     await rename(`${to}.tmp`, to);
   }
   await syncDirectory(dirname(to));
-  await rm(from, { recursive: true, force: true });
+  await remove(from);
   await syncDirectory(dirname(from));
 }
 
@@ -54,7 +51,8 @@ async function writeMark(store: string, moves: readonly Move[]): Promise<void> {
     from: relative(store, from),
     to: relative(store, to),
   }));
-  await writeFile(`${mark}.tmp`, JSON.stringify(list), { flush: true });
+  await writeFile(`${mark}.tmp`, JSON.stringify(list));
+  await syncTree(`${mark}.tmp`);
   await rename(`${mark}.tmp`, mark);
   await syncDirectory(store);
 }
@@ -64,7 +62,7 @@ export async function moveAside(stores: readonly string[], moves: readonly Move[
   for (const store of stores) await writeMark(store, moves);
   for (const one of moves) await move(one);
   for (const store of stores) {
-    await rm(join(store, RESET_MARK));
+    await remove(join(store, RESET_MARK));
     await syncDirectory(store);
   }
 }

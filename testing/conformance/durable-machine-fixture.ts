@@ -1,9 +1,9 @@
 import { cpSync, mkdtempSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { assert } from '../../internal/assert.ts';
 import { bytesEqual, concatBytes, copyBytes } from '../../internal/bytes.ts';
+import { remove } from '../../internal/files/node-file-system.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { positionAfter } from '../../raft/durable/position.ts';
 import { throwIfError } from '../../raft/errors.ts';
@@ -176,7 +176,7 @@ export class TestDatabases {
   /** Closes all databases, and deletes their files. */
   async close(): Promise<void> {
     const ends = await Promise.allSettled([...this.#open].map((one) => this.#close(one)));
-    await rm(this.#root, { recursive: true, force: true });
+    await remove(this.#root);
     for (const end of ends) if (end.status === 'rejected') throw end.reason;
   }
 

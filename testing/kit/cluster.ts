@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises';
+import { remove } from '../../internal/files/node-file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin, sleep } from '../../internal/time/wait.ts';
@@ -338,7 +338,7 @@ export class Cluster {
       const isDone = await isWithin(this.#clock, this.longstopTimeout, Promise.all(ending));
       if (!isDone) throw this.#failure('timed out waiting for shutdown');
     } finally {
-      for (const dir of this.dirs) await rm(dir, { recursive: true, force: true });
+      for (const dir of this.dirs) await remove(dir);
     }
   }
 

@@ -1,11 +1,12 @@
 import { createReadStream, createWriteStream, fstatSync, statSync, writeFileSync } from 'node:fs';
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtemp, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import process from 'node:process';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { isatty } from 'node:tty';
+import { remove } from '../../../internal/files/node-file-system.ts';
 import { shownBytes } from '../../../internal/log/units.ts';
 import { type Backup, readArchive, writeArchive } from '../../archive/archive.ts';
 import { checkBackup, writeArchiveFile } from '../../archive/archive-file.ts';
@@ -92,7 +93,7 @@ export async function withFile<T>(file: string, use: (path: string) => Promise<T
     await pipeline(readStream(file), createWriteStream(path, { mode: 0o600 }));
     return await use(path);
   } finally {
-    await rm(directory, { recursive: true, force: true });
+    await remove(directory);
   }
 }
 

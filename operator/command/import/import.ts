@@ -1,13 +1,18 @@
 import { existsSync, realpathSync } from 'node:fs';
-import { cp, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { cp, mkdir } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import { utf8 } from '../../../internal/bytes.ts';
-import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
+import {
+  nodeFileSystem,
+  remove,
+  rename,
+  syncDirectory,
+  syncTree,
+} from '../../../internal/files/node-file-system.ts';
 import type { Log, LogStore } from '../../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
 import type { StableStore } from '../../../raft/ports/stable.ts';
 import { ageOf, newestFirst } from '../../../snapshot/snapshot-name.ts';
-import { syncDirectory } from '../../../store/data-files.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { dataBytes } from '../../../store/store-telemetry.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
@@ -53,11 +58,7 @@ function hasFileOfGo({ path }: BadSnapshot): boolean {
 /** Copies the directory of one snapshot durably. */
 async function copySnapshot(from: string, to: string): Promise<void> {
   await cp(from, to, { recursive: true });
-  for (const name of await readdir(to)) {
-    const file = await open(join(to, name), 'r+');
-    await file.sync().finally(() => file.close());
-  }
-  await syncDirectory(to);
+  await syncTree(to);
   await syncDirectory(dirname(to));
 }
 
@@ -197,6 +198,6 @@ export async function importDirectory(
     await syncDirectory(dirname(target));
   } finally {
     source.close();
-    await rm(unfinished, { recursive: true, force: true });
+    await remove(unfinished);
   }
 }

@@ -1,14 +1,13 @@
-import { open, realpath, rename, rm, stat } from 'node:fs/promises';
+import { open, realpath, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
-import { WatchedFile } from '../../../internal/files/watched-file.ts';
 import {
-  checkFile,
-  checkRoom,
-  MAP_FILE,
-  nullIfMissing,
+  nodeFileSystem,
+  remove,
+  rename,
   syncDirectory,
-} from '../../../store/data-files.ts';
+} from '../../../internal/files/node-file-system.ts';
+import { WatchedFile } from '../../../internal/files/watched-file.ts';
+import { checkFile, checkRoom, MAP_FILE, nullIfMissing } from '../../../store/data-files.ts';
 import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
 import { DiskStore } from './disk-store.ts';
@@ -76,7 +75,7 @@ export class MapDirectory {
     this.#staged = null;
     await staged?.records.close();
     if (!this.#lock.isOurs()) return;
-    for (const ending of ['', LOCK]) await rm(this.#stagedPath + ending, { force: true });
+    for (const ending of ['', LOCK]) await remove(this.#stagedPath + ending);
   }
 
   /**
