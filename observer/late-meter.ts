@@ -1,4 +1,4 @@
-import { hasMethod } from '../internal/has-method.ts';
+import { hasMethod } from '../internal/shapes.ts';
 import type { Meter } from '../raft/ports/metrics.ts';
 
 /** A meter whose SDK may be installed or replaced while the node runs. */

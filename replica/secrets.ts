@@ -1,5 +1,5 @@
 import { invalidConfig } from '../internal/checks.ts';
-import { hasMethod } from '../internal/has-method.ts';
+import { hasMethod } from '../internal/shapes.ts';
 import type { StreamLayer } from '../transport/stream/stream-layer.ts';
 import type { TLSStreamLayer } from '../transport/stream/tls-stream-layer.ts';
 import { readSecretKeys, readTLS } from './arguments/replica-options.ts';

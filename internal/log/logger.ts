@@ -1,5 +1,5 @@
 import { checkObject } from '../checks.ts';
-import { hasMethod } from '../has-method.ts';
+import { hasMethod } from '../shapes.ts';
 
 /** The fields of a log line, in the order in which they are printed. */
 export type LogFields = Readonly<Record<string, unknown>>;

@@ -1,4 +1,4 @@
-import { hasMethod } from '../has-method.ts';
+import { hasMethod } from '../shapes.ts';
 import { writesAsHclog } from './hclog.ts';
 import { newLineLogger } from './line-logger.ts';
 import { standardError } from './log-output.ts';

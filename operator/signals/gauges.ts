@@ -1,4 +1,4 @@
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
 import type { Meter, MetricLabels } from '../../raft/ports/metrics.ts';

@@ -1,4 +1,4 @@
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import { throwIfError } from '../errors.ts';
 import { type DurableFSM, isDurable } from '../ports/durable-fsm.ts';
 import { type BatchingFSM, checkResponses, type FSM } from '../ports/fsm.ts';

@@ -1,7 +1,7 @@
 import { describe } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
-import { hasMethod } from '../../internal/has-method.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import type { Configuration } from '../configuration.ts';
 import { type Log, LogType, type MaybePromise } from './log.ts';
 import type { SnapshotSink } from './snapshot.ts';

@@ -1,4 +1,4 @@
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import type { NodeFailure } from '../node-status.ts';
 

@@ -1,4 +1,4 @@
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 
 /** Labels of a value, such as the peer. */
 export type MetricLabels = Readonly<Record<string, string>>;

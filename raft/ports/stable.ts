@@ -1,5 +1,4 @@
 import { utf8ToString } from '../../internal/bytes.ts';
-import { hasMethod } from '../../internal/has-method.ts';
 import {
   listOf,
   objectOf,
@@ -12,6 +11,7 @@ import {
   readString,
   readText,
 } from '../../internal/readers.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import { invalidAnswer, isIndex } from '../arguments.ts';
 import { isKeyNotFound, wrapError } from '../errors.ts';
 import type { MaybePromise } from './log.ts';

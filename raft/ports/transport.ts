@@ -1,5 +1,5 @@
 import { type Channel, ChannelClosedError } from '../../internal/channel.ts';
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import type { ServerAddress, ServerID } from '../configuration.ts';
 import type {
   AppendEntriesRequest,

@@ -1,5 +1,5 @@
 import { throwInvalid } from '../../internal/checks.ts';
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import type { Observation, ObservationData, ObservationSink } from '../observation.ts';
 
 function tell(sink: ObservationSink, observation: Observation): Promise<void> | undefined {

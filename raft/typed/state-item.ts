@@ -1,5 +1,5 @@
-import { hasMethod } from '../../internal/has-method.ts';
 import { shownValue } from '../../internal/log/shown-value.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import type { FSM } from '../ports/fsm.ts';
 
 /** How many characters of an item an operator sees. */

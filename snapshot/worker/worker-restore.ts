@@ -1,6 +1,6 @@
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { checkStream } from '../../internal/checks.ts';
-import { hasMethod } from '../../internal/has-method.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import { asError, hasCode } from '../../raft/errors.ts';
 import { FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import type { StateFile } from '../file/state-file.ts';

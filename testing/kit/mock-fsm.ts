@@ -1,6 +1,6 @@
-import { hasMethod } from '../../internal/has-method.ts';
 import { Decoder } from '../../internal/msgpack/decode.ts';
 import { Encoder } from '../../internal/msgpack/encode.ts';
+import { hasMethod } from '../../internal/shapes.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import type { DurableFSM } from '../../raft/ports/durable-fsm.ts';
 import type { ConfigurationStore, FSM, FSMSnapshot } from '../../raft/ports/fsm.ts';

@@ -1,8 +1,8 @@
 import { mkdir } from 'node:fs/promises';
 import process from 'node:process';
 import { newRaft, type Raft, recoverCluster } from '../../../index.ts';
-import { hasMethod } from '../../../internal/has-method.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
+import { hasMethod } from '../../../internal/shapes.ts';
 import { newLogger } from '../../../observer/logger.ts';
 import { serveOperator } from '../../../operator/index.ts';
 import type { Config } from '../../../raft/config.ts';
