@@ -1,5 +1,6 @@
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
+import { isError } from '../internal/shapes.ts';
 import type { Clock } from '../internal/time/clock.ts';
 import { type Endpoint, isSameEndpoint } from './core/address.ts';
 import type { GossipEffect } from './core/effect.ts';
@@ -126,7 +127,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
           const ended = await Promise.all(endpoints.map((endpoint) => this.#joinOne(endpoint)));
           return ended.includes(null) ? null : `${address}: ${ended[0]}`;
         } catch (error) {
-          return `${address}: ${error instanceof Error ? error.message : String(error)}`;
+          return `${address}: ${isError(error) ? error.message : String(error)}`;
         }
       }),
     );
@@ -305,7 +306,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
       .request(effect)
       .then(
         (message) => end(message, ''),
-        (error) => end(null, error instanceof Error ? error.message : String(error)),
+        (error) => end(null, isError(error) ? error.message : String(error)),
       )
       .catch((error) => this.#network.warn(error));
   }

@@ -1,4 +1,5 @@
 import type { Logger } from '../internal/log/logger.ts';
+import { isError } from '../internal/shapes.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import type { HostPort } from '../transport/stream/socket-address.ts';
 import type { Endpoint } from './core/address.ts';
@@ -109,6 +110,6 @@ export class GossipNetwork {
 }
 
 function warn(error: unknown, logger: Logger): void {
-  const code = error instanceof Error && 'code' in error ? String(error.code) : 'other';
+  const code = isError(error) && 'code' in error ? String(error.code) : 'other';
   logger.warn({ error, code }, 'packet or stream failed');
 }

@@ -4,6 +4,7 @@ import { base64ToBytes } from '../internal/base64.ts';
 import { copyBytes } from '../internal/bytes.ts';
 import { checkObject } from '../internal/checks.ts';
 import type { Logger } from '../internal/log/logger.ts';
+import { isError } from '../internal/shapes.ts';
 import { type HostPort, splitHostPort } from '../transport/stream/socket-address.ts';
 import { type GossipProfile, LAN_PROFILE, LOCAL_PROFILE, WAN_PROFILE } from './core/config.ts';
 import type { Tags } from './tags.ts';
@@ -71,7 +72,7 @@ export function splitAddress(address: string): HostPort {
   try {
     return splitHostPort(address);
   } catch (error) {
-    throw invalid(error instanceof Error ? error.message : String(error));
+    throw invalid(isError(error) ? error.message : String(error));
   }
 }
 

@@ -1,5 +1,6 @@
 import { describe, readOptions, throwInvalid } from './checks.ts';
 import { RaftError, type RaftErrorCode } from './raft-error.ts';
+import { isBytes } from './shapes.ts';
 
 /**
  * Checks a value from outside: of a caller, a peer or a file. Returns it with its type, and copies
@@ -26,7 +27,7 @@ export const readString = guarded('a string', (value) => typeof value === 'strin
 export const readFlag = guarded('true or false', (value) => typeof value === 'boolean');
 
 /** Reads bytes, without a copy. */
-export const readBytes = guarded('a Uint8Array', (value) => value instanceof Uint8Array);
+export const readBytes = guarded('a Uint8Array', (value) => isBytes(value));
 
 /** Reads a finite number. */
 export const readNumber: Reader<number> = (name, value) =>

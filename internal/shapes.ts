@@ -1,7 +1,60 @@
+/**
+ * Tells values by their shape. Jest runs all packages in a context of `node:vm`, which has its own
+ * `Error`, `Date` and `Map`: `instanceof` is false there for what Node itself has made.
+ */
+
 /** True when `value` has the method `name`, which may be an optional ability. */
 export function hasMethod<Name extends string>(
   value: unknown,
   name: Name,
 ): value is Record<Name, (...args: readonly unknown[]) => unknown> {
   return typeof Object(value)[name] === 'function';
+}
+
+/** True for a built-in object of another realm. Builds no string for an object of this one. */
+function isForeign(value: unknown, className: string): boolean {
+  if (typeof value !== 'object' || value === null || value instanceof Object) return false;
+  return Object.prototype.toString.call(value) === `[object ${className}]`;
+}
+
+/** True for an error of any realm. A plain object with a `message` is none: it may be a result. */
+export function isError(value: unknown): value is Error {
+  return value instanceof Error || isForeign(value, 'Error') || isForeign(value, 'DOMException');
+}
+
+/** True for a `Uint8Array` or a `Buffer` of any realm. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || isForeign(value, 'Uint8Array');
+}
+
+/** True for an `ArrayBuffer` of any realm. */
+export function isArrayBuffer(value: unknown): value is ArrayBuffer {
+  return value instanceof ArrayBuffer || isForeign(value, 'ArrayBuffer');
+}
+
+/** True for a `Date` of any realm. */
+export function isDate(value: unknown): value is Date {
+  return value instanceof Date || isForeign(value, 'Date');
+}
+
+/** True for a `RegExp` of any realm. */
+export function isRegExp(value: unknown): value is RegExp {
+  return value instanceof RegExp || isForeign(value, 'RegExp');
+}
+
+/** True for a `Map` of any realm. */
+export function isMap(value: unknown): value is Map<unknown, unknown> {
+  return value instanceof Map || isForeign(value, 'Map');
+}
+
+/** True for a `Set` of any realm. */
+export function isSet(value: unknown): value is Set<unknown> {
+  return value instanceof Set || isForeign(value, 'Set');
+}
+
+/** True for an object literal of any realm, and for an object without a prototype. */
+export function isPlainObject(value: unknown): value is Record<string, unknown> {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: object | null = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }

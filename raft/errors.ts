@@ -1,5 +1,6 @@
 import { describe } from '../internal/checks.ts';
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
+import { isError } from '../internal/shapes.ts';
 
 /** The last copy thrown of each constant. An `Error` formats its stack only when it is read. */
 const lastThrown = new WeakMap<Error, Error>();
@@ -110,7 +111,7 @@ export const ErrKeyNotFound = singleton('ERR_KEY_NOT_FOUND', 'not found');
 
 /** True for the error of a missing key; a store may also return a zero value. */
 export function isKeyNotFound(error: unknown): boolean {
-  return error === ErrKeyNotFound || (error instanceof Error && error.message === 'not found');
+  return error === ErrKeyNotFound || (isError(error) && error.message === 'not found');
 }
 
 const DAMAGE: ReadonlySet<string> = new Set<RaftErrorCode>([
@@ -130,7 +131,7 @@ export const DAMAGE_ADVICE = 'stop this node and run "npx quorate verify" on its
 
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {
-  if (thrown instanceof Error) return thrown;
+  if (isError(thrown)) return thrown;
   try {
     return new Error(String(thrown));
   } catch {
@@ -140,7 +141,7 @@ export function asError(thrown: unknown): Error {
 
 /** The code of an error, of this library or of Node.js; empty if it has none. */
 export function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
+  return isError(error) && 'code' in error ? String(error.code) : '';
 }
 
 /** The codes of Node.js that the library tells apart. */
@@ -153,9 +154,10 @@ export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): 
 
 /** True if an error or one of its causes has one of the codes; of several errors, each must. */
 export function hasCause(error: unknown, codes: readonly string[]): boolean {
-  const parts: unknown[] = error instanceof AggregateError ? error.errors : [];
+  if (!isError(error)) return false;
+  const parts: unknown[] = 'errors' in error && Array.isArray(error.errors) ? error.errors : [];
   if (parts.length > 0) return parts.every((part) => hasCause(part, codes));
-  return error instanceof Error && (codes.includes(codeOf(error)) || hasCause(error.cause, codes));
+  return codes.includes(codeOf(error)) || hasCause(error.cause, codes);
 }
 
 /** An error with a code, whose text is that of `thrown` after what failed. */
@@ -179,5 +181,5 @@ export async function performStep<T>(
 
 /** Throws what a state machine has returned, if that is an error: code from Go returns them. */
 export function throwIfError(returned: unknown): void {
-  if (returned instanceof Error) throw returned;
+  if (isError(returned)) throw returned;
 }

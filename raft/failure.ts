@@ -1,4 +1,5 @@
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
+import { isError } from '../internal/shapes.ts';
 import type { Clock } from '../internal/time/clock.ts';
 import { ApplyError } from './apply-failure.ts';
 import { codeOf, hasCode, isDamage } from './errors.ts';
@@ -43,7 +44,7 @@ export function reasonOf(error: Error): Reason {
   if (hasCode(error, 'ERR_REMOTE')) return reasonOfRemote(error.message);
   const chain = [error];
   let detail = error.message;
-  for (let { cause } = error; cause instanceof Error; { cause } = cause) {
+  for (let { cause } = error; isError(cause); { cause } = cause) {
     if (chain.push(cause) > MAX_CAUSES) break;
     if (!detail.includes(cause.message)) detail += `: ${cause.message}`;
   }

@@ -1,6 +1,7 @@
 import { onAbort } from '../internal/abort.ts';
 import { readOptions, throwInvalid } from '../internal/checks.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { isError } from '../internal/shapes.ts';
 import { checkTimeout } from './arguments.ts';
 
 /**
@@ -73,7 +74,7 @@ export function parseTimeout(timeout: Timeout, ...otherKeys: string[]): ParsedTi
 /** The error of a call whose signal is aborted. */
 export function abortedBy(signal: AbortSignal): RaftError {
   const reason: unknown = signal.reason;
-  const text = reason instanceof Error ? reason.message : String(reason);
+  const text = isError(reason) ? reason.message : String(reason);
   return new RaftError('ERR_ABORTED', `the caller gave up waiting: ${text}`, { cause: reason });
 }
 

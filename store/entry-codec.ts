@@ -2,6 +2,7 @@ import { copyBytes } from '../internal/bytes.ts';
 import { throwInvalid } from '../internal/checks.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { isBytes, isDate } from '../internal/shapes.ts';
 import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
 import { DAMAGE_ADVICE } from '../raft/errors.ts';
 import { isLogType, type Log, logTypeToString } from '../raft/ports/log.ts';
@@ -130,7 +131,7 @@ function recordSizeBytes(log: Log): number {
   return LOG_HEADER_BYTES + (log.extensions?.length ?? 0) + (log.data?.length ?? 0);
 }
 
-const isBytesOrNull = (value: unknown): boolean => value === null || value instanceof Uint8Array;
+const isBytesOrNull = (value: unknown): boolean => value === null || isBytes(value);
 
 /** Callers without types can pass anything; it must be rejected before a byte is written. */
 function checkEncodable(log: Log): void {
@@ -139,7 +140,7 @@ function checkEncodable(log: Log): void {
   if (!isBytesOrNull(data)) throwInvalid(`data of log ${log.index}`, 'bytes or null', data);
   if (!isBytesOrNull(extensions))
     throwInvalid(`extensions of log ${log.index}`, 'bytes or null', extensions);
-  if (!(appendedAt instanceof Date) || Number.isNaN(appendedAt.getTime())) {
+  if (!isDate(appendedAt) || Number.isNaN(appendedAt.getTime())) {
     throwInvalid(`appendedAt of log ${log.index}`, 'a valid Date', appendedAt);
   }
   if (recordSizeBytes(log) > MAX_RECORD_BYTES) {

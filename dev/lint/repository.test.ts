@@ -39,6 +39,13 @@ describe('every file', () => {
     expect(judge(style.packedLines, product)).toEqual([]);
   });
 
+  it('of the product tells errors, bytes and dates by their shape', () => {
+    // snapshot/value/ asks what msgpackr asks, and the dashboard's page has one realm.
+    const exempt = /^(dev|examples|snapshot\/value|.*\/dashboard\/page)\/|^internal\/shapes\.ts/;
+    const product = sources.filter(({ path }) => !isTest(path) && !exempt.test(path));
+    expect(judge(style.realmChecks, product)).toEqual([]);
+  });
+
   it('is used: an entry point, a program or a test leads to it', () => {
     const commands = Object.values(manifest.bin).map((path) => `node ${path}`);
     const scripts = [...Object.values(manifest.scripts), ...commands];

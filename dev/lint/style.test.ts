@@ -74,3 +74,12 @@ describe('impurities', () => {
     expect(judge(style.impurities, text)).toEqual([]);
   });
 });
+
+describe('realmChecks', () => {
+  it('finds instanceof with a class of the language, and lets our own pass', () => {
+    for (const name of ['Error', 'TypeError', 'Uint8Array', 'Date', 'Map', 'Promise']) {
+      expect(judge(style.realmChecks, `a instanceof ${name};`), name).toHaveLength(1);
+    }
+    expect(judge(style.realmChecks, 'a instanceof RaftError || a instanceof URL;')).toEqual([]);
+  });
+});

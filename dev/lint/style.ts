@@ -36,6 +36,20 @@ export function packedLines(source: Source): string[] {
   });
 }
 
+/** The classes of which each realm has its own. Those that Node adds, such as `URL`, are shared. */
+const OF_A_REALM = /^(\w*Error|\w*Array|ArrayBuffer|Buffer|Date|Map|Set|RegExp|Promise|Object)$/;
+
+/** Under Jest, `instanceof Error` is false for the errors of Node. */
+export function realmChecks(source: Source): string[] {
+  return findNodes(source, (node) => {
+    if (!ts.isBinaryExpression(node)) return undefined;
+    if (node.operatorToken.kind !== ts.SyntaxKind.InstanceOfKeyword) return undefined;
+    const name = node.right.getText();
+    if (!(name in globalThis) || !OF_A_REALM.test(name)) return undefined;
+    return `instanceof ${name}: use a guard of internal/shapes.ts`;
+  });
+}
+
 const FORBIDDEN_IN_CORE = new Set([
   'Promise',
   'PromiseLike',

@@ -1,7 +1,9 @@
 /** Recognizes the files of raft-boltdb and raft-wal, so that nobody takes them for no data. */
+
 import { open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { RaftError } from '../raft-error.ts';
+import { isError } from '../shapes.ts';
 
 /** The first field after the header of the first page of a BoltDB file. */
 export const BOLT_MAGIC = 0xed0cdaed;
@@ -25,7 +27,7 @@ async function isBoltFile(path: string): Promise<boolean> {
     return (await read).buffer.readUInt32LE() === BOLT_MAGIC;
   } catch (error) {
     // BoltDB lets only the owner read its file, and Go's service may have had another user.
-    const isDenied = error instanceof Error && 'code' in error && error.code === 'EACCES';
+    const isDenied = isError(error) && 'code' in error && error.code === 'EACCES';
     return isDenied && /(raft|logs?|stable|wal-meta)[^/\\]*\.(db|dat|bolt)$/.test(path);
   }
 }

@@ -5,6 +5,7 @@ import { devNull } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
+import { isError } from '../shapes.ts';
 import { onDisk } from '../thread-pool.ts';
 import type {
   EditableFile,
@@ -60,7 +61,7 @@ async function openFile(path: string, flags: OpenMode, mode?: Mode): Promise<num
   try {
     return await open(path, flags, mode);
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = isError(error) && 'code' in error ? error.code : undefined;
     const spare = code === 'EMFILE' || code === 'ENFILE' ? reserve.pop() : undefined;
     if (spare === undefined) throw error;
     // Synchronous: otherwise the next connection would take the descriptor.

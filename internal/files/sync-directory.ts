@@ -1,3 +1,5 @@
+import { isError } from '../shapes.ts';
+
 /** An open directory that can be synced. */
 export interface Directory {
   sync(): Promise<void>;
@@ -34,7 +36,7 @@ export async function syncDirectory(openDirectory: () => Promise<Directory>): Pr
       await directory.close();
     }
   } catch (error) {
-    const code = error instanceof Error && 'code' in error ? error.code : undefined;
+    const code = isError(error) && 'code' in error ? error.code : undefined;
     if (!NOT_OFFERED.includes(code)) throw error;
   }
 }

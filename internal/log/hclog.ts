@@ -1,4 +1,5 @@
 import { bytesToBase64 } from '../base64.ts';
+import { isBytes, isDate, isError } from '../shapes.ts';
 
 /** One log line before it is formatted. */
 export interface LogRecord {
@@ -46,7 +47,7 @@ function escapeText(text: string, quotesToo: boolean): string {
 }
 
 function isList(value: unknown): value is readonly unknown[] | Uint8Array {
-  return Array.isArray(value) || value instanceof Uint8Array;
+  return Array.isArray(value) || isBytes(value);
 }
 
 function quoteItem(text: string): string {
@@ -61,8 +62,8 @@ function formatListItem(item: unknown): string {
 function formatValue(value: unknown): string {
   if (typeof value === 'string') return value;
   if (value === null || value === undefined) return '<nil>';
-  if (value instanceof Error) return value.message;
-  if (value instanceof Date) return formatTime(value);
+  if (isError(value)) return value.message;
+  if (isDate(value)) return formatTime(value);
   if (isList(value)) return `[${Array.from(value, formatListItem).join(', ')}]`;
   if (typeof value !== 'object') return String(value);
   return formatObject(value);
@@ -105,8 +106,8 @@ export function formatHclogLine({ time, level, name, message, fields }: LogRecor
 }
 
 function toJSONValue(value: unknown): unknown {
-  if (value instanceof Error) return value.message;
-  if (value instanceof Uint8Array) return bytesToBase64(value);
+  if (isError(value)) return value.message;
+  if (isBytes(value)) return bytesToBase64(value);
   if (typeof value === 'bigint') return value.toString();
   if (typeof value === 'object' && value !== null) return safeJSONObject(value);
   return value;

@@ -1,4 +1,4 @@
-import { hasMethod } from '../shapes.ts';
+import { hasMethod, isError } from '../shapes.ts';
 import { writesAsHclog } from './hclog.ts';
 import { newLineLogger } from './line-logger.ts';
 import { standardError } from './log-output.ts';
@@ -26,7 +26,7 @@ function shortText(text: string): string {
 /** Cuts a text or an error and removes its control characters: it may quote another process. */
 function shortValue(key: string, value: unknown): unknown {
   if (key === 'stack') return value; // its lines name the place in the user's code
-  const text = value instanceof Error ? value.message : value;
+  const text = isError(value) ? value.message : value;
   if (typeof text !== 'string') return value;
   const short = shortText(text);
   return short === text ? value : short;
@@ -41,10 +41,10 @@ const TAKEN = new Set(['hostname', 'level', 'msg', 'name', 'pid', 'time', 'v']);
  */
 function plain(fields: LogFields): LogFields {
   const entries = Object.entries(fields);
-  if (!entries.some(([key, value]) => TAKEN.has(key) || value instanceof Error)) return fields;
+  if (!entries.some(([key, value]) => TAKEN.has(key) || isError(value))) return fields;
   const converted = entries.map(([key, value]) => [
     TAKEN.has(key) ? `raft-${key}` : key,
-    value instanceof Error ? value.message : value,
+    isError(value) ? value.message : value,
   ]);
   return Object.fromEntries(converted);
 }

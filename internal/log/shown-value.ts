@@ -1,4 +1,5 @@
 import { wellFormed } from '../bytes.ts';
+import { isBytes, isDate } from '../shapes.ts';
 import { printable } from './printable.ts';
 
 /** Cuts text to `maxLength` characters and three dots, and removes its control characters. */
@@ -31,8 +32,8 @@ export function shownValue(value: unknown, maxLength: number): string {
 function* piecesOf(value: unknown, maxLength: number): Generator<string, void> {
   if (typeof value === 'string') yield JSON.stringify(value.slice(0, maxLength));
   else if (typeof value !== 'object' || value === null) yield String(value);
-  else if (value instanceof Uint8Array) yield `bytes ${quotedBytes(value, maxLength)}`;
-  else if (value instanceof Date) yield String(value.toJSON());
+  else if (isBytes(value)) yield `bytes ${quotedBytes(value, maxLength)}`;
+  else if (isDate(value)) yield String(value.toJSON());
   else {
     const isList = Symbol.iterator in value;
     const parts: Iterable<unknown> = isList ? Object(value) : Object.keys(value);

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import type { Server } from '../../raft/configuration.ts';
 import { describeCertificate } from '../../transport/stream/certificates.ts';
@@ -93,7 +94,7 @@ async function adviceOf(flags: ConnectionFlags): Promise<string> {
 
 /** With line breaks, the error of a server could forge a line of advice. */
 function inOneLine(error: unknown): never {
-  if (error instanceof Error && error.message.includes('\n')) {
+  if (isError(error) && error.message.includes('\n')) {
     error.message = error.message.replaceAll('\n', ' ');
   }
   throw error;

@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { printable } from '../../internal/log/printable.ts';
+import { isError } from '../../internal/shapes.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import {
   CLUSTER_ID_LENGTH,
@@ -38,7 +39,7 @@ const NEXT_STEPS = [
 ];
 
 function describe({ member: { id, address, suffrage }, status }: Answer): string {
-  if (status instanceof Error) {
+  if (isError(status)) {
     const vote = suffrage === ServerSuffrage.Voter ? '' : '; it may have become a voter';
     return `${id} at ${address}: silent (${status.message})${vote}`;
   }
@@ -85,7 +86,7 @@ async function request(
   for (const answer of others) terminal.print(printable(describe(answer)));
   const objection = validateRecovery(survivor, answers);
   if (objection !== null) throw refusal(objection);
-  const heard = answers.flatMap(({ status }) => (status instanceof Error ? [] : [status.id]));
+  const heard = answers.flatMap(({ status }) => (isError(status) ? [] : [status.id]));
   const silent = others.map(({ member }) => member.id).filter((name) => !heard.includes(name));
   if (!flags.yes && silent.length > 0) await confirm(terminal, silent);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');

@@ -1,3 +1,4 @@
+import { isError } from '../../internal/shapes.ts';
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
 
@@ -41,7 +42,7 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
 
 /** Why the survivor must not be recovered, with advice; `null` if no answer speaks against it. */
 export function validateRecovery(survivor: Survivor, answers: readonly Answer[]): string | null {
-  const heard = answers.flatMap(({ status }) => (status instanceof Error ? [] : [status]));
+  const heard = answers.flatMap(({ status }) => (isError(status) ? [] : [status]));
   if (heard.some(({ id }) => id === survivor.id)) return `${survivor.id} runs: stop it first`;
   const unclear = answers.find(({ status }) => status instanceof NotUnderstood);
   if (unclear !== undefined) {

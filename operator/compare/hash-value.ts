@@ -1,3 +1,5 @@
+import { isBytes, isDate } from '../../internal/shapes.ts';
+
 /** Hashes and their sums stay below this number, so that adding two is exact. */
 const HASH_RANGE = 2 ** 48;
 
@@ -58,8 +60,8 @@ function addValue(hasher: Hasher, value: unknown): void {
   hasher.addText(typeof value);
   if (typeof value === 'number' && !Number.isNaN(value)) hasher.addNumber(value);
   else if (typeof value !== 'object' || value === null) hasher.addText(String(value));
-  else if (value instanceof Date) hasher.addText(`date ${value.getTime()}`);
-  else if (value instanceof Uint8Array) {
+  else if (isDate(value)) hasher.addText(`date ${value.getTime()}`);
+  else if (isBytes(value)) {
     hasher.addText(`bytes ${value.length}`);
     hasher.addBytes(value);
   } else if (Symbol.iterator in value) {

@@ -1,5 +1,6 @@
 import { printable } from '../../internal/log/printable.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
@@ -63,13 +64,13 @@ async function askAll(addresses: readonly ServerAddress[], ask: Ask): Promise<He
 
 /** Each status has the address at which it was heard. */
 function statusesIn(heard: Heard): NodeStatus[] {
-  return [...heard].flatMap(([address, one]) => (one instanceof Error ? [] : { ...one, address }));
+  return [...heard].flatMap(([address, one]) => (isError(one) ? [] : { ...one, address }));
 }
 
 function noLeader({ clusterID }: Owner, heard: Heard): RaftError {
   const other = statusesIn(heard).find((one) => ![clusterID, ''].includes(one.clusterID));
   const answers = Array.from(heard, ([address, one]) => {
-    if (one instanceof Error) return `${address}: ${one.message}`;
+    if (isError(one)) return `${address}: ${one.message}`;
     if (one.clusterID === clusterID) return `${one.id} does not lead`;
     return `${one.id} has ${one.clusterID === '' ? 'no cluster' : `the cluster ${one.clusterID}`}`;
   });

@@ -1,3 +1,4 @@
+import { isError } from '../../internal/shapes.ts';
 import { codeOf, hasCode } from '../../raft/errors.ts';
 
 /** A file is missing, or the disk cannot read it. */
@@ -46,7 +47,7 @@ export function remedyFor(error: unknown): Remedy {
 
 /** True for an error of the operating system. Its text names the path. */
 export function isSystemError(error: unknown): boolean {
-  return error instanceof Error && 'syscall' in error;
+  return isError(error) && 'syscall' in error;
 }
 
 /** Throws an error that says nothing about the data, such as a missing permission. */

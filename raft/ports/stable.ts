@@ -11,7 +11,7 @@ import {
   readString,
   readText,
 } from '../../internal/readers.ts';
-import { hasMethod } from '../../internal/shapes.ts';
+import { hasMethod, isBytes } from '../../internal/shapes.ts';
 import { invalidAnswer, isIndex } from '../arguments.ts';
 import { isKeyNotFound, wrapError } from '../errors.ts';
 import type { MaybePromise } from './log.ts';
@@ -87,7 +87,7 @@ export async function readStoredBytes(
 ): Promise<Uint8Array | null> {
   try {
     const value = await store.get(key);
-    if (!(value instanceof Uint8Array)) throw invalidAnswer('get()', 'bytes', value);
+    if (!isBytes(value)) throw invalidAnswer('get()', 'bytes', value);
     return value.length === 0 ? null : value;
   } catch (error) {
     if (isKeyNotFound(error)) return null;

@@ -1,3 +1,12 @@
+import {
+  isArrayBuffer,
+  isBytes,
+  isDate,
+  isError,
+  isMap,
+  isRegExp,
+  isSet,
+} from '../../internal/shapes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 
 function copyTime(time: Date): Timestamp {
@@ -46,31 +55,28 @@ function emptyLike(value: object): object | null {
   const prototype: object | null = Object.getPrototypeOf(value);
   if (prototype === Object.prototype) return {};
   if (Array.isArray(value)) return Object.setPrototypeOf(new Array(value.length), prototype);
-  if (value instanceof Map) return Object.setPrototypeOf(new Map(), prototype);
-  if (value instanceof Set) return Object.setPrototypeOf(new Set(), prototype);
+  if (isMap(value)) return Object.setPrototypeOf(new Map(), prototype);
+  if (isSet(value)) return Object.setPrototypeOf(new Set(), prototype);
   if (value instanceof DOMException) return new DOMException(value.message, value.name);
-  if (value instanceof Error) return Object.setPrototypeOf(new Error(), prototype);
+  if (isError(value)) return Object.setPrototypeOf(new Error(), prototype);
   const isOrdinary = Object.prototype.toString.call(value) === '[object Object]';
   return isOrdinary ? Object.create(prototype) : null;
 }
 
 function copyWhole(value: object): object {
   // `structuredClone` would copy the whole buffer behind the bytes, and lose these classes.
-  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value);
+  if (isBytes(value)) return Uint8Array.prototype.slice.call(value);
   if (value instanceof Timestamp) return copyTime(value);
-  const isCloned =
-    ArrayBuffer.isView(value) ||
-    value instanceof ArrayBuffer ||
-    value instanceof Date ||
-    value instanceof RegExp;
+  if (isDate(value)) return new Date(value);
+  const isCloned = ArrayBuffer.isView(value) || isArrayBuffer(value) || isRegExp(value);
   if (isCloned) return structuredClone(value);
   return value instanceof URL ? new URL(value.href) : value;
 }
 
 function fill(copy: object, source: object, copyOf: (value: unknown) => unknown): void {
-  if (source instanceof Map) {
+  if (isMap(source)) {
     for (const [key, value] of source) Map.prototype.set.call(copy, copyOf(key), copyOf(value));
-  } else if (source instanceof Set) {
+  } else if (isSet(source)) {
     for (const value of source) Set.prototype.add.call(copy, copyOf(value));
   }
   for (const key of Reflect.ownKeys(source)) {

@@ -1,12 +1,13 @@
 import { describe } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
+import { isError } from '../../internal/shapes.ts';
 
 /**
  * Checks what `parseCommand` or `parseItem` has returned for `value`. That takes the place of the
  * value, so a function that only validates would have `undefined` or `true` applied.
  */
 export function checkParsed<T>(method: 'parseCommand' | 'parseItem', value: unknown, result: T): T {
-  if (result instanceof Error) throw result;
+  if (isError(result)) throw result;
   if (isPromiseLike(result)) {
     // Its caller gets the error below.
     result.then(undefined, () => {});

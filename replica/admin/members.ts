@@ -1,4 +1,5 @@
 import { RaftError } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import {
   BEGIN_TIMEOUT_MS,
   changeHandler,
@@ -13,8 +14,8 @@ const JOIN_TIMEOUT_MS = 60_000;
 /** Invites the replica, which then asks to be admitted: it may do so after this has failed. */
 async function add(parts: AdminParts, { id, address }: MemberChange): Promise<void> {
   const found = await parts.requests().identify(address).catch(asError);
-  if (found instanceof Error || found.id !== id) {
-    const got = found instanceof Error ? `no answer (${found.message})` : found.id;
+  if (isError(found) || found.id !== id) {
+    const got = isError(found) ? `no answer (${found.message})` : found.id;
     const text = `expected the replica ${id} at ${address}, got ${got}. Start it there with join`;
     throw new RaftError('ERR_SERVER_NOT_READY', text);
   }

@@ -14,6 +14,7 @@ import {
   readText,
   recordOf,
 } from '../../internal/readers.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import { checkParts, readServerName } from '../../raft/arguments.ts';
 import { MAX_SERVERS } from '../../raft/configuration.ts';
 import { DURABLE_METHODS, isDurable } from '../../raft/ports/durable-fsm.ts';
@@ -116,7 +117,7 @@ function throwInvalidSecret(name: string, expected: string, value: unknown): nev
 /** Only Node has certificates and gossip. There the copy of a `Buffer` is a `Buffer`. */
 const readSecret: Reader<PEM> = (name, value) => {
   if (typeof value === 'string') return value;
-  if (value instanceof Uint8Array) return Uint8Array.prototype.slice.call(value) as Buffer;
+  if (isBytes(value)) return Uint8Array.prototype.slice.call(value) as Buffer;
   return throwInvalidSecret(name, 'a string or bytes', value);
 };
 

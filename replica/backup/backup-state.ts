@@ -1,4 +1,5 @@
 import { copyBytes } from '../../internal/bytes.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import { type Codec, FrameReader, ItemFrames } from '../../raft/typed/item-frames.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { readHeader } from '../commands/snapshot-format.ts';
@@ -9,7 +10,7 @@ import { LockTable, outlivesCluster } from '../locks/lock-table.ts';
 const UNCHANGED: Codec = { encode: bytesOf, decode: (bytes) => bytes };
 
 function bytesOf(item: unknown): Uint8Array {
-  if (item instanceof Uint8Array) return item;
+  if (isBytes(item)) return item;
   return msgpackCodec.encode(item);
 }
 

@@ -2,6 +2,7 @@ import { onAbort } from '../../internal/abort.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { runMicrotask } from '../../internal/microtask.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
 import { asError } from '../../raft/errors.ts';
@@ -194,7 +195,7 @@ function responseOf({ outcome, reason }: Ending): unknown {
   if (outcome.kind === 'unknown') throw unknownOutcome(reason ?? lostSession);
   if (outcome.kind === 'not-applied') throw notApplied(outcome.error ?? reason ?? lostSession);
   const { response } = outcome;
-  if (response instanceof Error) throw response;
+  if (isError(response)) throw response;
   return response;
 }
 

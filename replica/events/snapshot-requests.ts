@@ -2,6 +2,7 @@ import { utf8ToString } from '../../internal/bytes.ts';
 import { HeldReader } from '../../internal/held-reader.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import { encodeConfiguration } from '../../raft/configuration-codec.ts';
 import { asError } from '../../raft/errors.ts';
 import { InstallSnapshotRequest } from '../../raft/ports/messages.ts';
@@ -67,13 +68,13 @@ export class SnapshotRequests {
     if (!(command instanceof InstallSnapshotRequest)) return rpc;
     // While the listeners were loading, the leader may have offered a newer snapshot. So the one
     // that they found is checked against the newest request.
-    const error = found instanceof Error ? found : validateSnapshot(found, command);
-    if (error !== null || found instanceof Error) {
+    const error = isError(found) ? found : validateSnapshot(found, command);
+    if (error !== null || isError(found)) {
       this.#options.logger.error(
         { error },
         'no snapshot from elsewhere, taking that of the leader',
       );
-      if (!(found instanceof Error)) void new HeldReader(found.reader).release();
+      if (!isError(found)) void new HeldReader(found.reader).release();
       return rpc;
     }
     const { meta, reader } = found;

@@ -1,5 +1,6 @@
 import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import { decodeConfiguration, encodeConfiguration } from '../../raft/configuration-codec.ts';
 import { openState } from '../../raft/durable/open-state.ts';
 import { asError } from '../../raft/errors.ts';
@@ -116,7 +117,7 @@ function metaOf(head: Uint8Array): OpenSnapshot['meta'] {
       Array.isArray(fields) ? fields : [];
     const numbers = [index, term, configurationIndex, size];
     const isValid = numbers.every(Number.isSafeInteger) && typeof clusterID === 'string';
-    if (version === VERSION && isValid && configuration instanceof Uint8Array) {
+    if (version === VERSION && isValid && isBytes(configuration)) {
       const members = decodeConfiguration(configuration);
       const meta = { index, term, configurationIndex, configuration: members, size, clusterID };
       return { ...meta, version: SnapshotVersionMax, id: '', peers: null };

@@ -1,5 +1,6 @@
 import { shownValue } from '../../internal/log/shown-value.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import type { MaybePromise } from '../../raft/ports/log.ts';
 import { SHOWN_ITEM_LENGTH, type StateItem, stateItemOf } from '../../raft/typed/state-item.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
@@ -135,7 +136,7 @@ function isPage(item: unknown): item is Page {
   const isList = (list: unknown, fits: (field: unknown) => boolean): list is unknown[] =>
     Array.isArray(list) && list.length === Object(keys).length && list.every(fits);
   return (
-    values instanceof Uint8Array &&
+    isBytes(values) &&
     isList(keys, (key) => typeof key === 'string' || typeof key === 'number') &&
     isList(sizesBytes, (size) => Number.isSafeInteger(size) && Number(size) > 0) &&
     sizesBytes.reduce((sum: number, size) => sum + Number(size), 0) === values.length &&

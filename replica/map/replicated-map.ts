@@ -1,5 +1,6 @@
 import { readOptions, throwInvalid } from '../../internal/checks.ts';
 import { readString } from '../../internal/readers.ts';
+import { isAbortSignal } from '../../raft/timeout.ts';
 import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import type { AnyMachine, StateMachine } from '../commands/state-machine.ts';
 import { compareKeys, type MapKey } from './map-key.ts';
@@ -132,7 +133,7 @@ export class ReplicatedMap<K extends MapKey, V> {
     if (after !== undefined && typeof after !== 'string') {
       return throwInvalid('after', 'the cursor of a change', after);
     }
-    if (signal !== undefined && !(signal instanceof AbortSignal)) {
+    if (signal !== undefined && !isAbortSignal(signal)) {
       return throwInvalid('signal', 'an AbortSignal', signal);
     }
     const changes = watchMap(this.#machine, prefix, { after, signal });

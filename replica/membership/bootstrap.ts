@@ -1,3 +1,4 @@
+import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { hasCause } from '../../raft/errors.ts';
 import type { GossipView } from './gossip-founders.ts';
@@ -71,7 +72,7 @@ function whyNotEmpty(
   answer: Introduction | Error | undefined,
 ): string | null {
   if (answer === undefined) return `${id} at ${address} has not answered`;
-  if (answer instanceof Error) return `${id} does not answer: ${answer.message}${hint(answer)}`;
+  if (isError(answer)) return `${id} does not answer: ${answer.message}${hint(answer)}`;
   if (answer.id !== id) return `${address} should be ${id}, but is ${answer.id}`;
   if (answer.founders === own.founders) return null;
   return `${id} was started with other peers: ${answer.founders}, here ${own.founders}`;

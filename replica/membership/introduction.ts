@@ -1,3 +1,4 @@
+import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 
@@ -26,15 +27,13 @@ export type Answers = ReadonlyMap<ServerAddress, Introduction | Error>;
 
 /** The messages of the errors among `answers`, to append to a reason; '' if there are none. */
 export function errorsOf(answers: Iterable<Introduction | Error | null | undefined>): string {
-  const messages = [...answers].flatMap((one) => (one instanceof Error ? [one.message] : []));
+  const messages = [...answers].flatMap((one) => (isError(one) ? [one.message] : []));
   return messages.length === 0 ? '' : ` (${messages.join('; ')})`;
 }
 
 /** The replicas that have answered, and are not empty. */
 export function membersIn(answers: Answers): Introduction[] {
-  return [...answers.values()].flatMap((one) =>
-    one instanceof Error || !one.clusterID ? [] : one,
-  );
+  return [...answers.values()].flatMap((one) => (isError(one) || !one.clusterID ? [] : one));
 }
 
 /** Says who has which cluster, if these replicas have several; else `null`. */

@@ -1,4 +1,5 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
 import {
@@ -223,7 +224,7 @@ export class LeaderDuties {
   ): Promise<void> {
     const found = await this.#options.requests.identify(address).catch(asError);
     if (hasCode(found, 'ERR_NOT_STARTED')) throw found;
-    if (found instanceof Error || found.id !== id) return;
+    if (isError(found) || found.id !== id) return;
     // A replica asks for admission only while it is empty. Otherwise the request is an old one, or
     // somebody else has sent it in its name.
     if (found.process === applicant.process && (found.clusterID === '') === isEmpty) return;

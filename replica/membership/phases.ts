@@ -1,4 +1,5 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
+import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { removed } from '../stop-reasons.ts';
 import { Bootstrap, foundersOf, isFounder } from './bootstrap.ts';
@@ -124,7 +125,7 @@ export class Phases {
     const places = new Map(this.isEmpty ? [...(gossip?.others ?? []), ...peers] : []);
     const ids = new Map(Array.from(places, ([id, address]) => [address, id]));
     const check = (address: ServerAddress, answer: Introduction | Error): Introduction | Error => {
-      if (answer instanceof Error) return answer;
+      if (isError(answer)) return answer;
       const id = ids.get(address) ?? answer.id;
       // Gossip may remember several ids at one address.
       if (id === answer.id || places.get(answer.id) === address) return answer;

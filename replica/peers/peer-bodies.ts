@@ -13,6 +13,7 @@ import {
   readText,
   withCode,
 } from '../../internal/readers.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import { readVersions } from '../commands/version-list.ts';
 import type { Introduction } from '../membership/introduction.ts';
 import type { Applicant } from '../membership/leader-duties.ts';
@@ -99,8 +100,7 @@ export const refusalOf = bodyOf(
 /** Not `listOf(readBytes)`, which would make a name for each forwarded command. */
 export const entriesOf = bodyOf('commands', (name, body): readonly Uint8Array[] => {
   const values = readArray(name, body);
-  if (!values.every((value) => value instanceof Uint8Array))
-    return throwInvalid(name, 'bytes', body);
+  if (!values.every((value) => isBytes(value))) return throwInvalid(name, 'bytes', body);
   const sizeBytes = values.slice(0, -1).reduce((sum, { length }) => sum + length, 0);
   if (sizeBytes <= MAX_BATCH_BYTES) return values;
   return throwInvalid(name, `at most ${MAX_BATCH_BYTES} bytes before the last command`, sizeBytes);

@@ -4,6 +4,7 @@ import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, WritableFile } from '../../internal/files/file-system.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import { asError } from '../../raft/errors.ts';
 import type {
   OpenSnapshot,
@@ -85,7 +86,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
    */
   write(chunk: Uint8Array): Promise<number> {
     if (this.#outcome !== null) return Promise.reject(this.#closedError());
-    if (!(chunk instanceof Uint8Array)) {
+    if (!isBytes(chunk)) {
       const text = `snapshots are written in Uint8Array chunks, got ${typeof chunk}`;
       return Promise.reject(invalidArgument(text));
     }

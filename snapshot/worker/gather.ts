@@ -1,11 +1,7 @@
+import { isBytes, isPlainObject } from '../../internal/shapes.ts';
+
 /** Small values share a buffer; keeping one of them keeps this much memory. */
 const ARENA_BYTES = 64 * 1024;
-
-function isPlainObject(value: unknown): value is Record<string, unknown> {
-  if (typeof value !== 'object' || value === null) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
-}
 
 /**
  * Copies the bytes inside values into buffers that can be moved to another thread. Cloning a view
@@ -28,8 +24,7 @@ export class Gatherer {
 
   /** Copies a value, with its bytes in new buffers. Finds bytes in arrays and objects. */
   gather(value: unknown): unknown {
-    if (value instanceof Uint8Array)
-      return this.#moved.has(value.buffer) ? value : this.#copy(value);
+    if (isBytes(value)) return this.#moved.has(value.buffer) ? value : this.#copy(value);
     if (Array.isArray(value)) return value.map((element) => this.gather(element));
     if (!isPlainObject(value)) return value;
     const fields = Object.entries(value).map(([name, field]) => [name, this.gather(field)]);

@@ -1,5 +1,6 @@
 import type { Transferable } from 'node:worker_threads';
 import type { Piscina } from 'piscina';
+import { isError } from '../../internal/shapes.ts';
 import { asError } from '../../raft/errors.ts';
 import type { Task, TaskOutcome } from './tasks.ts';
 
@@ -43,7 +44,7 @@ export class ThreadScheduler {
       if (signal?.aborted) throw asError(signal.reason);
       const settle = (outcome: TaskOutcome | Error): void => {
         signal?.removeEventListener('abort', abort);
-        if (outcome instanceof Error) reject(outcome);
+        if (isError(outcome)) reject(outcome);
         else resolve(outcome);
       };
       const queued = { ...job, settle };

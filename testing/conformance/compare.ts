@@ -1,4 +1,5 @@
 import { assert } from '../../internal/assert.ts';
+import { isBytes, isDate } from '../../internal/shapes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { assertSame } from './conformance.ts';
 
@@ -21,11 +22,11 @@ function compare(path: string, actual: unknown, expected: unknown, isEmpty: IsEm
   if (isEmpty(actual) && isEmpty(expected)) return;
   const shape = shapeOf(expected);
   assert(shapeOf(actual) === shape, `${path}: expected ${shape}, got ${shapeOf(actual)}`);
-  if (actual instanceof Uint8Array && expected instanceof Uint8Array) {
+  if (isBytes(actual) && isBytes(expected)) {
     const at = expected.findIndex((byte, i) => byte !== actual[i]);
     if (at >= 0) assertSame(`${path}[${at}]`, actual[at], expected[at]);
   } else if (isObject(actual) && isObject(expected)) {
-    for (const [key, part] of Object.entries(expected instanceof Date ? {} : expected)) {
+    for (const [key, part] of Object.entries(isDate(expected) ? {} : expected)) {
       const field = Array.isArray(expected) ? `${path}[${key}]` : `${path}.${key}`;
       compare(field, Reflect.get(actual, key), part, isEmpty);
     }
@@ -37,15 +38,15 @@ function isObject(value: unknown): value is object {
 }
 
 function isEmpty(value: unknown): boolean {
-  if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0;
+  if (isBytes(value) || Array.isArray(value)) return value.length === 0;
   return value === null;
 }
 
 /** A value as text, without what it contains. */
 function shapeOf(value: unknown): string {
-  if (value instanceof Uint8Array) return `${value.length} bytes`;
+  if (isBytes(value)) return `${value.length} bytes`;
   if (Array.isArray(value)) return `a list of ${value.length}`;
-  if (value instanceof Date) {
+  if (isDate(value)) {
     const { unixSeconds, nanoseconds } = Timestamp.from(value);
     return `the time ${unixSeconds} s, ${nanoseconds} ns`;
   }

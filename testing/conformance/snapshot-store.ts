@@ -1,6 +1,7 @@
 import { assert } from '../../internal/assert.ts';
 import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { Channel } from '../../internal/channel.ts';
+import { isError } from '../../internal/shapes.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { encodePeers } from '../../raft/configuration-codec.ts';
 import type { SnapshotSink, SnapshotStore } from '../../raft/ports/snapshot.ts';
@@ -117,7 +118,7 @@ const appearing: Checks<SnapshotStore> = {
     for (const version of [0, 2]) {
       const create = () => store.create(version, 1, 1, configuration, 1, addressTransport);
       const failure = await failureOf(`version ${version}`, create);
-      assert(failure instanceof Error, 'expected an Error');
+      assert(isError(failure), 'expected an Error');
       assertSame('text', failure.message, `unsupported snapshot version ${version}`);
     }
     assertSame('snapshots listed', (await store.list()).length, 0);
@@ -226,7 +227,7 @@ const opening: Checks<SnapshotStore> = {
     await sink.cancel();
     for (const id of ['1-1-1', sink.id(), '', '..', `../${sink.id()}`]) {
       const failure = await failureOf(`open ${id}`, () => store.open(id));
-      assert(failure instanceof Error, 'expected an Error');
+      assert(isError(failure), 'expected an Error');
     }
   },
 };

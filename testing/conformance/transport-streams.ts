@@ -1,5 +1,6 @@
 import { assert } from '../../internal/assert.ts';
 import { utf8ToString } from '../../internal/bytes.ts';
+import { isError } from '../../internal/shapes.ts';
 import {
   asError,
   ErrPipelineReplicationNotSupported,
@@ -160,7 +161,7 @@ export const pipelines: Checks<TransportPair> = {
     (await nextRequest(server)).respond(appendResponse(1), new Error('and yet'));
     begun(pipeline.consumer().receive());
     const error = await (await sending).error();
-    assert(error instanceof Error, `error: expected an Error, got ${String(error)}`);
+    assert(isError(error), `error: expected an Error, got ${String(error)}`);
     await pipeline.close();
   },
 

@@ -1,6 +1,7 @@
 import { assert } from '../../internal/assert.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { checkMethods } from '../../internal/checks.ts';
+import { isError } from '../../internal/shapes.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { ErrTransportShutdown } from '../../raft/errors.ts';
 import { LogType } from '../../raft/ports/log.ts';
@@ -90,7 +91,7 @@ const calls: Checks<TransportPair> = {
     const rpc = await nextRequest(server);
     rpc.respond(null, new Error('100% unexpected: ünïcode'));
     const failure = await failing;
-    assert(failure instanceof Error, `expected an Error, got ${String(failure)}`);
+    assert(isError(failure), `expected an Error, got ${String(failure)}`);
     assertSame('text', failure.message, '100% unexpected: ünïcode');
     // The way is still open.
     await exchange(server, appendRequest(), appendResponse(1), (request) =>
@@ -178,7 +179,7 @@ const calls: Checks<TransportPair> = {
     const rpc = await nextRequest(server);
     rpc.respond(appendResponse(1), new Error('and yet'));
     const failure = await failing;
-    assert(failure instanceof Error, `expected an Error, got ${String(failure)}`);
+    assert(isError(failure), `expected an Error, got ${String(failure)}`);
   },
 
   async 'only the first answer to a request counts'({ caller, server }) {
@@ -250,7 +251,7 @@ const endings: Checks<TransportPair> = {
     const failure = await failureOf('the call', () =>
       caller.appendEntries('id', address, appendRequest()),
     );
-    assert(failure instanceof Error, `expected an Error, got ${String(failure)}`);
+    assert(isError(failure), `expected an Error, got ${String(failure)}`);
   },
 
   async 'a peer that is closed refuses connections'({ caller, server }) {

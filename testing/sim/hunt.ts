@@ -2,6 +2,7 @@ import { copyBytes } from '../../internal/bytes.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { type Random, randomInteger, seededRandom } from '../../internal/random.ts';
+import { isBytes } from '../../internal/shapes.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
@@ -176,7 +177,7 @@ function encodeCommand(fsm: FSM, command: unknown): Uint8Array {
     throw new RaftError('ERR_INVALID_ARGUMENT', 'command must return a command, got a promise');
   }
   if ('encode' in fsm && typeof fsm.encode === 'function') return fsm.encode(command);
-  if (command instanceof Uint8Array) return copyBytes(command);
+  if (isBytes(command)) return copyBytes(command);
   const text = 'command must return a Uint8Array, or any value for a typedFSM';
   throw new RaftError('ERR_INVALID_ARGUMENT', text);
 }

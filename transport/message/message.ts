@@ -1,6 +1,7 @@
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { isArrayBuffer, isBytes } from '../../internal/shapes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 
 /*
@@ -89,8 +90,8 @@ export function encodeMessage(header: Header, payload: readonly Uint8Array[]): A
 
 /** Reads a message. Throws `ERR_MALFORMED_MESSAGE` if it is none, damaged or too large. */
 export function decodeMessage(data: unknown, maxBytes: number): ChannelMessage {
-  const bytes = data instanceof ArrayBuffer ? new Uint8Array(data) : data;
-  if (!(bytes instanceof Uint8Array)) {
+  const bytes = isArrayBuffer(data) ? new Uint8Array(data) : data;
+  if (!isBytes(bytes)) {
     throw malformed(`expected a message of bytes, got ${typeof data}`);
   }
   const { length } = bytes;

@@ -1,5 +1,6 @@
 import { printable } from '../../../internal/log/printable.ts';
 import { shownBytes, shownCount, shownDuration } from '../../../internal/log/units.ts';
+import { isBytes } from '../../../internal/shapes.ts';
 import { hasCode } from '../../../raft/errors.ts';
 import { type Codec, FrameReader } from '../../../raft/typed/item-frames.ts';
 import { readHeader } from '../../../replica/commands/snapshot-format.ts';
@@ -30,14 +31,14 @@ async function measure(name: string, list: AsyncIterable<unknown>): Promise<Mach
   const machine = { name, items: 0, sizeBytes: 0 };
   for await (const item of list) {
     machine.items += 1;
-    machine.sizeBytes += item instanceof Uint8Array ? item.length : 0;
+    machine.sizeBytes += isBytes(item) ? item.length : 0;
   }
   return machine;
 }
 
 /** The state machines that an item names if it is the header of a replica; `null` otherwise. */
 async function namesIn(item: unknown): Promise<string[] | null> {
-  if (!(item instanceof Uint8Array)) return null;
+  if (!isBytes(item)) return null;
   const alone = (async function* () {
     yield item;
   })();

@@ -1,4 +1,5 @@
 import { printable } from '../../../internal/log/printable.ts';
+import { isError } from '../../../internal/shapes.ts';
 import type { Server } from '../../../raft/configuration.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
 import { CHANGE_MEMBERS } from '../../requests/members.ts';
@@ -57,7 +58,7 @@ async function perform(session: Session, plan: Plan): Promise<readonly Server[]>
     : view.leader;
   const change = { ...shownOf(view.leader), term: leader.term, action, id, address };
   const answer = await session.send(leader, CHANGE_MEMBERS, change);
-  return answer instanceof Error ? await findOutcome(session, plan, leader, answer) : answer;
+  return isError(answer) ? await findOutcome(session, plan, leader, answer) : answer;
 }
 
 /** `quorate members`: shows a change, asks, makes it, and says what became of it. */

@@ -1,4 +1,5 @@
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
+import { isError } from '../../../internal/shapes.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
 import { TAKE_SNAPSHOT } from '../../requests/backup.ts';
 import type { Survey } from '../../verdict/survey.ts';
@@ -24,7 +25,7 @@ export async function snapshot(session: Session, dialogue: Dialogue, id?: string
   dialogue.print(`${status.id} ${what}. Writes go on.`);
   await dialogue.expectYes(`Take a snapshot on ${status.id}?`);
   const taken = await session.send(to, TAKE_SNAPSHOT, status.clusterID);
-  if (taken instanceof Error) throw session.unknown(`${status.id} may still write it`, taken);
+  if (isError(taken)) throw session.unknown(`${status.id} may still write it`, taken);
   const size = `${shownBytes(taken.size)}, up to entry ${shownCount(taken.index)}`;
   if (!taken.isCheckpoint) return dialogue.print(`done: ${status.id} has a snapshot of ${size}`);
   dialogue.print(`done: ${status.id} has synced its database, and has a checkpoint of ${size}`);

@@ -1,3 +1,4 @@
+import { isBytes } from '../../../internal/shapes.ts';
 import type { Log } from '../../../raft/ports/log.ts';
 import type { SnapshotMeta } from '../../../raft/ports/snapshot.ts';
 import { decodeRecord, encodeLog } from '../../../store/entry-codec.ts';
@@ -130,7 +131,7 @@ export class DiskImage {
   /** The bytes under a key, `null` when there are none. */
   bytes(key: string): Uint8Array | null {
     const value = this.#keys.get(key);
-    return value instanceof Uint8Array ? value : null;
+    return isBytes(value) ? value : null;
   }
 
   /** The number under a key, 0 when there is none. */

@@ -1,4 +1,5 @@
 import { copyBytes, utf8 } from '../../../internal/bytes.ts';
+import { isBytes } from '../../../internal/shapes.ts';
 import type { ServerAddress } from '../../../raft/configuration.ts';
 import type { RPCHeader, RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
 import { freezeLog } from '../disk/disk-log-store.ts';
@@ -8,7 +9,7 @@ function unshare<T extends object>(copy: T): T {
   for (const field in copy) {
     const value: unknown = copy[field];
     if (typeof value !== 'object') continue;
-    if (value instanceof Uint8Array) Reflect.set(copy, field, copyBytes(value));
+    if (isBytes(value)) Reflect.set(copy, field, copyBytes(value));
     else if (Array.isArray(value)) Reflect.set(copy, field, Object.freeze(value.map(freezeLog)));
   }
   return copy;

@@ -1,4 +1,5 @@
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { isBytes, isError } from '../../../internal/shapes.ts';
 import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 
 /** Longest text that is shown of a value. */
@@ -84,8 +85,8 @@ export function readable(bytes: Uint8Array | null): string {
 function normalized(this: object, key: string, value: unknown): unknown {
   // `value` is what `toJSON` has made of it.
   const own: unknown = Reflect.get(this, key);
-  if (own instanceof Uint8Array) return [...own];
-  if (own instanceof Error) return `${own.name}: ${own.message}`;
+  if (isBytes(own)) return [...own];
+  if (isError(own)) return `${own.name}: ${own.message}`;
   if (typeof value === 'bigint') return `${value}`;
   if (!isParent(value) || Array.isArray(value)) return value;
   const entries = Object.entries(value);

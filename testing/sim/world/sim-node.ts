@@ -1,5 +1,6 @@
 import { type LogFields, type Logger, silentLogger } from '../../../internal/log/logger.ts';
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
+import { isError } from '../../../internal/shapes.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { RaftNode } from '../../../raft/node.ts';
@@ -40,7 +41,7 @@ export type Program<R extends Running = Running> = (
 
 function describeFields(fields: LogFields): string {
   return Object.entries(fields)
-    .map(([key, value]) => `${key}=${value instanceof Error ? value.message : String(value)}`)
+    .map(([key, value]) => `${key}=${isError(value) ? value.message : String(value)}`)
     .join(' ');
 }
 
