@@ -12,8 +12,6 @@ import { checkTransaction, readWatermark, type Watermark } from './watermark.ts'
 export const DATA_FILE = 'data.mdb';
 /** LMDB's table of readers. */
 export const LOCK_FILE = 'lock.mdb';
-/** The file in which a `durableMap` keeps its entries. */
-export const MAP_FILE = 'map.mdb';
 /** Lies in the directory of a store while `quorate reset` moves the files of its server. */
 export const RESET_MARK = 'resetting';
 /** The format of a directory, by the function that opens it. */

@@ -3,10 +3,11 @@ import { readdir, realpath } from 'node:fs/promises';
 import { dirname, join, relative, resolve, sep } from 'node:path';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { DATA_FILE, LOCK_FILE, MAP_FILE, RESET_MARK } from '../../store/data-files.ts';
+import { DATA_FILE, LOCK_FILE, RESET_MARK } from '../../store/data-files.ts';
 import { DirectoryLock } from '../../store/directory-lock.ts';
 import { FAILURE_FILE } from '../../store/failure-file.ts';
 import { openError } from '../../store/lmdb/lmdb-errors.ts';
+import { mapFilesIn, newestMapFile } from '../../store/map-files.ts';
 import { LOG_DIRECTORY } from '../../store/wal/segment-list.ts';
 import { WATERMARK_FILE } from '../../store/watermark.ts';
 import { ASIDE, findStores, LOST_AND_FOUND, SNAPSHOTS } from '../stored/places.ts';
@@ -16,7 +17,6 @@ import { type Move, moveAside, readMark } from './move-aside.ts';
 import type { StoredData } from './stored-data.ts';
 
 const STORE_FILES = [DATA_FILE, LOCK_FILE, LOG_DIRECTORY, WATERMARK_FILE, FAILURE_FILE];
-const MAP_FILES = [MAP_FILE, `${MAP_FILE}-lock`];
 /** How many levels below the data directory a `durableMap` is looked for. */
 const MAP_DEPTH = 3;
 
@@ -31,23 +31,27 @@ export interface ResetResult {
 /** The result for a server without data. */
 export const ALREADY_EMPTY: ResetResult = { reason: 'this server is empty already', movedTo: [] };
 
-/** The directories that have `name`, down to `depth` levels below `directory`. */
-async function holders(directory: string, name: string, depth: number): Promise<string[]> {
-  const found = existsSync(join(directory, name)) ? [directory] : [];
+/** A directory and those down to `depth` levels below it, with or without links. */
+async function below(directory: string, depth: number, withLinks: boolean): Promise<string[]> {
+  const found = [directory];
   if (depth === 0) return found;
   for (const entry of await readdir(directory, { withFileTypes: true }).catch(() => [])) {
     if (entry.isFile() || entry.name === ASIDE) continue;
-    // A link may lead to the files of another server, so the search for maps follows none.
-    if (entry.isDirectory() || name !== MAP_FILE) {
-      found.push(...(await holders(join(directory, entry.name), name, depth - 1)));
+    if (entry.isDirectory() || withLinks) {
+      found.push(...(await below(join(directory, entry.name), depth - 1, withLinks)));
     }
   }
   return found;
 }
 
+/** Those that have `name` among a directory and the directories in it. */
+async function holders(directory: string, name: string): Promise<string[]> {
+  return (await below(directory, 1, true)).filter((one) => existsSync(join(one, name)));
+}
+
 /** The directories of those stores in a data directory whose reset did not finish. */
 export function interruptedResets(directory: string): Promise<string[]> {
-  return holders(directory, RESET_MARK, 1);
+  return holders(directory, RESET_MARK);
 }
 
 /** No server can start on these directories during `work`. */
@@ -84,6 +88,12 @@ class Plan {
       this.moves.push({ from, to: join(home, this.#name, relative(home, from)) });
     }
   }
+
+  /** The oldest file moves first: if it were left alone, a start would take it. */
+  async addMap(directory: string): Promise<void> {
+    const names = (await mapFilesIn(directory)).map(({ name }) => name);
+    this.add(directory, names);
+  }
 }
 
 function isInside(home: string, path: string): boolean {
@@ -100,7 +110,7 @@ async function placesIn(home: string): Promise<{ files: string[]; snapshots: str
   await refuseGoFiles(home, 1);
   const unreadable: unknown[] = [];
   const files = await findStores(home, unreadable);
-  const all = (await holders(home, SNAPSHOTS, 1)).map((path) => join(path, SNAPSHOTS));
+  const all = (await holders(home, SNAPSHOTS)).map((path) => join(path, SNAPSHOTS));
   const [snapshots = null] = all;
   if (unreadable.length > 0 && (files.length === 0 || snapshots === null)) throw unreadable[0];
   const isAbove =
@@ -131,7 +141,8 @@ export async function resetDirectory(
   const marked = await interruptedResets(home);
   if (marked.length > 0) return finish(marked);
   const { files, snapshots } = await placesIn(home);
-  const found = filledOf([...maps, ...(await holders(home, MAP_FILE, MAP_DEPTH))]);
+  // A link may lead to the files of another server, so the search for maps follows none.
+  const found = await filledOf([...maps, ...(await below(home, MAP_DEPTH, false))]);
   if (files.length === 0 && snapshots === null && found.length === 0) return ALREADY_EMPTY;
   // Without a store, the lock and the mark are where a replica makes one.
   const stores = files.length > 0 ? files.map(dirname) : [join(home, 'raft')];
@@ -143,7 +154,7 @@ export async function resetDirectory(
     await inspect(data);
     const plan = new Plan(home);
     for (const store of stores) plan.add(store, STORE_FILES);
-    for (const map of found) plan.add(map, MAP_FILES);
+    for (const map of found) await plan.addMap(map);
     if (snapshots !== null) {
       plan.add(
         snapshots,
@@ -165,17 +176,20 @@ function finish(stores: readonly string[]): Promise<ResetResult> {
 }
 
 /** Those of these directories that have the file of a `durableMap`, each once. */
-export function filledOf(maps: readonly string[]): string[] {
-  return [...new Set(maps.map((map) => resolve(map)))].filter((map) =>
-    existsSync(join(map, MAP_FILE)),
-  );
+export async function filledOf(maps: readonly string[]): Promise<string[]> {
+  const filled: string[] = [];
+  for (const map of new Set(maps.map((one) => resolve(one)))) {
+    // A directory such as lost+found cannot be read.
+    if ((await newestMapFile(map).catch(() => 0)) > 0) filled.push(map);
+  }
+  return filled;
 }
 
 /** Moves the files of `durableMap`s aside, for a replica whose log is in no directory. */
 export function resetMaps(maps: readonly string[]): Promise<readonly string[]> {
   return whileLocked(maps, async (claim) => {
     const plan = new Plan(null);
-    for (const map of maps) plan.add(map, MAP_FILES);
+    for (const map of maps) await plan.addMap(map);
     await claim();
     await moveAside([], plan.moves);
     return resultOf('', plan.moves).movedTo;

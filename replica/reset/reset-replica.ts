@@ -94,7 +94,7 @@ export async function resetReplica(options: ResetOptions): Promise<ResetReport> 
       );
       return { ...done, databases };
     }
-    const [filled, movedTo]: [string[], string[]] = [files.filledOf(maps), []];
+    const [filled, movedTo]: [string[], string[]] = [await files.filledOf(maps), []];
     const moveAside = async (): Promise<void> => {
       movedTo.push(...(await files.resetMaps(filled)));
       await options.moveAside?.();

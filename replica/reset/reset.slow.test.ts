@@ -66,7 +66,7 @@ async function damage(data: string, name: string): Promise<void> {
   if (name === 'segment')
     return rm(join(log, (await readdir(log)).find((n) => n.startsWith(name)) ?? ''));
   if (name === 'data.mdb') return rm(join(data, 'raft', name));
-  if (name === 'map.mdb') {
+  if (name === 'map-1.mdb') {
     const file = join(data, 'map', name);
     const bytes = await fs.readFile(file);
     // A file of LMDB has two meta pages, and this one several more.
@@ -97,7 +97,7 @@ function beforeRename(fail: (from: string) => void): () => void {
 }
 
 describe('a replica with damaged data', () => {
-  it.each(['segment', 'data.mdb', 'CurrentTerm', 'snapshot', 'map.mdb'])(
+  it.each(['segment', 'data.mdb', 'CurrentTerm', 'snapshot', 'map-1.mdb'])(
     'starts after a reset: %s',
     async (name) => {
       const { dataOf, optionsOf, start, stop } = await cluster('abc');
@@ -243,7 +243,7 @@ it('resetReplica takes a store, moves the files of its map, and names other data
   await expect(resetReplica(given)).rejects.toMatchObject({ code: 'ERR_RESET_REFUSED' });
   expect(await resetReplica({ ...given, giveUp })).toMatchObject({ databases: ['sql'] });
   expect(given.moveAside).toHaveBeenCalledOnce();
-  expect(existsSync(join(dataOf('a'), 'map', 'map.mdb'))).toBe(false);
+  expect(existsSync(join(dataOf('a'), 'map', 'map-1.mdb'))).toBe(false);
 });
 
 it('a file that cannot be opened is no damage, and nothing moves', async () => {

@@ -10,7 +10,7 @@ import { DurableMapMachine } from './durable-map-machine.ts';
 
 afterEach(() => MapOnLog.closeAll());
 
-const FILES = ['map.mdb', 'map.mdb-lock', 'owner'];
+const FILES = ['map-1.mdb', 'map-1.mdb-lock', 'owner'];
 const withCode = (code: string) => expect.objectContaining({ code });
 
 /** A map on disk whose keys from 0 have 1,000 bytes each. */
@@ -23,7 +23,7 @@ async function opened(count = 0) {
     await machine.sync();
   };
   await fill('a');
-  return { log, machine, map, directory, fill, file: join(directory, 'map.mdb') };
+  return { log, machine, map, directory, fill, file: join(directory, 'map-1.mdb') };
 }
 
 describe('a map on disk whose file is no longer at its path', () => {
@@ -36,13 +36,13 @@ describe('a map on disk whose file is no longer at its path', () => {
   it.each([rm, replace])('fails a second after $name, also after a swap', async (harm) => {
     vi.useFakeTimers({ toFake: ['performance'] });
     onTestFinished(() => void vi.useRealTimers());
-    const { log, machine, fill, file } = await opened(1);
+    const { log, machine, fill, directory } = await opened(1);
     machine.onFailure = vi.fn();
     await machine.stage(nothing());
     await machine.swap(null);
     vi.advanceTimersByTime(1000);
     await fill('b');
-    await harm(file);
+    await harm(join(directory, 'map-2.mdb'));
     vi.advanceTimersByTime(1000);
     await expect(async () => log.apply({ set: [0, 'c'] })).rejects.toEqual(
       withCode('ERR_STORE_WRITE'),
@@ -150,7 +150,7 @@ describe('a reader of a map on disk', () => {
     }
     expect([...seen]).toEqual(['200 a true', '100 b false']);
     expect([...paused]).toEqual(Array(99).fill('b'.repeat(1000)));
-    expect(await readdir(directory)).toEqual(FILES);
+    expect(await readdir(directory)).toEqual(['map-2.mdb', 'map-2.mdb-lock', 'owner']);
   });
 
   it('gets one error while the map is not open', async () => {
@@ -193,6 +193,17 @@ describe('the directory of a map', () => {
     await writeFile(join(directory, 'staged.mdb'), 'left by a crash');
     await machine.open();
     expect([map.size, await readdir(directory)]).toEqual([200, FILES]);
+  });
+
+  it('takes the newest file after a crash in a swap, and deletes the others', async () => {
+    const [{ machine, map, directory }, other] = [await opened(1), await opened(2)];
+    await machine.close();
+    await cp(join(directory, 'map-1.mdb'), join(directory, 'map-9.mdb'));
+    await cp(other.file, join(directory, 'map-10.mdb'));
+    await writeFile(join(directory, 'map-11.mdb-lock'), '');
+    await machine.open();
+    expect(map.size).toBe(2);
+    expect(await readdir(directory)).toEqual(['map-10.mdb', 'map-10.mdb-lock', 'owner']);
   });
 
   it('is refused if it is in use, is a file, or has another database', async () => {

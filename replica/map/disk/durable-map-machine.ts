@@ -53,8 +53,8 @@ export class DurableMapMachine
   async open(): Promise<void> {
     let directory: MapDirectory | null = null;
     try {
-      directory = await MapDirectory.lock(this.path);
-      const store = await directory.open((error) => this.onFailure(error));
+      directory = await MapDirectory.lock(this.path, (error) => this.onFailure(error));
+      const store = await directory.open();
       this.#opened = { directory, store, staged: null, idle: Promise.resolve() };
     } catch (thrown) {
       await directory?.close();
@@ -131,7 +131,7 @@ export class DurableMapMachine
       opened.staged = null;
       staged.transact(() => Object.assign(staged.header, { position }));
       await Promise.all([staged.records.sync(), store.records.sync()]);
-      await directory.swap(store, staged, () => this.history.reset(store.header.lastChange));
+      await directory.swap(store, () => this.history.reset(store.header.lastChange));
     });
   }
 

@@ -52,7 +52,7 @@ describe('a replica with a durableMap', () => {
     await expect(second).rejects.toMatchObject({ code: 'ERR_STORE_LOCKED' });
     await first.replica.apply({ set: ['key', 'the value'] }, GENEROUS_MS);
     await first.replica.close();
-    const file = join(dataOf('a'), 'map', 'map.mdb');
+    const file = join(dataOf('a'), 'map', 'map-1.mdb');
     await writeFile(file, (await readFile(file, 'latin1')).replace('value', 'valve'), 'latin1');
     const { replica, map } = await start('a');
     expect(() => map.get('key')).toThrow(/is damaged on disk/);

@@ -1,4 +1,4 @@
-import { open, realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   nodeFileSystem,
@@ -7,57 +7,63 @@ import {
   syncDirectory,
 } from '../../../internal/files/node-file-system.ts';
 import { WatchedFile } from '../../../internal/files/watched-file.ts';
-import { checkFile, checkRoom, MAP_FILE, nullIfMissing } from '../../../store/data-files.ts';
+import { checkFile, checkRoom } from '../../../store/data-files.ts';
 import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
+import { LOCK_ENDING, mapFileName, mapFilesIn, newestMapFile } from '../../../store/map-files.ts';
 import { DiskStore } from './disk-store.ts';
 import { Records } from './records.ts';
 
 const STAGED = 'staged.mdb';
-/** LMDB keeps a second file beside each, whose name has this ending. */
-const LOCK = '-lock';
 
-/** The locked directory of a `durableMap`: the file in use, and at times a staged one. */
+interface OpenFile {
+  readonly store: DiskStore;
+  readonly watched: WatchedFile;
+}
+
+/**
+ * The locked directory of a `durableMap`: the file in use, and at times a staged one. Each file in
+ * use gets a new name: reads need the old one until the new one is open, and Windows replaces no
+ * open file.
+ */
 export class MapDirectory {
   readonly #lock: DirectoryLock;
-  readonly #inUse: string;
   readonly #stagedPath: string;
-  /** For each of the two paths, the file that was last opened there or moved there. */
-  readonly #files = new Map<string, WatchedFile>();
-  #staged: DiskStore | null = null;
+  readonly #failed: (error: Error) => void;
+  /** That of the file in use. */
+  #number = 0;
+  #staged: OpenFile | null = null;
 
-  private constructor(lock: DirectoryLock) {
+  private constructor(lock: DirectoryLock, failed: (error: Error) => void) {
     this.#lock = lock;
-    this.#inUse = join(lock.path, MAP_FILE);
     this.#stagedPath = join(lock.path, STAGED);
+    this.#failed = failed;
   }
 
-  /** Makes the directory if necessary. Throws `ERR_STORE_LOCKED` if it is in use. */
-  static async lock(path: string): Promise<MapDirectory> {
+  /**
+   * Makes the directory if necessary. Throws `ERR_STORE_LOCKED` if it is in use.
+   *
+   * @param failed is told of the failures of the file in use
+   */
+  static async lock(path: string, failed: (error: Error) => void): Promise<MapDirectory> {
     await nodeFileSystem.makeDirectory(path);
-    return new MapDirectory(await DirectoryLock.take(await realpath(path)));
+    return new MapDirectory(await DirectoryLock.take(await realpath(path)), failed);
   }
 
   /** Opens the file in use. A new one is staged first, so that no crash leaves half of it. */
-  async open(failed: (error: Error) => void): Promise<DiskStore> {
+  async open(): Promise<DiskStore> {
     await this.#lock.claim();
     await this.unstage();
-    if ((await stat(this.#inUse).catch(nullIfMissing)) === null) {
+    this.#number = await newestMapFile(this.#lock.path);
+    if (this.#number === 0) {
       const empty = await this.stage();
       empty.transact(() => {});
       await empty.records.sync();
-      await this.#rename();
-      await this.unstage();
+      await this.#renameStaged();
     }
-    await checkFile(this.#inUse, this.#inUse + LOCK);
-    const store = await this.#openStore(this.#inUse, failed);
-    try {
-      store.load();
-      return store;
-    } catch (error) {
-      await store.records.close();
-      throw error;
-    }
+    const store = await this.#openNewest();
+    await this.#removeOthers();
+    return store;
   }
 
   /** An empty store beside the one in use, in place of an earlier one. */
@@ -65,17 +71,17 @@ export class MapDirectory {
     await this.unstage();
     await checkRoom(this.#lock.path);
     // Its failures only refuse a snapshot.
-    this.#staged = await this.#openStore(this.#stagedPath, () => {});
-    return this.#staged;
+    this.#staged = await this.#openFile(this.#stagedPath, () => {});
+    return this.#staged.store;
   }
 
   /** Deletes the staged file, if there is one; nothing if a later one has replaced `staged`. */
-  async unstage(staged = this.#staged): Promise<void> {
-    if (staged !== this.#staged) return;
+  async unstage(staged = this.#staged?.store): Promise<void> {
+    if (staged !== this.#staged?.store) return;
     this.#staged = null;
     await staged?.records.close();
     if (!this.#lock.isOurs()) return;
-    for (const ending of ['', LOCK]) await remove(this.#stagedPath + ending);
+    for (const ending of ['', LOCK_ENDING]) await remove(this.#stagedPath + ending);
   }
 
   /**
@@ -83,19 +89,14 @@ export class MapDirectory {
    *
    * @param swapped is called in the turn in which reads begin to see the new file
    */
-  async swap(store: DiskStore, staged: DiskStore, swapped: () => void): Promise<void> {
-    // The last to close a deleted file waits until its space is free; LMDB closes on this thread.
-    const old = await open(this.#inUse, 'r');
-    try {
-      await this.#rename();
-      const closing = store.records.takeFileOf(staged.records);
-      store.header = staged.header;
-      this.#staged = null;
-      swapped();
-      await closing;
-    } finally {
-      await old.close();
-    }
+  async swap(store: DiskStore, swapped: () => void): Promise<void> {
+    await this.#renameStaged();
+    const newest = await this.#openNewest();
+    const closing = store.records.takeFileOf(newest.records);
+    store.header = newest.header;
+    swapped();
+    await closing;
+    await this.#removeOthers();
   }
 
   async close(): Promise<void> {
@@ -106,23 +107,49 @@ export class MapDirectory {
     }
   }
 
-  async #rename(): Promise<void> {
+  /** Closes the staged file, and gives it the next number. */
+  async #renameStaged(): Promise<void> {
+    this.#staged?.watched.checkNow();
+    await this.#staged?.store.records.close();
+    this.#staged = null;
     this.#lock.check();
-    this.#files.get(this.#stagedPath)?.checkNow();
-    for (const ending of ['', LOCK]) await rename(this.#stagedPath + ending, this.#inUse + ending);
-    this.#files.set(this.#inUse, new WatchedFile(this.#inUse));
-    await syncDirectory(this.#lock.path);
+    const path = join(this.#lock.path, mapFileName(this.#number + 1));
+    for (const ending of [LOCK_ENDING, '']) await rename(this.#stagedPath + ending, path + ending);
+    this.#number += 1;
   }
 
-  async #openStore(path: string, failed: (error: Error) => void): Promise<DiskStore> {
+  async #openNewest(): Promise<DiskStore> {
+    // Also at a start: a killed process may have renamed the file without this sync (rule 5).
+    await syncDirectory(this.#lock.path);
+    const path = join(this.#lock.path, mapFileName(this.#number));
+    await checkFile(path, path + LOCK_ENDING);
+    const { store } = await this.#openFile(path, this.#failed);
+    try {
+      store.load();
+      return store;
+    } catch (error) {
+      await store.records.close();
+      throw error;
+    }
+  }
+
+  /** Never rejects: an old file only takes space, and the next swap or start tries again. */
+  async #removeOthers(): Promise<void> {
+    for (const { name, number } of await mapFilesIn(this.#lock.path).catch(() => [])) {
+      if (number === this.#number || !this.#lock.isOurs()) continue;
+      await remove(join(this.#lock.path, name)).catch(() => {});
+    }
+  }
+
+  async #openFile(path: string, failed: (error: Error) => void): Promise<OpenFile> {
     const file = await openLMDBFile(path);
-    this.#files.set(path, new WatchedFile(path));
+    const watched = new WatchedFile(path);
     const records = new Records(file, {
       path: this.#lock.path,
       checkOwner: () => this.#lock.check(),
-      checkFile: () => this.#files.get(path)?.check(),
+      checkFile: () => watched.check(),
       failed,
     });
-    return new DiskStore(records);
+    return { store: new DiskStore(records), watched };
   }
 }

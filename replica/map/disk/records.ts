@@ -56,7 +56,7 @@ export interface RecordsOptions {
  * file is as some transaction left it. lmdb-js has no commit that promises this without waiting.
  */
 export class Records {
-  readonly #options: RecordsOptions;
+  #options: RecordsOptions;
   #file: LMDBFile | null;
   /** Those of the transaction that runs. */
   readonly #uncommitted: Changes = new Map();
@@ -160,6 +160,7 @@ export class Records {
   takeFileOf(other: Records): Promise<void> {
     const closing = this.#closeFile();
     [this.#file, other.#file] = [other.#file, null];
+    this.#options = other.#options;
     return closing;
   }
 
