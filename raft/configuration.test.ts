@@ -248,6 +248,6 @@ describe('nextConfiguration', () => {
 });
 
 it('names a peer in log lines as Go does', () => {
-  const server = { suffrage: ServerSuffrage.Voter, id: 'a', address: '10.0.0.1:7000' };
-  expect(formatPeer(server)).toBe('{Voter a 10.0.0.1:7000}');
+  const server = { suffrage: ServerSuffrage.Voter, id: 'a', address: '10.0.0.1:7400' };
+  expect(formatPeer(server)).toBe('{Voter a 10.0.0.1:7400}');
 });

@@ -193,7 +193,7 @@ export function nextConfiguration(
   return next;
 }
 
-/** A server as Go's log lines name a peer: `{Voter a 10.0.0.1:7000}`. */
+/** A server as Go's log lines name a peer: `{Voter a 10.0.0.1:7400}`. */
 export function formatPeer({ suffrage, id, address }: Server): string {
   return `{${serverSuffrageToString(suffrage)} ${id} ${address}}`;
 }

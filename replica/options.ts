@@ -86,7 +86,7 @@ export interface AllReplicaOptions<
   /**
    * Where the others reach this replica, `host:port`, with `join` or `discover`. Default: the
    * address of `stream`; or with `discover`, the IP address that gossip advertises, with the port of
-   * `listen` or 7000.
+   * `listen` or 7400.
    */
   readonly address?: string;
   /**
@@ -124,7 +124,7 @@ export interface AllReplicaOptions<
    * and is no property that every object has, such as `constructor`.
    */
   readonly machines?: Others;
-  /** The address to listen on, such as `0.0.0.0:7000`. Default: the one for the others. */
+  /** The address to listen on, such as `0.0.0.0:7400`. Default: the one for the others. */
   readonly listen?: string;
   /** Certificates; without them, let only the replicas reach the port. */
   readonly tls?: TLSOptions;

@@ -38,7 +38,7 @@ const page =
     const found = blocksOf(path, language).find((block) => block.includes('startReplica({'));
     const program = `${before}${found}`
       .replace(/process\.env\.HOSTNAME|hostname\(\),/, (name) => name.replace(/[^,]+/, "'a'"))
-      .replace(/(0\.0\.0\.0|\$\{hostname\(\)\}):7000/g, `127.0.0.1:${port}`)
+      .replace(/(0\.0\.0\.0|\$\{hostname\(\)\}):7400/g, `127.0.0.1:${port}`)
       .replace(/\b(7001|7408)\b/, String(port))
       .replace(/\b700([23])\b/g, (_, number) => String(port + Number(number) - 1))
       .replace(/\b(8000|8001|8408)\b/, String(port + 1000))
@@ -54,7 +54,7 @@ const page =
 const deployed: Service = async (port, directory) => {
   const program = `${blocksOf('docs/deploy.md', 'js')[0]}`
     .replace('process.env;', "{ HOSTNAME: 'a', PEERS: 'a' };")
-    .replace(/(\$\{name\}\.cfg|0\.0\.0\.0):7000/g, `127.0.0.1:${port}`)
+    .replace(/(\$\{name\}\.cfg|0\.0\.0\.0):7400/g, `127.0.0.1:${port}`)
     .replace('tls: certificates(),', '')
     .replace(/\b800[01]\b/g, '0')
     .replace('/data', directory);

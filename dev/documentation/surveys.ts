@@ -10,7 +10,7 @@ export const DAY_MS = 86_400_000;
 export const LAST = 18_204;
 export const MEMBERS = ['a', 'b', 'c'].map((id, i) => ({
   id,
-  address: `10.0.0.${i + 1}:7000`,
+  address: `10.0.0.${i + 1}:7400`,
   suffrage: ServerSuffrage.Voter,
 }));
 export const SILENT: Answer = { kind: 'silent', error: 'connection refused' };

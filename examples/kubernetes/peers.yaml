@@ -5,7 +5,7 @@ spec:
   clusterIP: None
   publishNotReadyAddresses: true # they must find each other before they are ready
   selector: { app: cfg }
-  ports: [{ port: 7000 }]
+  ports: [{ port: 7400 }]
 ---
 apiVersion: v1
 kind: Service

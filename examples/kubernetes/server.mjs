@@ -7,10 +7,10 @@ import { replicatedMap, startReplica } from 'quorate/replica';
 
 const { HOSTNAME: id, PEERS, POD_IP, GOSSIP_KEY } = process.env; // HOSTNAME names the pod
 const byPeers = () => ({
-  peers: Object.fromEntries(PEERS.split(',').map((name) => [name, `${name}.cfg:7000`])),
+  peers: Object.fromEntries(PEERS.split(',').map((name) => [name, `${name}.cfg:7400`])),
 });
 const byGossip = () => ({
-  address: `${POD_IP}:7000`,
+  address: `${POD_IP}:7400`,
   discover: {
     bind: `${POD_IP}:7946`,
     seeds: ['cfg'],
@@ -30,7 +30,7 @@ const replica = await startReplica({
   id,
   cluster: 'cfg',
   ...(PEERS ? byPeers() : byGossip()),
-  listen: '0.0.0.0:7000',
+  listen: '0.0.0.0:7400',
   tls: certificates(),
   data: '/data/cfg',
   machine: settings,

@@ -228,7 +228,7 @@ it('lets replicas join by themselves, and has plain nodes removed and added', ()
   expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins by itself/);
   expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toMatch(/remove \S+ c`\n.*\n.*members add/);
   const majority = { a: { ...LEADERLESS, ...PLAIN }, b: PLAIN_EMPTY, c: SILENT };
-  expect(adviceOf(majority)).toContain('members add 10.0.0.1:7000 c 10.0.0.3:7000');
+  expect(adviceOf(majority)).toContain('members add 10.0.0.1:7400 c 10.0.0.3:7400');
 });
 
 it('names the network as a cause when a replica does not get in', () => {
@@ -243,7 +243,7 @@ it('names the network as a cause when a replica does not get in', () => {
 it('names the entry to skip, and quotes a name in a command', () => {
   expect(adviceOf({ a: lost(THROWN), c: SILENT })).toContain("skipEntries: ['7@2:0a1b2c3d']");
   const members = MEMBERS.map((one) => (one.id === 'c' ? { ...one, id: 'c;ls' } : one));
-  expect(adviceOf({ 'c;ls': SILENT }, members)).toContain("remove 10.0.0.1:7000 'c;ls'");
+  expect(adviceOf({ 'c;ls': SILENT }, members)).toContain("remove 10.0.0.1:7400 'c;ls'");
 });
 
 it.each([

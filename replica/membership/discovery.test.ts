@@ -31,7 +31,7 @@ it('keeps its gossip from those of other names', async () => {
 });
 
 it.each([
-  [undefined, '192.0.2.1:7000', '0.0.0.0:7000'],
+  [undefined, '192.0.2.1:7400', '0.0.0.0:7400'],
   ['[::]:8000', '192.0.2.1:8000', '[::]:8000'],
   ['192.0.2.2:8000', '192.0.2.2:8000', '192.0.2.2:8000'],
 ])('publishes the host of its gossip with listen %s', (given, address, listen) => {

@@ -37,7 +37,8 @@ export function checkKeys({ bind = '', secretKeys = [] }: DiscoverOptions): void
 }
 
 /** The port of a replica that has neither `address` nor `listen`. */
-const DEFAULT_PORT = 7000;
+/** Not 7000: AirPlay listens there on a Mac. */
+const DEFAULT_PORT = 7400;
 
 /**
  * Where a replica without `address` listens, and what it publishes: the hosts of its gossip, with

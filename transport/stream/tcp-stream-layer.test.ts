@@ -70,8 +70,8 @@ describe('an address', () => {
   it('whose name no server answers for is given up, and says that it was the name', async () => {
     const names = new HostLookup(() => new Promise(() => {}));
     const layer = new TCPStreamLayer(net.createServer(), 'nowhere:1', names);
-    const dialling = layer.dial('dead:7000', 20);
-    await expect(dialling).rejects.toThrow('dial tcp dead:7000: lookup dead: i/o timeout');
+    const dialling = layer.dial('dead:7400', 20);
+    await expect(dialling).rejects.toThrow('dial tcp dead:7400: lookup dead: i/o timeout');
   });
 
   it('that nobody listens on fails the call with the reason of the system', async () => {

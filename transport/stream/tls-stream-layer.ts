@@ -337,7 +337,7 @@ export async function newTLSStreamLayer(
  *
  * export const openTransport = () =>
  *   newTLSTransport(
- *     '10.0.0.1:7000',
+ *     '10.0.0.1:7400',
  *     null,
  *     {
  *       ca: readFileSync('ca.pem'),

@@ -107,7 +107,7 @@ class Tour {
     }
     const tls = { ca: files['ca.crt'], cert: files['tls.crt'], key: files['tls.key'] };
     const showsIt = async ({ ip }: Pod) => {
-      const socket = connect({ ...tls, host: ip, port: 7000, servername: 'cfg.internal' });
+      const socket = connect({ ...tls, host: ip, port: 7400, servername: 'cfg.internal' });
       await once(socket, 'secureConnect');
       const shown = socket.getPeerCertificate().serialNumber;
       socket.destroy();

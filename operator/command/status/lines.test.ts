@@ -34,7 +34,7 @@ const PICTURED: Changes[] = [
 it('the picture in the documents shows what is printed', async () => {
   const lines = PICTURED.flatMap((changes) => [
     '',
-    '$ npx quorate status 10.0.0.1:7000',
+    '$ npx quorate status 10.0.0.1:7400',
     ...statusLines(verdictOf(surveyWith(changes)), withEscapes),
   ]);
   const picture = terminalPicture(lines.slice(1));
@@ -42,8 +42,8 @@ it('the picture in the documents shows what is printed', async () => {
 });
 
 it.each([
-  ['cfg-', '.cfg.default.svc.cluster.local:7000'],
-  ['settings-service-production-eu-central-', '.example.com:7000'],
+  ['cfg-', '.cfg.default.svc.cluster.local:7400'],
+  ['settings-service-production-eu-central-', '.example.com:7400'],
 ])('fits 80 columns, and shows ids like %s and their addresses whole', (prefix, domain) => {
   const members = MEMBERS.map((one) => ({
     ...one,

@@ -47,8 +47,8 @@ export function addBackup({ command, terminal }: Program): void {
     command,
     'backup <address|dir> <file>',
     'save the state of a running cluster, or the newest snapshot on a disk',
-    'backup 10.0.0.1:7000 monday.tar.gz',
-    'backup 10.0.0.1:7000 - | aws s3 cp - s3://backups/monday.tar.gz',
+    'backup 10.0.0.1:7400 monday.tar.gz',
+    'backup 10.0.0.1:7400 - | aws s3 cp - s3://backups/monday.tar.gz',
     'backup /data monday.tar.gz',
   );
   withConnectionFlags(verb)
@@ -74,7 +74,7 @@ export function addRestore({ command, terminal }: Program): void {
     command,
     'restore <file> <address|dir>',
     'replace the state of running plain nodes, or prepare a new cluster of replicas',
-    'restore monday.tar.gz 10.0.0.1:7000',
+    'restore monday.tar.gz 10.0.0.1:7400',
     'restore monday.tar.gz /data',
     'restore - /data < monday.tar.gz',
   );

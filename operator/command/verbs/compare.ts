@@ -23,7 +23,7 @@ async function compareWhenFree(
 /** Adds `quorate compare`. */
 export function addCompare({ command, terminal, exit }: Program): void {
   const description = 'check that all servers have the same state, while writes go on';
-  withConnectionFlags(addVerb(command, 'compare <address>', description, 'compare 10.0.0.1:7000'))
+  withConnectionFlags(addVerb(command, 'compare <address>', description, 'compare 10.0.0.1:7400'))
     .option('--wait <seconds>', 'how long to wait for a slow server', wholeFlag(1, 3600), 60)
     .action(async (address, flags) => {
       const comparison = await Connection.use(flags, (connection) =>

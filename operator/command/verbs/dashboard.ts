@@ -6,7 +6,7 @@ import { addVerb, type Program, wholeFlag } from './verb.ts';
 /** Adds `quorate dashboard`. */
 export function addDashboard({ command, terminal }: Program): void {
   const description = 'show the cluster in a web page on this machine';
-  const example = 'dashboard 10.0.0.1:7000';
+  const example = 'dashboard 10.0.0.1:7400';
   withConnectionFlags(addVerb(command, 'dashboard <address>', description, example))
     .option('--port <number>', 'the port of the page (default: a free one)', wholeFlag(0, 65_535))
     .option('--allow-changes', 'add buttons to change the leader, take a snapshot, remove a server')

@@ -32,7 +32,7 @@ function warningOf({ id, isReplica, leader }: NodeStatus): string | null {
 /** Adds `quorate locks`. */
 export function addLocks({ command, terminal }: Program): void {
   const description = 'show who holds a lock and who waits, as one replica knows it';
-  withConnectionFlags(addVerb(command, 'locks <address>', description, 'locks 10.0.0.1:7000'))
+  withConnectionFlags(addVerb(command, 'locks <address>', description, 'locks 10.0.0.1:7400'))
     .option('--json', 'print JSON')
     .action((address, flags) =>
       Connection.use(flags, async (connection) => {

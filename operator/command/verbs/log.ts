@@ -86,7 +86,7 @@ function print(page: LogPage, flags: LogFlags, terminal: Terminal): void {
 /** Adds `quorate log`. */
 export function addLog({ command, terminal, exit }: Program): void {
   const description = 'show entries of the log of a server, or of a directory, also one of Go';
-  const examples = ['log 10.0.0.1:7000 --last 50', 'log /data --entry 812@4:9f2c01aa'] as const;
+  const examples = ['log 10.0.0.1:7400 --last 50', 'log /data --entry 812@4:9f2c01aa'] as const;
   const from = new Option('--from <index>', `up to ${MAX_ENTRIES} entries from this one on`);
   const last = new Option('--last <count>', `the newest entries (default: ${DEFAULT_ENTRIES})`);
   withConnectionFlags(addVerb(command, 'log <address|dir>', description, ...examples))

@@ -5,7 +5,7 @@ import { snapshot } from '../members/snapshot.ts';
 import { transfer } from '../members/transfer.ts';
 import { addVerb, type Program } from './verb.ts';
 
-const ADD_EXAMPLE = 'members add 10.0.0.1:7000 d 10.0.0.4:7000';
+const ADD_EXAMPLE = 'members add 10.0.0.1:7400 d 10.0.0.4:7400';
 const OF_A_MEMBER = [
   ['remove', 'remove a member, running or dead'],
   ['promote', 'give a member a vote'],
@@ -26,7 +26,7 @@ export function addMembers({ command, terminal }: Program): void {
       return change(address, flags, { action, id, address: newAddress });
     });
   for (const [action, what] of OF_A_MEMBER) {
-    const example = `members ${action} 10.0.0.1:7000 c`;
+    const example = `members ${action} 10.0.0.1:7400 c`;
     withChangeFlags(addVerb(members, `${action} <address> <id>`, what, example)).action(
       (address, id, flags) => change(address, flags, { action, id }),
     );
@@ -36,7 +36,7 @@ export function addMembers({ command, terminal }: Program): void {
 /** Adds `quorate transfer`. */
 export function addTransfer({ command, terminal }: Program): void {
   const description = 'let another voter lead';
-  const verb = addVerb(command, 'transfer <address> [id]', description, 'transfer 10.0.0.1:7000 b');
+  const verb = addVerb(command, 'transfer <address> [id]', description, 'transfer 10.0.0.1:7400 b');
   withChangeFlags(verb).action((address, id, flags) =>
     steer(terminal, address, flags, (session, dialogue) => transfer(session, dialogue, id)),
   );
@@ -45,7 +45,7 @@ export function addTransfer({ command, terminal }: Program): void {
 /** Adds `quorate snapshot`. */
 export function addSnapshot({ command, terminal }: Program): void {
   const description = 'let a server take a snapshot now, which shortens its log';
-  const verb = addVerb(command, 'snapshot <address> [id]', description, 'snapshot 10.0.0.1:7000 b');
+  const verb = addVerb(command, 'snapshot <address> [id]', description, 'snapshot 10.0.0.1:7400 b');
   withChangeFlags(verb).action((address, id, flags) =>
     steer(terminal, address, flags, (session, dialogue) => snapshot(session, dialogue, id)),
   );

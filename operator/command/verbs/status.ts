@@ -71,7 +71,7 @@ function showCluster(address: string, flags: Flags, terminal: Terminal): Promise
 /** Adds `quorate status`. */
 export function addStatus({ command, terminal, exit }: Program): void {
   const description = 'say whether writes work, what is wrong, and what to do';
-  const examples = ['status 10.0.0.1:7000', 'status /data    # why this server stopped'] as const;
+  const examples = ['status 10.0.0.1:7400', 'status /data    # why this server stopped'] as const;
   withConnectionFlags(addVerb(command, 'status <address|dir>', description, ...examples))
     .option('--watch', 'ask again every second, until Ctrl-C')
     .option('--json', 'print one line of JSON')

@@ -4,9 +4,9 @@ import { utf8 } from '../../../internal/bytes.ts';
 
 it('a voter with a mistyped address is refused, and the only server goes on', async () => {
   const { nodes, time, raft } = await led(1);
-  const error = await time.error(raft.addVoter('b', 'no-such-host:7000'));
+  const error = await time.error(raft.addVoter('b', 'no-such-host:7400'));
   expect(error).toMatchObject({ code: 'ERR_SERVER_NOT_READY' });
-  expect(error?.message).toContain('b at no-such-host:7000 did not become a voter');
+  expect(error?.message).toContain('b at no-such-host:7400 did not become a voter');
   await time.result(raft.apply(utf8('still here')));
   expect(raft.getConfiguration().configuration().servers).toHaveLength(1);
   await nodes.close();
