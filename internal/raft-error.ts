@@ -190,6 +190,13 @@ export class RaftError extends Error {
   }
 }
 
+/** `ERR_STORE_LOCKED` at the opening of a directory that another process has, which may end soon. */
+export class LockedByOther extends RaftError {
+  constructor(message: string) {
+    super('ERR_STORE_LOCKED', message);
+  }
+}
+
 /** An error from another process or thread. It keeps its code, which this release may not know. */
 export function receivedError(code: string, message: string): RaftError {
   return Object.assign(new RaftError('ERR_REMOTE', message), { code });

@@ -52,8 +52,9 @@ const node: Platform = {
  * @returns rejects with `ERR_INVALID_ARGUMENT` for an option that is unknown or has the wrong type,
  *   and for an object that another replica uses; with `ERR_INVALID_CONFIG` for options that do not
  *   fit together, and for a wrong `config`; with `ERR_INVALID_ADDRESS`; with the system's error if
- *   the port is taken; and with those of `newWALStore` and `newRaft` for data that cannot be read.
- *   Nothing stays open then
+ *   the port is taken; with `ERR_STORE_LOCKED` if this process has the directory open, or another
+ *   one has not closed it within 15 seconds; and with those of `newWALStore` and `newRaft` for data
+ *   that cannot be read. Nothing stays open then
  *
  * @example
  * ```ts

@@ -7,7 +7,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pid } from 'node:process';
 import { WatchedFile } from '../internal/files/watched-file.ts';
-import { RaftError } from '../internal/raft-error.ts';
+import { LockedByOther, RaftError } from '../internal/raft-error.ts';
 
 /** The lock file, which also identifies the owner. */
 export const OWNER_FILE = 'owner';
@@ -44,8 +44,7 @@ async function lockOwnerFile(directory: string): Promise<FileHandle> {
   if (await lockFile(file).catch(() => true)) return file;
   await file.close();
   const owner = (await readFile(path, 'utf8')).slice(NUMBER_BYTES).trim();
-  throw new RaftError(
-    'ERR_STORE_LOCKED',
+  throw new LockedByOther(
     'it is open in another process or thread, and a store belongs to one at a time' +
       (owner === '' ? '' : `; it was ${owner}`),
   );

@@ -4,10 +4,10 @@ import { MapMachine } from './map-machine.ts';
 export class OpenMaps {
   readonly #maps: MapMachine[] = [];
 
-  /** Opens those of the machines that are maps. */
+  /** Opens those of the machines that are maps, and not open yet. */
   async open(machines: readonly object[]): Promise<void> {
     for (const machine of machines) {
-      if (!(machine instanceof MapMachine)) continue;
+      if (!(machine instanceof MapMachine) || this.#maps.includes(machine)) continue;
       await machine.open();
       this.#maps.push(machine);
     }

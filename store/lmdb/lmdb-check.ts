@@ -1,4 +1,4 @@
-import { RaftError } from '../../internal/raft-error.ts';
+import { LockedByOther, RaftError } from '../../internal/raft-error.ts';
 import { DAMAGE_ADVICE } from '../../raft/errors.ts';
 import {
   damaged,
@@ -132,7 +132,7 @@ export async function checkPages(file: PageReader): Promise<void> {
     await new PageCheck(file).all();
   } catch (cause) {
     if (await file.hasChanged()) {
-      throw new RaftError('ERR_STORE_LOCKED', 'it is open in another process, which writes to it');
+      throw new LockedByOther('it is open in another process, which writes to it');
     }
     if (!(cause instanceof RaftError)) throw cause;
     const text = `${file.path} is damaged, or was copied while a node wrote to it`;

@@ -6,7 +6,7 @@ import { invalidArgument } from '../../internal/checks.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
-import { RaftError } from '../../internal/raft-error.ts';
+import { LockedByOther, RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
 import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
@@ -53,7 +53,7 @@ function checkAlone(root: Root): void {
   // so a second reader is another process.
   if (statistic(root.getStats(), 'numReaders') === 1) return;
   const text = 'it is open in another process, and a store belongs to one process at a time';
-  throw new RaftError('ERR_STORE_LOCKED', text);
+  throw new LockedByOther(text);
 }
 
 /** How many bytes the pages of an environment take. */
