@@ -360,8 +360,8 @@ export class Replica<
   }
 
   /**
-   * Stops in order. Call it on SIGTERM. The replica stays a member, and goes on when it is started
-   * again.
+   * Stops in order. Call it on SIGINT and SIGTERM. The replica stays a member, and goes on when it
+   * is started again.
    *
    * It rejects the requests that wait for a lock, aborts the signals of locks and of `singleton`,
    * and lets jobs of `once` finish. Until they have all ended, they can read and write. Then it

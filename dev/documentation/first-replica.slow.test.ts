@@ -25,8 +25,9 @@ const adapt = (program: string, { port, directory }: ServerPlacement): string =>
     )
     .replace('`data/', `\`${directory}/data/`);
 
+/** Ends `a` as Ctrl-C does, and the others as a process manager does. */
 const stopAll = (service: ProcessCluster) =>
-  Promise.all(NAMES.map((name) => service.stop(name, 'SIGTERM')));
+  Promise.all(NAMES.map((name) => service.stop(name, name === 'a' ? 'SIGINT' : 'SIGTERM')));
 
 /** Types the `curl` lines of a console, and compares what the page shows below them. */
 async function typeAll(service: ProcessCluster, console: string): Promise<void> {

@@ -37,6 +37,6 @@ const sockets = new WebSocketServer({
 });
 sockets.on('connection', (socket) => stream.connect(socket));
 
-process.once('SIGTERM', () => replica.close());
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => replica.close());
 const error = await replica.stopped;
 process.exit(error === null ? 0 : 1);

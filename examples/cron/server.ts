@@ -31,6 +31,6 @@ schedule(
   { name: 'report', distributed: true },
 );
 
-process.once('SIGTERM', () => replica.close());
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => replica.close());
 const error = await replica.stopped;
 process.exit(error === null ? 0 : 1);

@@ -77,7 +77,8 @@ serve('127.0.0.1', 8001, async ({ method, url }, response) => {
   response.end(`${JSON.stringify(replica.status())}\n`);
 });
 
-const terminated = once(process, 'SIGTERM').then(() => replica.close());
+const signals = ['SIGINT', 'SIGTERM'].map((signal) => once(process, signal));
+const terminated = Promise.race(signals).then(() => replica.close());
 const error = await replica.stopped;
 if (isLeaving) await terminated; // Kubernetes would start it again, and it would join again
 process.exit(error ? 1 : 0);

@@ -36,6 +36,6 @@ app.post('/invoices', async (_request, reply) => {
 });
 
 await app.listen({ port: port + 1000 + ['a', 'b', 'c'].indexOf(id), host: '127.0.0.1' });
-process.once('SIGTERM', () => replica.close());
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => replica.close());
 const error = await replica.stopped;
 process.exit(error === null ? 0 : 1);

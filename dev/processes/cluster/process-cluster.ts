@@ -154,7 +154,10 @@ export class ProcessCluster implements AsyncDisposable {
   }
 
   /** Ends a node if it runs, by `kill -9` or in good order. Gives its exit code. */
-  async stop(id: string, how: 'kill' | 'shutdown' | 'SIGTERM' = 'kill'): Promise<number | null> {
+  async stop(
+    id: string,
+    how: 'kill' | 'shutdown' | NodeJS.Signals = 'kill',
+  ): Promise<number | null> {
     const node = this.node(id);
     if (node.process === null) return null;
     if (how === 'shutdown') await node.process.ask(how);
