@@ -46,6 +46,13 @@ describe('every file', () => {
     expect(judge(style.realmChecks, product)).toEqual([]);
   });
 
+  it('that is shipped leaves it to one module to sync, rename and remove files', () => {
+    // The worker syncs on its own thread, so that a large snapshot occupies none of the pool.
+    const exempt = /^(dev|examples|docs)\/|\/node-file-system\.ts$|\/worker\/thread-main\.ts$/;
+    const others = sources.filter(({ path }) => !isTest(path) && !exempt.test(path));
+    expect(judge(style.fileChanges, others)).toEqual([]);
+  });
+
   it('is used: an entry point, a program or a test leads to it', () => {
     const commands = Object.values(manifest.bin).map((path) => `node ${path}`);
     const scripts = [...Object.values(manifest.scripts), ...commands];

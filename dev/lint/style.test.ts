@@ -10,6 +10,17 @@ function functionOf(lines: number): string {
   return `function f() {\n${'  g();\n'.repeat(lines - 2)}}\n`;
 }
 
+describe('fileChanges', () => {
+  it.each([
+    ["import { rename as move } from 'node:fs/promises';", 'rename'],
+    ["import fs from 'node:fs'; fs.promises.rm(path);", 'rm'],
+    ["import 'node:fs'; this.#file.datasync();", 'datasync'],
+    ["import 'node:fs'; writeFile(path, text, { flush: true });", 'flush'],
+  ])('finds %s', (text, name) => {
+    expect(judge(style.fileChanges, text)).toEqual([`a/b.ts:1: ${name}`]);
+  });
+});
+
 describe('longFunctions', () => {
   it('measures from the head to the closing brace', () => {
     expect(judge(style.longFunctions, functionOf(69))).toEqual([]);

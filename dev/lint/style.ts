@@ -50,6 +50,26 @@ export function realmChecks(source: Source): string[] {
   });
 }
 
+const FILE_CHANGE = /^(rename|rm|rmdir|unlink|fsync|fdatasync)(Sync)?$/;
+
+/** Finds what syncs, renames or removes a file without `internal/files/node-file-system.ts`. */
+export function fileChanges(source: Source): string[] {
+  if (!/['"]node:fs/.test(source.ast.text)) return [];
+  return findNodes(source, (node) => {
+    if (ts.isImportSpecifier(node)) {
+      const { text } = node.propertyName ?? node.name;
+      const isOfNode = node.parent.parent.parent.moduleSpecifier.getText().includes('node:fs');
+      return isOfNode && FILE_CHANGE.test(text) ? text : undefined;
+    }
+    if (ts.isPropertyAssignment(node) && node.name.getText() === 'flush') return 'flush';
+    if (!ts.isPropertyAccessExpression(node)) return undefined;
+    const { text } = node.name;
+    const isOfModule = /^fs\b/.test(node.expression.getText()) && FILE_CHANGE.test(text);
+    const isOfHandle = /^(data)?sync$/.test(text) && /file|handle/i.test(node.expression.getText());
+    return isOfModule || isOfHandle ? text : undefined;
+  });
+}
+
 const FORBIDDEN_IN_CORE = new Set([
   'Promise',
   'PromiseLike',

@@ -56,6 +56,8 @@ export interface FileSystem {
   remove(path: string): Promise<void>;
   /** Resolves when the names in a directory are on the disk. */
   syncDirectory(path: string): Promise<void>;
+  /** @internal True if a reader of this process keeps the directory from being renamed. */
+  isHeld?(directory: string): boolean;
 }
 
 /** A disk whose files can be written in place, as a log needs it. */

@@ -2,7 +2,7 @@
 import fs, { type Mode, type OpenMode } from 'node:fs';
 import { lstat, mkdir, readdir } from 'node:fs/promises';
 import { devNull } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve, sep } from 'node:path';
 import process from 'node:process';
 import { promisify } from 'node:util';
 import { isError } from '../shapes.ts';
@@ -109,6 +109,22 @@ function readableFile(fd: number): ReadableFile {
   };
 }
 
+/** The files that {@link openToRead} has open. */
+const readers = new Set<{ readonly path: string }>();
+
+async function openToRead(path: string): Promise<ReadableFile> {
+  const file = readableFile(await openFile(path, 'r'));
+  const reader = { path };
+  readers.add(reader);
+  return { ...file, close: () => file.close().finally(() => readers.delete(reader)) };
+}
+
+/** Windows renames no directory in which a file is open. */
+function isHeld(directory: string): boolean {
+  if (process.platform !== 'win32') return false;
+  return [...readers].some(({ path }) => path.startsWith(directory + sep));
+}
+
 async function editableFile(path: string): Promise<EditableFile> {
   const { O_RDWR, O_CREAT, O_DSYNC } = fs.constants;
   const fd = await openFile(path, O_RDWR | O_CREAT | (WRITES_THROUGH ? O_DSYNC : 0), 0o666);
@@ -176,9 +192,10 @@ export const nodeFileSystem: EditableFileSystem = Object.freeze({
     return entries.map((entry) => ({ name: entry.name, isDirectory: entry.isDirectory() }));
   },
   create: async (path: string) => writableFile(await openFile(path, 'w', 0o666)),
-  open: async (path: string) => readableFile(await openFile(path, 'r')),
+  open: openToRead,
   edit: editableFile,
   rename,
   remove,
   syncDirectory,
+  isHeld,
 });

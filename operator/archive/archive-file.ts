@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { open, stat, writeFile } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { invalidArgument } from '../../internal/checks.ts';
 import { remove, rename, syncDirectory, syncFile } from '../../internal/files/node-file-system.ts';
@@ -33,9 +33,12 @@ export async function writeArchiveFile(
   try {
     await remove(temporary, { recursive: false });
     const file = await open(temporary, 'wx', 0o600);
-    await writeFile(file, archive)
-      .then(() => syncFile(file.fd))
-      .finally(() => file.close());
+    try {
+      for await (const chunk of archive) await file.writeFile(chunk);
+      await syncFile(file.fd);
+    } finally {
+      await file.close();
+    }
     await readArchiveFile(temporary, checkBackup);
     await rename(temporary, path);
   } catch (error) {

@@ -210,8 +210,9 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
   }
 
   /**
-   * Removes all snapshots that are older than those of `list`, also damaged ones. Rejects with the
-   * disk's error. Go: `ReapSnapshots`, which never removes a snapshot with damaged metadata.
+   * Removes all snapshots that are older than those of `list`, also damaged ones. On Windows, one
+   * that is being read stays until the next time. Rejects with the disk's error.
+   * Go: `ReapSnapshots`, which never removes a snapshot with damaged metadata.
    */
   reapSnapshots(): Promise<void> {
     const reaped = this.#lastReap.then(() => this.#reap());
@@ -358,6 +359,7 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
     const old = (await this.#allByName()).filter((age) => newestFirst(oldestKept, age) < 0);
     for (const { id } of old) {
       const path = this.#pathOf(id);
+      if (this.#fileSystem.isHeld?.(path)) continue;
       this.#logger.info({ path }, 'reaping snapshot');
       await this.#logging('failed to reap snapshot', async () => {
         // After a crash, a half-deleted snapshot must not be listed; leftovers of this name are

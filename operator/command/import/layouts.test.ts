@@ -2,7 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
+import { asOnWindows, asUnderYarn } from '../../../dev/fixtures/replica/other-systems.ts';
 import { ROOT } from '../../../dev/root.ts';
 import { NotADataDirectory } from '../../stored/places.ts';
 import { importDirectory } from './import.ts';
@@ -37,6 +39,14 @@ it.each([
 ])('imports the log in %s with the snapshots in %s', async (log, snapshots) => {
   const { convert } = await layOut(log, snapshots);
   expect(await convert()).toEqual([SNAPSHOT]);
+});
+
+it('imports on Windows and under Yarn', async (test) => {
+  needs(test, '/proc');
+  const { convert } = await layOut();
+  const { refused } = await asOnWindows();
+  asUnderYarn();
+  expect([await convert(), ...refused]).toEqual([[SNAPSHOT]]);
 });
 
 it('passes over a directory "snapshots" that has other things', async () => {

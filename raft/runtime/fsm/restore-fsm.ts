@@ -108,6 +108,7 @@ async function readWith(
     throw wrapError('ERR_FSM_RESTORE', `failed to restore snapshot ${meta.id}`, error);
   } finally {
     progress.end();
+    // Not awaited: a read that the FSM has left may hang. Windows' rename waits for the file.
     void held.release();
   }
 }

@@ -1,0 +1,32 @@
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { whileRefused } from './refusals.ts';
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** How a change ends that fails with `code` for `busyMs`, and when. */
+async function outcome(platform: string, code: string, busyMs: number): Promise<string> {
+  const startMs = Date.now();
+  const ended = whileRefused(platform, async () => {
+    if (Date.now() - startMs < busyMs) throw Object.assign(new Error(), { code });
+  }).then(
+    () => 'done',
+    (error) => error.code,
+  );
+  const timed = ended.then((end) => `${end} after ${Date.now() - startMs} ms`);
+  await vi.runAllTimersAsync();
+  return timed;
+}
+
+it.each(['EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY'])('outlasts %s on Windows', async (code) => {
+  expect(await outcome('win32', code, 100)).toBe('done after 150 ms');
+});
+
+it('gives up after five seconds', async () => {
+  expect(await outcome('win32', 'EPERM', 60_000)).toBe('EPERM after 5110 ms');
+});
+
+it('reports other errors, and those of other systems, at once', async () => {
+  expect(await outcome('win32', 'EXDEV', 100)).toBe('EXDEV after 0 ms');
+  expect(await outcome('linux', 'EPERM', 100)).toBe('EPERM after 0 ms');
+});
