@@ -54,7 +54,7 @@ async function wholeLife(directory: string): Promise<void> {
   await writeArchiveFile(backup, await replica.backup(GENEROUS_MS));
   await follower.replica.close();
   expect(await readdir(join(b, 'map'))).toEqual(['map-2.mdb', 'map-2.mdb-lock', 'owner']);
-  await resetReplica({ ...optionsOf('b', b), address: await freeAddress(), join: [address] });
+  await resetReplica({ ...optionsOf('b', b), join: [address] });
   expect(await readdir(join(b, 'map'))).toEqual(['owner']);
   await replica.close();
   await restoreReplica({ backup, data: restored });

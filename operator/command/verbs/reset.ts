@@ -48,8 +48,10 @@ async function nextSteps(data: StoredData): Promise<string[]> {
 
 async function reset(directory: string, flags: ResetFlags, terminal: Terminal): Promise<void> {
   const { id = '', address: addresses = [], map: maps = [], giveUp = '' } = flags;
-  const noMap = maps.find((map) => filledOf([map]).length === 0);
-  if (noMap !== undefined) throw refusal(`expected the directory of a durableMap, got ${noMap}`);
+  for (const map of maps) {
+    if ((await filledOf([map])).length > 0) continue;
+    throw refusal(`expected the directory of a durableMap, got ${map}`);
+  }
   let steps = [START_ANY];
   const { reason, movedTo } = await Connection.use(flags, (connection) => {
     const ask: Ask = (address, ...rest) => connection.call({ id: '', address }, ...rest);
