@@ -205,6 +205,7 @@ describe('quorate reset', () => {
     await stop('a');
     expect((await quorate('reset', data, '--give-up', clusterID)).out).toContain('(the main one)');
     await expect(start('a')).rejects.toThrow(/the log of this replica is missing.*--map/);
+    expect((await quorate('reset', data, '--map', data)).err).toContain('expected the directory');
     expect((await quorate('reset', data, '--map', map)).err).toContain('--give-up unknown');
     await quorate('reset', data, '--map', map, '--give-up', 'unknown');
     expect((await start('a')).map.size).toBe(0);
