@@ -12,6 +12,7 @@ export type RaftErrorCode =
   | 'ERR_INVALID_CONFIG'
   | 'ERR_NEEDS_NODE'
   | 'ERR_OPEN_FILES'
+  | 'ERR_PLATFORM'
   | 'ERR_UNSUPPORTED_PROTOCOL'
   // Start, recovery and shutdown
   | 'ERR_BOOTSTRAP'

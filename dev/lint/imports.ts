@@ -186,8 +186,8 @@ export function sharedJudgement(graph: Graph): string[] {
 
 /** True for a file that must run where there is no Node. */
 export function mustBeNodeFree(path: string): boolean {
-  if (isTest(path) || /^internal\/files\/(node-file-system|go-stores|watched-file)\.ts$/.test(path))
-    return false;
+  const forNode = /^internal\/files\/(node-file-system|go-stores|platform|watched-file)\.ts$/;
+  if (isTest(path) || forNode.test(path)) return false;
   return (
     /^(raft|internal|gossip\/core|testing\/sim|transport\/message)\//.test(path) ||
     /^(store|transport|snapshot)\/(inmem|discard)-[^/]*\.ts$/.test(path) ||

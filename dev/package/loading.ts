@@ -9,7 +9,6 @@ import { fileURLToPath } from 'node:url';
  */
 const ON_DEMAND: Readonly<Record<string, string>> = {
   'node_modules/pino/': 'quorate/observer',
-  'node_modules/piscina/': 'quorate/snapshot/worker',
   'dist/gossip/gossip.js': 'quorate/gossip',
   'dist/operator/requests/admin-server.js': 'quorate/operator',
   'dist/testing/sim/checker/': 'quorate/testing/sim',
@@ -46,7 +45,8 @@ export function checkImport(folder: string, specifier: string): void {
   `;
   const { renamed, urls } = evaluate<{ renamed: string[]; urls: string[] }>(folder, program);
   if (renamed.length > 0) throw new Error(`expected the names of the exports, got ${renamed}`);
-  if (urls.some((url) => url.includes('/node_modules/lmdb/'))) throw new Error('it loads lmdb');
+  const native = urls.find((url) => /\/node_modules\/(lmdb|piscina)\//.test(url));
+  if (native !== undefined) throw new Error(`it loads ${native}`);
   const ours = urls.filter((url) => url.includes('/dist/bundle/'));
   const loaded = [...urls, ...ours.map((url) => readFileSync(fileURLToPath(url), 'utf8'))].join();
   for (const [file, owner] of Object.entries(ON_DEMAND)) {

@@ -1,5 +1,6 @@
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
+import { checkPlatform } from '../../internal/files/platform.ts';
 import { type LineOutput, newLineLogger } from '../../internal/log/line-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { readString } from '../../internal/readers.ts';
@@ -17,7 +18,8 @@ const workers: FileWorkers = {
 /**
  * Opens a file snapshot store that logs through `logger`, or that of the node when it is `null`.
  * See {@link FileSnapshotStore.open} for the other parameters and the errors.
- * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`.
+ * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`, and
+ * with `ERR_PLATFORM` in a bundle or under `--permission`.
  * Go: `NewFileSnapshotStoreWithLogger`.
  */
 export async function newFileSnapshotStoreWithLogger(
@@ -26,6 +28,7 @@ export async function newFileSnapshotStoreWithLogger(
   logger: Logger | null,
 ): Promise<FileSnapshotStore> {
   readString('base', base);
+  checkPlatform();
   await refuseGoFiles(base, 1);
   const init = { fileSystem: nodeFileSystem, logger: logger ?? undefined, workers };
   return FileSnapshotStore.open(base, retain, init);
@@ -35,7 +38,8 @@ export async function newFileSnapshotStoreWithLogger(
  * Opens a file snapshot store that logs to `logOutput`: a writable, a logger, or `null` for
  * the logger of the node.
  * See {@link FileSnapshotStore.open} for the other parameters and the errors.
- * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`.
+ * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`, and
+ * with `ERR_PLATFORM` in a bundle or under `--permission`.
  * Go: `NewFileSnapshotStore`.
  */
 export function newFileSnapshotStore(

@@ -1,8 +1,9 @@
 import { createRequire } from 'node:module';
 import process from 'node:process';
 import type { Transferable } from 'node:worker_threads';
-import { Piscina } from 'piscina';
+import type { Piscina } from 'piscina';
 import { checkObject } from '../../internal/checks.ts';
+import { refuseBundle } from '../../internal/files/platform.ts';
 import { RaftError, receivedError } from '../../internal/raft-error.ts';
 import { optional, wholeNumber } from '../../internal/readers.ts';
 import { asError } from '../../raft/errors.ts';
@@ -18,9 +19,9 @@ const MAX_THREADS = 4;
  */
 const YOUNG_MIB = 24;
 
-function startThread({ maxHeapMiB }: SnapshotWorkersInit): Piscina {
+function startThread(Pool: typeof Piscina, maxHeapMiB: number | undefined): Piscina {
   const isProgramText = process.execArgv.some((flag) => flag.startsWith('--input-type'));
-  return new Piscina({
+  return new Pool({
     // package.json names the thread's module, so it resolves from sources, build and package.
     filename: createRequire(import.meta.url).resolve('#snapshot-thread'),
     minThreads: 1,
@@ -70,7 +71,9 @@ function errorOf({ code, message }: Extract<TaskOutcome, { ok: false }>): RaftEr
  * themselves and do not keep the process alive.
  */
 export class SnapshotWorkers {
-  readonly #threads: ThreadScheduler;
+  readonly #maxThreads: number;
+  readonly #maxHeapMiB: number | undefined;
+  #threads: ThreadScheduler | undefined;
   #closed = false;
 
   /** Throws `ERR_INVALID_ARGUMENT` for a bad number. No thread is started before it is needed. */
@@ -78,7 +81,8 @@ export class SnapshotWorkers {
     checkObject('init', 'an object', init);
     optional(wholeNumber(1))('maxThreads', init.maxThreads);
     optional(wholeNumber(16))('maxHeapMiB', init.maxHeapMiB);
-    this.#threads = new ThreadScheduler(() => startThread(init), init.maxThreads ?? MAX_THREADS);
+    this.#maxThreads = init.maxThreads ?? MAX_THREADS;
+    this.#maxHeapMiB = init.maxHeapMiB;
   }
 
   /** @internal Length and CRC-64 of a whole file. Rejects with `ERR_SNAPSHOT_WORKER`. */
@@ -98,7 +102,12 @@ export class SnapshotWorkers {
   ): Promise<FileSummary> {
     let outcome: TaskOutcome;
     try {
+      refuseBundle();
+      // Loaded on first use: in a bundle the import itself fails, with an error that has no advice.
+      const { Piscina } = await import('piscina');
       if (this.#closed) throw new Error('its pool is closed');
+      const start = () => startThread(Piscina, this.#maxHeapMiB);
+      this.#threads ??= new ThreadScheduler(start, this.#maxThreads);
       outcome = await this.#threads.run({ task, transferList, signal });
     } catch (thrown) {
       if (signal?.aborted) throw asError(signal.reason);
@@ -114,7 +123,7 @@ export class SnapshotWorkers {
    */
   async close(): Promise<void> {
     this.#closed = true;
-    await this.#threads.close();
+    await this.#threads?.close();
   }
 }
 

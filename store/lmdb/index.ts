@@ -219,7 +219,8 @@ export class LMDBStore
  * Rejects with `ERR_INVALID_ARGUMENT` for bad options, `ERR_STORE_LOCKED` when the directory is
  * open already, `ERR_STORE_FORMAT` when it holds something else, `ERR_STORE_VERSION` when another
  * release made it, `ERR_STORE_CORRUPT` or `ERR_STORE_READ` when anything but an entry is
- * damaged, `ERR_STORE_OPEN` for anything else.
+ * damaged, `ERR_PLATFORM` in a bundle or under `--permission`,
+ * `ERR_STORE_OPEN` for anything else.
  */
 export async function newLMDBStore(options: LMDBStoreOptions): Promise<LMDBStore> {
   checkObject('options', 'an object with path', options);

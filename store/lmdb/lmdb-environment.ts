@@ -5,6 +5,7 @@ import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
+import { checkPlatform } from '../../internal/files/platform.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
 import { LockedByOther, RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
@@ -64,7 +65,12 @@ function pagesBytes(root: Root): number {
 
 /** Loads lmdb on first use, so that no import of this package loads native code. */
 async function openRoot(options: RootDatabaseOptionsWithPath): Promise<Root> {
-  const { open } = await import('lmdb');
+  const { open } = await import('lmdb').catch((thrown: unknown) => {
+    const text =
+      'lmdb cannot be loaded: install it on this system with its optional dependencies, ' +
+      'and set outputFileTracingIncludes in Next.js (see docs/where-it-runs.md)';
+    throw new RaftError('ERR_PLATFORM', text, { cause: thrown });
+  });
   return open<Uint8Array, Uint8Array>(options);
 }
 
@@ -153,6 +159,7 @@ export class LMDBEnvironment implements KeyDatabase {
   static async open(path: string, opener: Opener): Promise<LMDBEnvironment> {
     if (typeof path !== 'string' || path === '')
       throw invalidArgument(`path must name a directory, got ${String(path)}`);
+    checkPlatform();
     let lock: DirectoryLock | null = null;
     try {
       await refuseGoFiles(path, 1);

@@ -1,3 +1,4 @@
+import { checkPlatform } from '../../../internal/files/platform.ts';
 import type { Position } from '../../../raft/ports/durable-fsm.ts';
 import type { Log, MaybePromise } from '../../../raft/ports/log.ts';
 import type { DurableMachine } from '../../../raft/typed/durable-machine.ts';
@@ -51,6 +52,7 @@ export class DurableMapMachine
   }
 
   async open(): Promise<void> {
+    checkPlatform();
     let directory: MapDirectory | null = null;
     try {
       directory = await MapDirectory.lock(this.path, (error) => this.onFailure(error));

@@ -1,0 +1,69 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type BuildOptions, build } from 'esbuild';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { ROOT } from '../root.ts';
+
+/** Uses each part that needs the files of the package, and prints how that went. */
+const PROGRAM = `
+  import { durableMap, startReplica } from 'quorate/replica';
+  import { newFileSnapshotStore } from 'quorate/snapshot';
+  import { workerSnapshot } from 'quorate/snapshot/worker';
+  const place = { cluster: 'c', id: 'a', peers: { a: '127.0.0.1:1' }, listen: '127.0.0.1:0' };
+  const sink = { write: async (bytes) => bytes.length, close() {}, cancel() {} };
+  const uses = [
+    async () => (await startReplica({ ...place, data: 'data', machine: durableMap('data/map') })).close(),
+    () => newFileSnapshotStore('data', 1),
+    () => workerSnapshot({ source: [1] }).persist(sink),
+  ];
+  (async () => {
+    for (const use of uses) console.log(await use().then(() => 'ok', (it) => it.code + ': ' + it.message));
+  })();
+`;
+
+let cwd: string;
+
+beforeEach(() => {
+  cwd = mkdtempSync(join(tmpdir(), 'quorate-bundled-'));
+  mkdirSync(join(cwd, 'node_modules'));
+  symlinkSync(ROOT, join(cwd, 'node_modules/quorate'), 'junction');
+});
+afterEach(() => rmSync(cwd, { recursive: true }));
+
+async function linesOf(options: BuildOptions, ...flags: string[]): Promise<string[]> {
+  const outfile = join(cwd, options.format === 'esm' ? 'out.mjs' : 'out.cjs');
+  const stdin = { contents: PROGRAM, resolveDir: cwd };
+  await build({ stdin, outfile, bundle: true, platform: 'node', logLevel: 'error', ...options });
+  const ended = spawnSync(process.execPath, [...flags, outfile], { cwd, encoding: 'utf8' });
+  expect(ended.status, ended.stderr).toBe(0);
+  return ended.stdout.trim().split('\n');
+}
+
+it('a bundled service runs if quorate stays outside', async () => {
+  expect(await linesOf({ external: ['quorate'] })).toEqual(['ok', 'ok', 'ok']);
+});
+
+// With lmdb outside, a start would succeed, and only a large snapshot would fail.
+it.each<BuildOptions>([{ format: 'cjs' }, { format: 'esm' }, { external: ['lmdb', 'piscina'] }])(
+  'a bundle with quorate in it names the setting, and writes nothing: %j',
+  async (options) => {
+    expect(await linesOf(options)).toEqual([
+      expect.stringMatching(/^ERR_PLATFORM: .*--external:quorate/),
+      expect.stringMatching(/^ERR_PLATFORM: .*--external:quorate/),
+      expect.stringMatching(/^ERR_SNAPSHOT_WORKER: .*--external:quorate/),
+    ]);
+    expect(existsSync(join(cwd, 'data'))).toBe(false);
+  },
+);
+
+it('the permission model is refused, whatever it allows', async () => {
+  const isStable = process.allowedNodeEnvironmentFlags.has('--permission');
+  const allowed = ['fs-read=*', 'fs-write=*', 'addons', 'worker'].map((it) => `--allow-${it}`);
+  const flags = [isStable ? '--permission' : '--experimental-permission', ...allowed];
+  const [replica, snapshots] = await linesOf({ external: ['quorate'] }, ...flags);
+  expect(replica).toMatch(/^ERR_PLATFORM: .*--permission/);
+  expect(snapshots).toBe(replica);
+  expect(existsSync(join(cwd, 'data'))).toBe(false);
+});
