@@ -12,7 +12,7 @@ export const GUIDES: Groups = {
   'Build on replicas': 'replicas map state-on-disk locks changing-code browser',
   'Run a cluster': `deploy operating ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
-  'Look up': 'guarantees limits formats performance ../CHANGELOG',
+  'Look up': 'where-it-runs guarantees limits formats performance ../CHANGELOG',
 };
 
 /** Pages that follow the modules. */

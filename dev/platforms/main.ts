@@ -1,0 +1,139 @@
+/**
+ * Installs the packed package under each row, and runs the service there twice:
+ * `npm run platforms [-- jest wine]`. The directory of a row that fails stays.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { openLMDBFile } from '../../store/lmdb/lmdb-environment.ts';
+import { pack } from '../package/tarball.ts';
+import { ROOT } from '../root.ts';
+import { ROWS, type Row, type Way } from './rows.ts';
+
+/** No command takes this long; the limit only ends one that hangs. */
+const LIMIT_MS = 300_000;
+const POLL_MS = 100;
+
+const scratch = fs.mkdtempSync(join(tmpdir(), 'quorate-platforms-'));
+let running: ChildProcess | undefined;
+
+/** Signals the command that is running, and all that it has started. */
+function signal(name: NodeJS.Signals): void {
+  try {
+    if (running?.pid !== undefined) process.kill(-running.pid, name);
+  } catch {
+    // They have ended.
+  }
+}
+
+/** Runs a line of bash until it ends, or until `isDone`. Its output goes to the file `log`. */
+async function run(project: string, command: string, isDone = () => false): Promise<boolean> {
+  const env = {
+    ...process.env,
+    PATH: join(project, 'node_modules/.bin') + delimiter + process.env['PATH'],
+    DATA: join(project, '../data'),
+    // Next.js listens there.
+    PORT: '31870',
+    NEXT_TELEMETRY_DISABLED: '1',
+    PM2_HOME: join(project, '../pm2'),
+    WINEPREFIX: join(project, '../wine'),
+    WINEDEBUG: '-all',
+  };
+  const log = fs.openSync(join(project, '../log'), 'w');
+  const options = { cwd: project, env, detached: true };
+  const child = spawn('bash', ['-c', command], { ...options, stdio: ['ignore', log, log] });
+  fs.closeSync(log);
+  running = child;
+  const exit = once(child, 'exit');
+  const endMs = Date.now() + LIMIT_MS;
+  const hasEnded = () => child.exitCode !== null || child.signalCode !== null;
+  while (!hasEnded() && !isDone() && Date.now() < endMs) await sleep(POLL_MS);
+  signal('SIGKILL');
+  await exit;
+  return child.exitCode === 0;
+}
+
+async function prepare(project: string, command: string | undefined): Promise<void> {
+  if (command === undefined || (await run(project, command))) return;
+  throw new Error(`expected that this succeeds: ${command}`);
+}
+
+/** Starts the service on the data that is there, and gives what it reports. */
+async function start(project: string, way: Way): Promise<string> {
+  const file = join(project, '../data/result');
+  fs.mkdirSync(dirname(file), { recursive: true });
+  fs.writeFileSync(file, '');
+  const result = () => fs.readFileSync(file, 'utf8');
+  const isDone = () => way.keepsRunning === true && result().endsWith('\n');
+  const isClean = (await run(project, way.start, isDone)) || isDone();
+  return result().trim() + (isClean ? '' : ' and a failed exit');
+}
+
+async function check(project: string, row: Row): Promise<void> {
+  fs.cpSync(join(scratch, 'template'), project, { recursive: true });
+  for (const [name, text] of Object.entries(row.files ?? {})) {
+    fs.mkdirSync(dirname(join(project, name)), { recursive: true });
+    fs.writeFileSync(join(project, name), text);
+  }
+  await prepare(project, row.install);
+  for (const { advice, ...way } of row.without ?? []) {
+    await prepare(project, way.build);
+    const got = await start(project, way);
+    if (!got.includes(advice)) throw new Error(`expected an error with ${advice}, got "${got}"`);
+  }
+  await prepare(project, row.build);
+  for (const expected of ['map 1, snapshot 1', 'map 2, snapshot 2']) {
+    const got = await start(project, row);
+    if (got !== expected) throw new Error(`expected "${expected}", got "${got}"`);
+  }
+}
+
+/** Writes the files with which each project begins. */
+async function writeTemplate(folder: string): Promise<void> {
+  const at = (name: string) => join(folder, name);
+  fs.mkdirSync(folder);
+  fs.renameSync(at(pack('--pack-destination', folder).filename), at('quorate.tgz'));
+  fs.writeFileSync(at('package.json'), JSON.stringify({ name: 'service', type: 'module' }));
+  fs.writeFileSync(at('main.js'), "import { serve } from './service.js';\nserve();\n");
+  for (const name of ['service.js', 'wine-lmdb.js']) {
+    fs.copyFileSync(new URL(name, import.meta.url), at(name));
+  }
+  fs.copyFileSync(join(ROOT, 'dev/platforms/service.ts'), at('service.cts'));
+  await (await openLMDBFile(at('empty.mdb'))).close();
+}
+
+function rowsNamed(word: string): Row[] {
+  const rows = ROWS.filter(({ name }) =>
+    name.toLowerCase().split(' ').includes(word.toLowerCase()),
+  );
+  if (rows.length > 0) return rows;
+  throw new Error(`expected one of ${ROWS.map(({ name }) => name).join(', ')}; got ${word}`);
+}
+
+for (const name of ['SIGINT', 'SIGTERM']) {
+  process.once(name, () => {
+    signal('SIGKILL');
+    process.exit(1);
+  });
+}
+
+const words = process.argv.slice(2);
+const rows = words.length === 0 ? ROWS : words.flatMap(rowsNamed);
+await writeTemplate(join(scratch, 'template'));
+for (const row of rows) {
+  const home = fs.mkdtempSync(join(scratch, 'row-'));
+  const startMs = Date.now();
+  try {
+    await check(join(home, 'project'), row);
+    console.log(`ok      ${row.name} (${Math.round((Date.now() - startMs) / 1000)} s)`);
+    fs.rmSync(home, { recursive: true, maxRetries: 5 });
+  } catch (error) {
+    process.exitCode = 1;
+    console.log(`FAILED  ${row.name}, in ${home}: ${error}`);
+    console.log(fs.readFileSync(join(home, 'log'), 'utf8').slice(-3000));
+  }
+}
+if (process.exitCode !== 1) fs.rmSync(scratch, { recursive: true });

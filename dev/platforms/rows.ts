@@ -1,0 +1,158 @@
+/** What `npm run platforms` runs. `docs/where-it-runs.md` lists the same names and settings. */
+
+/** A way to start the service. Commands are lines of bash, run in the row's own directory. */
+export interface Way {
+  readonly build?: string;
+  readonly start: string;
+  /** It is killed once the service has reported. Any other must end by itself, with code 0. */
+  readonly keepsRunning?: true;
+}
+
+export interface Row extends Way {
+  /** As the page has it. */
+  readonly name: string;
+  /** Installs `./quorate.tgz`, and the tools in fixed versions. */
+  readonly install: string;
+  /** Beside `service.js`, and `main.js`, which calls it. */
+  readonly files?: Readonly<Record<string, string>>;
+  /** What users must set: the page quotes it, and the commands or files have it. */
+  readonly setting?: string;
+  /** Without the setting: this must fail, and the error must have `advice`. */
+  readonly without?: readonly (Way & { readonly advice: string })[];
+}
+
+const npm = (packages = '') => `npm install ./quorate.tgz ${packages}`;
+const conda = (what: string) => `micromamba create --yes --quiet -p ./tools -c conda-forge ${what}`;
+
+const ESBUILD = 'esbuild main.js --bundle --platform=node --format=esm --outfile=out/main.js';
+const NCC = 'ncc build main.js';
+const WEBPACK = 'webpack ./main.js --mode=production --target=node --output-filename=main.cjs';
+
+const NEXT = npm('next@16.5.3 react@19.3.1 react-dom@19.3.1');
+const NEXT_EXTERNAL = "serverExternalPackages: ['quorate']";
+const NEXT_SETTING = `${NEXT_EXTERNAL},
+  outputFileTracingIncludes: { '/*': ['./node_modules/@lmdb/**'] },`;
+const NEXT_APP = {
+  'app/route.js': "export const GET = () => new Response('ok');",
+  'instrumentation.js': `export async function register() {
+    if (process.env.NEXT_RUNTIME === 'nodejs') {
+      globalThis.service ??= (await import('./service.js')).serve();
+    }
+  }`,
+};
+
+/** The output leaves the project, whose node_modules would hide what it lacks. */
+function standalone(setting: string): Way {
+  return {
+    build: `echo "export default { output: 'standalone', ${setting} }" > next.config.js &&
+      next build && rm -rf ../standalone && mv .next/standalone ..`,
+    start: 'HOSTNAME=127.0.0.1 node ../standalone/server.js',
+    keepsRunning: true,
+  };
+}
+
+const JEST_SETTING = 'NODE_OPTIONS=--experimental-vm-modules';
+
+export const ROWS: readonly Row[] = [
+  {
+    name: 'Windows under Wine',
+    install: `${npm('--os=win32 --cpu=x64 --ignore-scripts')} &&
+      ${conda('--platform win-64 --no-deps nodejs=20.20.0')}`,
+    build: 'wineboot --init && winecfg -v win10',
+    start: 'wine tools/node.exe --import ./wine-lmdb.js main.js',
+  },
+  {
+    name: 'Bun',
+    install: `${npm()} && ${conda('bun=1.3.11')}`,
+    start: 'tools/bin/bun main.js',
+  },
+  {
+    name: 'Deno',
+    install: `${npm()} && ${conda('deno=2.8.0')}`,
+    start: 'tools/bin/deno run --allow-all main.js',
+  },
+  {
+    name: 'pnpm',
+    install: 'npx --yes pnpm@12.31.0 add --ignore-scripts ./quorate.tgz',
+    start: 'node main.js',
+  },
+  {
+    name: "Yarn with Plug'n'Play",
+    install: 'npx --yes --package @yarnpkg/cli-dist@4.19.0 yarn add quorate@./quorate.tgz',
+    files: { 'yarn.lock': '', '.yarnrc.yml': 'enableGlobalCache: false' },
+    start: 'node --require ./.pnp.cjs --loader ./.pnp.loader.mjs main.js',
+  },
+  {
+    name: 'esbuild',
+    install: npm('esbuild@0.28.2'),
+    setting: '--external:quorate',
+    build: `${ESBUILD} --external:quorate`,
+    start: 'node out/main.js',
+    without: [{ build: ESBUILD, start: 'node out/main.js', advice: '--external:quorate' }],
+  },
+  {
+    name: 'ncc',
+    install: npm('@vercel/ncc@0.45.0'),
+    setting: '--external quorate --external quorate/replica',
+    build: `${NCC} --external quorate --external quorate/replica --external quorate/transport \\
+      --external quorate/snapshot --external quorate/snapshot/worker \\
+      --external quorate/store/lmdb --external quorate/typed`,
+    start: 'node dist/index.js',
+    without: [{ build: NCC, start: 'node dist/index.js', advice: '--external for each' }],
+  },
+  {
+    name: 'webpack',
+    install: npm('webpack@5.114.4 webpack-cli@8.0.0'),
+    setting: 'externals: /^quorate(\\/|$)/',
+    files: {
+      'with.js': `export default {
+        externals: /^quorate(\\/|$)/,
+        externalsType: 'node-commonjs',
+      };`,
+    },
+    build: `${WEBPACK} --config with.js`,
+    start: 'node dist/main.cjs',
+    without: [{ build: WEBPACK, start: 'node dist/main.cjs', advice: 'externals' }],
+  },
+  {
+    name: 'Next.js standalone',
+    install: NEXT,
+    setting: NEXT_SETTING,
+    files: NEXT_APP,
+    ...standalone(NEXT_SETTING),
+    without: [
+      { ...standalone(''), advice: NEXT_EXTERNAL },
+      { ...standalone(NEXT_EXTERNAL), advice: 'outputFileTracingIncludes' },
+    ],
+  },
+  {
+    name: 'Next.js in development',
+    install: NEXT,
+    setting: NEXT_EXTERNAL,
+    files: { ...NEXT_APP, 'next.config.js': `export default { ${NEXT_EXTERNAL} };` },
+    start: 'next dev --hostname 127.0.0.1',
+    keepsRunning: true,
+  },
+  {
+    name: 'TypeScript in CommonJS',
+    install: npm('typescript@6.0.3 @types/node@20.19.43'),
+    setting: '--module nodenext',
+    build: 'tsc --module nodenext --strict --types node service.cts',
+    start: `node --eval "require('./service.cjs').serve()"`,
+  },
+  {
+    name: 'Jest',
+    install: npm('jest@30.5.2'),
+    setting: JEST_SETTING,
+    files: {
+      'service.test.js': "import { serve } from './service.js'; test('serves', serve, 120_000);",
+    },
+    start: `${JEST_SETTING} jest`,
+  },
+  {
+    name: 'pm2',
+    install: npm('pm2@7.0.4'),
+    start: 'pm2-runtime start main.js --instances 1 --no-autorestart',
+    keepsRunning: true,
+  },
+];
