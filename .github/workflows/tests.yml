@@ -28,6 +28,26 @@ jobs:
           cache-dependency-path: dev/interop/go/*/*.sum
       - run: .ci/run
 
+  # These jobs have not run yet: they were written on Linux, without access to either system.
+  readme:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm ci
+      - run: npm run demo
+      - run: npm test
+      - run: npm run pack:check
+
   long:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
