@@ -1,0 +1,90 @@
+import { execFile } from 'node:child_process';
+import { readFile, writeFile } from 'node:fs/promises';
+import { delimiter, join } from 'node:path';
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { findPorts, NAMES } from '../../examples/kv/servers.ts';
+import { blocksOf } from '../documentation/page-service.ts';
+import { needs } from '../fixtures/needs.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
+import { buildFirst } from '../processes/cluster/program.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { ROOT } from '../root.ts';
+
+const FIRST_PORT = 18_301;
+const HTTP_PORTS = 1000;
+const WRITE_EVERY_MS = 20;
+
+function shown(page: string, language: string, part: string): string {
+  const block = blocksOf(page, language).find((text) => text.includes(part));
+  if (block === undefined) throw new Error(`expected a block with "${part}" in ${page}`);
+  return block;
+}
+
+/** Installs the service of the README with a pm2 of its own, on free ports. */
+async function install(port: number) {
+  const cwd = await temporaryDirectory(onTestFinished);
+  const { PATH: path } = process.env;
+  const PATH = `${join(cwd, 'node_modules/.bin')}${delimiter}${path}`;
+  const env = { ...process.env, PATH, PM2_HOME: join(cwd, 'pm2') };
+  const moved = (text: string) =>
+    text.replace(/\b([78])00([123])\b/g, (_, kind, number) =>
+      String(port + Number(number) - 1 + (kind === '8' ? HTTP_PORTS : 0)),
+    );
+  const sh = (script: string) => promisify(execFile)('sh', ['-ec', moved(script)], { cwd, env });
+  await writeFile(join(cwd, 'package.json'), '{}');
+  await writeFile(join(cwd, 'server.mjs'), moved(shown('README.md', 'js', 'startReplica')));
+  await writeFile(join(cwd, 'ecosystem.config.cjs'), shown('docs/deploy.md', 'js', 'apps:'));
+  await sh(`npm install --no-audit --no-fund --ignore-scripts pm2@7.0.4 '${ROOT}'`);
+  onTestFinished(async () => void (await sh('pm2 kill')));
+  return { sh, logOfPm2: () => readFile(join(env.PM2_HOME, 'pm2.log'), 'utf8') };
+}
+
+beforeAll(buildFirst);
+
+it('docs/deploy.md reloads three voters under pm2, and two always take writes', async (context) => {
+  needs(context, 'sh');
+  const port = await findPorts(FIRST_PORT);
+  const { sh, logOfPm2 } = await install(port);
+  const ask = async (server: number, key: string, init: RequestInit = {}) => {
+    const response = await fetch(`http://127.0.0.1:${port + HTTP_PORTS + server}/${key}`, init);
+    const text = await response.text();
+    if (!response.ok) throw new Error(text);
+    return text;
+  };
+  const acknowledged: string[] = [];
+  let rounds = 0;
+  /** Writes through all servers at once, and gives the number of those that have succeeded. */
+  const writeToAll = async (): Promise<number> => {
+    rounds += 1;
+    const writes = NAMES.map(async (name, server) => {
+      const key = `${name}${rounds}`;
+      await ask(server, key, { method: 'PUT', body: '1' });
+      acknowledged.push(key);
+    });
+    return (await Promise.allSettled(writes)).filter(({ status }) => status === 'fulfilled').length;
+  };
+
+  await sh(shown('docs/deploy.md', 'sh', 'pm2 start'));
+  await waitFor('three servers', async () => (await writeToAll()) === 3);
+  let isOver = false;
+  const reloaded = sh(shown('docs/deploy.md', 'sh', 'pm2 reload')).finally(() => {
+    isOver = true;
+  });
+  const serving = new Set<number>();
+  while (!isOver) {
+    serving.add(await writeToAll());
+    await sleep(WRITE_EVERY_MS);
+  }
+  await reloaded;
+
+  expect(Math.min(...serving)).toBe(2);
+  // Each has closed its replica, and none was killed.
+  const ends = (await logOfPm2()).matchAll(
+    /App \[(\w):\d\] exited with code \[(\d+)\] via signal \[(\w+)/g,
+  );
+  expect([...ends].map((end) => end.slice(1))).toEqual(NAMES.map((name) => [name, '0', 'SIGINT']));
+  for (const key of acknowledged) expect(await ask(0, key), key).toBe('1\n');
+});
