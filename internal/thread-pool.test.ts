@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
+import { needs } from '../dev/fixtures/needs.ts';
 import { nodeFileSystem } from './files/node-file-system.ts';
 import { onDisk, poolThreads } from './thread-pool.ts';
 import { systemClock } from './time/clock.ts';
@@ -28,7 +29,8 @@ function hangingFile() {
   return { path, release };
 }
 
-it('our own calls to a disk that hangs leave a thread for the probe', async () => {
+it('our own calls to a disk that hangs leave a thread for the probe', async (context) => {
+  needs(context, 'mkfifo');
   const { path, release } = hangingFile();
   const opening = Array.from({ length: 2 * poolThreads() }, () => nodeFileSystem.open(path));
   await expect(probe()).resolves.toBeUndefined();
@@ -36,7 +38,8 @@ it('our own calls to a disk that hangs leave a thread for the probe', async () =
   for (const file of await Promise.all(opening)) await file.close();
 });
 
-it('the probe waits while other code has all threads', async () => {
+it('the probe waits while other code has all threads', async (context) => {
+  needs(context, 'mkfifo');
   const { path, release } = hangingFile();
   const opening = Array.from({ length: poolThreads() }, () => promisify(open)(path, 'r'));
   const probed = probe();

@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
+import { needs } from '../dev/fixtures/needs.ts';
 import { isLoggerLike, type LogLevel, named, silentLogger } from '../internal/log/logger.ts';
 import { Timestamp } from '../internal/time/timestamp.ts';
 import { type LoggerOptions, newLogger } from './logger.ts';
@@ -104,7 +105,8 @@ it('names a plain pino logger by a child and leaves any other logger as it is', 
   expect(named(silentLogger, 'raft-net')).toBe(silentLogger);
 });
 
-it('writes to standard error before the process can die', async () => {
+it('writes to standard error before the process can die', async (context) => {
+  needs(context, 'Unix');
   const program = await bundleProgram(`import { newLogger } from './observer/logger.ts';
     newLogger({ name: 'raft' }).info({}, 'last words');
     process.kill(process.pid, 'SIGKILL');`);

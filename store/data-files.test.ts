@@ -38,6 +38,7 @@ afterAll(async () => {
 });
 
 it('opens stores beneath a directory that may be passed through but not listed', async (context) => {
+  needs(context, 'Unix');
   if (process.getuid?.() === 0) needs(context, 'seteuid');
   const parent = join(directory, 'parent');
   await chmod(directory, 0o711);

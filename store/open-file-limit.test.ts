@@ -44,7 +44,7 @@ beforeAll(async () => {
 afterAll(() => rm(directory, { recursive: true }));
 
 it('a log goes on while others use up all files that its process may open', async (context) => {
-  needs(context, 'sh');
+  needs(context, 'Unix', 'sh');
   const command = [process.execPath, program, directory];
   const child = spawn('sh', ['-c', 'ulimit -n 80; exec "$@"', 'sh', ...command], {
     stdio: ['ignore', 'pipe', 'pipe'],

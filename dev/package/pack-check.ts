@@ -12,7 +12,7 @@ import { parseArgs, promisify } from 'node:util';
 import { build as esbuild } from 'esbuild';
 import { build as vite } from 'vite';
 import { checkImport } from './loading.ts';
-import { deadLinks, type Packed, pack, targetsOf, wrongFiles } from './tarball.ts';
+import { deadLinks, npmCommand, type Packed, pack, targetsOf, wrongFiles } from './tarball.ts';
 
 const run = promisify(execFile);
 
@@ -22,7 +22,7 @@ const MAX_FILES = 1000;
 async function install(folder: string, tarball: string): Promise<void> {
   const manifest = { name: 'consumer', version: '1.0.0', private: true, type: 'module' };
   await writeFile(join(folder, 'package.json'), JSON.stringify(manifest));
-  await run('npm', ['install', '--no-audit', '--no-fund', tarball], { cwd: folder });
+  await run(...npmCommand('install', '--no-audit', '--no-fund', tarball), { cwd: folder });
   const smoke = fileURLToPath(new URL('./smoke.js', import.meta.url));
   await copyFile(smoke, join(folder, 'smoke.js'));
 }
@@ -96,7 +96,7 @@ async function checkAll(folder: string): Promise<void> {
   const packed = await step('npm pack', () => pack('--pack-destination', folder));
   if (packed === undefined) return;
   const tarball = join(folder, packed.filename);
-  const bin = (name: string) => resolve('node_modules/.bin', name);
+  const npx = (...args: string[]) => run(...npmCommand('exec', '--no', '--', ...args));
 
   await step('the tarball installs', () => install(folder, tarball));
   await step('it holds what it should and nothing else', () => checkFiles(packed, entries));
@@ -106,10 +106,12 @@ async function checkAll(folder: string): Promise<void> {
   }
   await step('the types check', () => checkTypes(folder, specifiers));
   await step('esbuild and Vite bundle it for the web', () => checkBundle(folder, specifiers));
-  await step('publint', () => run(bin('publint'), ['run', tarball, '--strict']));
-  await step('attw', () => run(bin('attw'), [tarball, '--profile', 'esm-only', '--no-color']));
+  await step('publint', () => npx('publint', 'run', tarball, '--strict'));
+  await step('attw', () => npx('attw', tarball, '--profile', 'esm-only', '--no-color'));
   await step('npx quorate', async () => {
-    const { stderr } = await run('npx', ['quorate', 'verify'], { cwd: folder }).catch(Object);
+    const { stderr } = await run(...npmCommand('exec', 'quorate', 'verify'), { cwd: folder }).catch(
+      Object,
+    );
     if (!/missing required argument 'dir'/.test(stderr)) throw new Error(`it said ${stderr}`);
   });
   await step('smoke', () => run(process.execPath, ['smoke.js'], { cwd: folder }));

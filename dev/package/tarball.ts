@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import process from 'node:process';
 import { brokenLinks } from '../lint/documents.ts';
 
 /** What a user has no use for, or what would run by accident in the tests of others. */
@@ -13,10 +14,16 @@ export interface Packed {
   readonly files: readonly { readonly path: string }[];
 }
 
+/** The command for npm. On Windows `npm` is a script for a shell, so Node runs its program. */
+export function npmCommand(...args: string[]): [file: string, args: string[]] {
+  const { npm_execpath: program } = process.env;
+  return program === undefined ? ['npm', args] : [process.execPath, [program, ...args]];
+}
+
 /** Runs `npm pack` with more options. */
 export function pack(...options: string[]): Packed {
   const args = ['pack', '--json', '--foreground-scripts=false', ...options];
-  const stdout = execFileSync('npm', args, { encoding: 'utf8' });
+  const stdout = execFileSync(...npmCommand(...args), { encoding: 'utf8' });
   const [packed]: Packed[] = JSON.parse(stdout.slice(stdout.indexOf('[')));
   if (packed === undefined) throw new Error(`npm pack named no tarball: ${stdout}`);
   return packed;

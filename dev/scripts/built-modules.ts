@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
-import type { Plugin } from 'vite';
+import { normalizePath, type Plugin } from 'vite';
 import { ROOT } from '../root.ts';
 
 /** Only the test runner can replace a module, so it has to load the sources of such a test. */
@@ -18,6 +18,7 @@ export const builtModules: Plugin = {
     if (!importer.endsWith('.test.ts') || !specifier.endsWith('.ts')) return null;
     if (REPLACES_MODULES.test(readFileSync(importer, 'utf8'))) return null;
     const source = relative(ROOT, resolve(dirname(importer), specifier));
-    return join(ROOT, 'dist', source.replace(/ts$/, 'js'));
+    // Vite's names have forward slashes on Windows, too.
+    return normalizePath(join(ROOT, 'dist', source.replace(/ts$/, 'js')));
   },
 };

@@ -45,12 +45,13 @@ async function firstLineOf(child: ChildProcess): Promise<string> {
 }
 
 describe('standard error that nobody reads', () => {
-  it.each([
+  it.for([
     ['process.exit(3)', 'output'],
     ['throw new Error()', 'logger'],
   ] as const)(
     'does not stop the process, and its last lines come out at %s',
-    async (end, writer) => {
+    async ([end, writer], context) => {
+      needs(context, 'Unix');
       const child = start(await programOf(PATIENT + end, writer), 'pipe');
       expect(await firstLineOf(child)).toBe('alive\n');
       let log = '';
@@ -66,7 +67,7 @@ describe('standard error that nobody reads', () => {
   );
 
   it('may be a pipe of a shell', async (context) => {
-    needs(context, 'sh');
+    needs(context, 'Unix', 'sh');
     const script = '"$0" "$1" 2>&1 >/dev/null | { sleep 0.2; tail -n 1; }';
     const program = await programOf(`${PATIENT} process.exit()`);
     const child = spawn('sh', ['-c', script, process.execPath, program]);

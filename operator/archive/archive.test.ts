@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { constants, gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { type Backup, readArchive, writeArchive } from './archive.ts';
@@ -49,29 +50,35 @@ async function* beginning(tar: Uint8Array): AsyncGenerator<Uint8Array> {
   await new Promise(() => {});
 }
 
-it.each([
+it.for([
   '--format=ustar meta.json state.bin SHA256SUMS',
   '--format=gnu SHA256SUMS meta.json state.bin',
   '--format=pax ./meta.json ./state.bin ./SHA256SUMS',
   // As Vault's seal, and the files that tar adds on macOS.
   'ours meta.json state.bin SHA256SUMS ours',
-])("the system's tar unpacks an archive, and what it packs with %s is read", async (files) => {
-  const run = await unpacked();
-  expect(await read(run(`tar -czf - ${files}`))).toEqual(whole);
-});
+])(
+  "the system's tar unpacks an archive, and what it packs with %s is read",
+  async (files, context) => {
+    needs(context, 'Unix', 'GNU tar');
+    const run = await unpacked();
+    expect(await read(run(`tar -czf - ${files}`))).toEqual(whole);
+  },
+);
 
-it.each([
+it.for([
   ['tar -cf - state.bin meta.json SHA256SUMS', 'no meta.json and then state.bin'],
   ['tar -cf - meta.json state.bin SHA256SUMS state.bin', 'a second state.bin'],
   ['tar -cf - meta.json state.bin', 'wrong checksum'],
   ['tar -cf - meta.json state.bin SHA256SUMS ours | head -c 3600', 'no whole tar.gz file'],
   ['tar -cf - meta.json state.bin SHA256SUMS; echo more', 'no whole tar.gz file'],
-])('%s is refused', async (command, message) => {
+])('%s is refused', async ([command, message], context) => {
+  needs(context, 'Unix', 'GNU tar');
   const run = await unpacked();
   await expect(read(gzipSync(run(command)))).rejects.toThrow(message);
 });
 
-it.each([8 ** 11 - 1, 8 ** 11, 2 ** 40 + 1])('a state may have %d bytes', async (size) => {
+it.for([8 ** 11 - 1, 8 ** 11, 2 ** 40 + 1])('a state may have %d bytes', async (size, context) => {
+  needs(context, 'Unix', 'GNU tar');
   const run = await unpacked();
   const sizeIn = (tar: Uint8Array) => readArchive(beginning(tar), async ({ meta }) => meta.size);
   async function* endless(): AsyncGenerator<Uint8Array> {

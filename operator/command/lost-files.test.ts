@@ -2,6 +2,7 @@ import { readdir, readFile, rm, symlink, truncate, writeFile } from 'node:fs/pro
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
@@ -14,7 +15,8 @@ import { verify } from './verify.ts';
 
 const SECTOR_BYTES = 512;
 
-it('finds that a file of the log ends too early, or that its list is gone', async () => {
+it('finds that a file of the log ends too early, or that its list is gone', async (context) => {
+  needs(context, 'symbolic links');
   const directory = await temporaryDirectory(onTestFinished);
   const path = join(directory, 'raft');
   const store = await newWALStore({ path });

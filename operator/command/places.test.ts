@@ -2,6 +2,7 @@ import { cp, mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
@@ -83,30 +84,39 @@ it('refuses what is no data directory, or more than one, in one line', async () 
   await expect(verify(directory)).rejects.toThrow(two);
 });
 
-it.each(['raft/data.mdb', 'raft', 'snapshots'])('does not skip an unreadable %s', async (name) => {
-  await compactedNode();
-  const path = join(directory, name);
-  await rm(path, { recursive: true });
-  // Even root cannot read a link to itself.
-  await symlink(path, path);
-  await expect(verify(directory)).rejects.toThrow('ELOOP');
-});
+it.for(['raft/data.mdb', 'raft', 'snapshots'])(
+  'does not skip an unreadable %s',
+  async (name, context) => {
+    needs(context, 'symbolic links');
+    await compactedNode();
+    const path = join(directory, name);
+    await rm(path, { recursive: true });
+    // Even root cannot read a link to itself.
+    await symlink(path, path);
+    await expect(verify(directory)).rejects.toThrow('ELOOP');
+  },
+);
 
-it('is not disturbed by an unreadable directory beside those of the node', async () => {
+it('is not disturbed by an unreadable directory beside those of the node', async (context) => {
+  needs(context, 'symbolic links');
   await compactedNode();
   await symlink('secrets', join(directory, 'secrets'));
   expect((await verify(directory)).isGood).toBe(true);
 });
 
-it.each(['meta.json', 'state.bin'])('does not call an unreadable %s damaged', async (name) => {
-  await compactedNode();
-  const [id = ''] = await readdir(join(directory, 'snapshots'));
-  const path = join(directory, 'snapshots', id, name);
-  await rm(path);
-  expect((await verify(directory)).isGood).toBe(false);
-  await symlink(path, path);
-  await expect(verify(directory)).rejects.toThrow('ELOOP');
-});
+it.for(['meta.json', 'state.bin'])(
+  'does not call an unreadable %s damaged',
+  async (name, context) => {
+    needs(context, 'symbolic links');
+    await compactedNode();
+    const [id = ''] = await readdir(join(directory, 'snapshots'));
+    const path = join(directory, 'snapshots', id, name);
+    await rm(path);
+    expect((await verify(directory)).isGood).toBe(false);
+    await symlink(path, path);
+    await expect(verify(directory)).rejects.toThrow('ELOOP');
+  },
+);
 
 it('takes lost+found for no snapshot', async () => {
   await compactedNode();

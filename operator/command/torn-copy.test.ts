@@ -2,28 +2,28 @@ import { copyFile, mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { pageBytesOf } from '../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { verify } from './verify.ts';
-
-const META_PAGES_BYTES = 2 * 4096;
 
 it('finds what a store refuses to open: a file that was copied while it changed', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-torn-'));
   try {
     const [source, copy] = [join(directory, 'source'), join(directory, 'copy')];
     const store = await newLMDBStore({ path: source });
+    const metaBytes = 2 * (await pageBytesOf(join(source, 'data.mdb')));
     const beginnings: Buffer[] = [];
     for (let value = 0; value < 6; value += 1) {
       await store.setUint64(utf8('key'), value);
       const bytes = await readFile(join(source, 'data.mdb'));
-      beginnings.push(bytes.subarray(0, META_PAGES_BYTES));
+      beginnings.push(bytes.subarray(0, metaBytes));
     }
     await store.close();
     await mkdir(copy);
     await copyFile(join(source, 'data.mdb'), join(copy, 'data.mdb'));
     const file = await open(join(copy, 'data.mdb'), 'r+');
-    await file.write(beginnings[1] ?? Buffer.alloc(0), 0, META_PAGES_BYTES, 0);
+    await file.write(beginnings[1] ?? Buffer.alloc(0), 0, metaBytes, 0);
     await file.close();
     await expect(newLMDBStore({ path: copy })).rejects.toMatchObject({ code: 'ERR_STORE_CORRUPT' });
     const { isGood, lines } = await verify(copy);

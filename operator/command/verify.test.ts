@@ -4,6 +4,7 @@ import { cp, mkdir, readdir, readFile, rm, stat, symlink, writeFile } from 'node
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { silentLogger } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
@@ -371,10 +372,8 @@ describe('verify', () => {
 describe('npx quorate', () => {
   const run = async (...args: string[]) => {
     try {
-      const { stdout } = await promisify(execFile)(process.execPath, [
-        'dist/bundle/operator/command/main.js',
-        ...args,
-      ]);
+      const command = ['dist/bundle/operator/command/main.js', ...args];
+      const { stdout } = await promisify(execFile)(process.execPath, command);
       return { code: 0, stdout, stderr: '' };
     } catch (error) {
       const { code, stdout, stderr } = Object(error);
@@ -382,7 +381,7 @@ describe('npx quorate', () => {
     }
   };
 
-  it('ends with 0 for good data, 1 for bad, 2 for what it cannot do', async () => {
+  it('ends with 0 for good data, 1 for bad, 2 for what it cannot do', async (context) => {
     await store(range(1, 5));
     expect(await run('verify', directory)).toMatchObject({ code: 0, stderr: '' });
     await store([entry(9)]);
@@ -392,6 +391,7 @@ describe('npx quorate', () => {
     const nowhere = join(directory, 'none');
     const stderr = `expected a directory, got ${nowhere}\n`;
     expect(await run('verify', nowhere)).toMatchObject({ code: 2, stderr });
+    needs(context, 'symbolic links');
     await symlink(nowhere, nowhere);
     const oneLine = expect.stringMatching(/^ELOOP: .*none'\n$/);
     expect(await run('verify', nowhere)).toMatchObject({ code: 2, stderr: oneLine });

@@ -364,8 +364,11 @@ describe('the default logger', () => {
     const store = await newFileSnapshotStore(base, 1, { write: (line) => lines.push(line) });
     const id = await take(store, 10);
     await take(store, 11);
-    expect(lines[0]).toMatch(/^\S+Z \[INFO\] {2}snapshot: creating new snapshot: path=\S+\.tmp\n$/);
-    expect(lines.at(-1)).toContain(`snapshot: reaping snapshot: path=${pathOf(id)}\n`);
+    // A path with a space is in quotes.
+    expect(lines[0]).toMatch(
+      /^\S+Z \[INFO\] {2}snapshot: creating new snapshot: path=.+\.tmp"?\n$/,
+    );
+    expect(lines.at(-1)).toMatch(new RegExp(`snapshot: reaping snapshot: path=.+${id}"?\n$`));
   });
 
   it('gives way to a logger', async () => {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../../dev/fixtures/bundled-program.ts';
+import { pageBytesOf } from '../../dev/fixtures/real-world.ts';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { LogType } from '../../raft/ports/log.ts';
@@ -29,11 +30,11 @@ for (const path of process.argv.slice(2)) {
   }
 }`;
 
-const PAGE_BYTES = 4096;
 const SEED = 5;
 const random = seededRandom(SEED);
 
 let directory = '';
+let pageBytes = 0;
 const program = await bundleProgram(PROGRAM);
 /** The data file of a store at different times, while its log moved on. */
 const moments: Buffer[] = [];
@@ -61,6 +62,7 @@ beforeAll(async () => {
     if (step % 20 === 0) moments.push(await readFile(join(path, 'data.mdb')));
   }
   await store.close();
+  pageBytes = await pageBytesOf(join(path, 'data.mdb'));
 });
 afterAll(() => rm(directory, { recursive: true }));
 
@@ -78,7 +80,7 @@ function tornCopy(): Buffer {
   ];
   if (begin === undefined || end === undefined) throw new Error('there is no such moment');
   const copy = Buffer.from(end);
-  begin.copy(copy, 0, 0, randomInteger(random, 1, begin.length / PAGE_BYTES) * PAGE_BYTES);
+  begin.copy(copy, 0, 0, randomInteger(random, 1, begin.length / pageBytes) * pageBytes);
   return copy;
 }
 
@@ -119,7 +121,7 @@ it('knows pages that are newer than the beginning of the file', async () => {
   if (older === undefined || newer === undefined) throw new Error('there is no such moment');
   const path = join(directory, 'newer.mdb');
   const copy = Buffer.from(newer);
-  older.copy(copy, 0, 0, 2 * PAGE_BYTES);
+  older.copy(copy, 0, 0, 2 * pageBytes);
   await writeFile(path, copy);
   await expect(check(path)).rejects.toThrow(/page \d+ is newer than the beginning of the file/);
 });

@@ -1,6 +1,7 @@
 import { mkdir, open, readdir, rename, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { logOf } from '../../dev/fixtures/runtime.ts';
 import { newWALStore } from './index.ts';
@@ -32,7 +33,8 @@ it.each(['missing', 'empty'])('refuses a log whose data.mdb is %s, and keeps it'
   expect(await readdir(join(path, 'log'))).toEqual(files);
 });
 
-it('makes no new data.mdb beside a log that cannot be listed', async () => {
+it('makes no new data.mdb beside a log that cannot be listed', async (context) => {
+  needs(context, 'symbolic links');
   const [log, away] = [join(path, 'log'), join(path, 'away')];
   await rm(join(path, 'data.mdb'));
   await rename(log, away);

@@ -8,10 +8,10 @@ export function userDirectory(packages: readonly string[] = []): string {
   const directory = mkdtempSync(join(tmpdir(), 'quorate-examples-'));
   const modules = join(directory, 'node_modules');
   mkdirSync(modules);
-  symlinkSync(ROOT, join(modules, 'quorate'));
+  symlinkSync(ROOT, join(modules, 'quorate'), 'junction');
   for (const name of packages) {
     mkdirSync(dirname(join(modules, name)), { recursive: true });
-    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name), 'junction');
   }
   return directory;
 }

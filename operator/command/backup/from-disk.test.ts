@@ -2,6 +2,7 @@ import { readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
@@ -63,7 +64,8 @@ it('says what to do without a snapshot', async () => {
   await expect(backUp(node, target)).rejects.toThrow(/there is none yet; let the node take one/);
 });
 
-it('does not take an older snapshot because it cannot open the newest', async () => {
+it('does not take an older snapshot because it cannot open the newest', async (context) => {
+  needs(context, 'symbolic links');
   await snapshot(4);
   const file = join(node, 'snapshots', await snapshot(7), 'meta.json');
   await rm(file);

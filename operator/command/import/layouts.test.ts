@@ -1,6 +1,9 @@
-import { execFileSync } from 'node:child_process';
+import { createReadStream } from 'node:fs';
 import { cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { unpackTar } from 'modern-tar/fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { needs } from '../../../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
@@ -18,7 +21,7 @@ const SNAPSHOT = '2-7-1798363152532';
 async function layOut(log = 'raft/raft.db', snapshots = 'raft/snapshots') {
   const home = await temporaryDirectory(onTestFinished);
   const [from, to] = [join(home, 'go'), join(home, 'node')];
-  execFileSync('tar', ['-xzf', GO_SERVER, '-C', home]);
+  await pipeline(createReadStream(GO_SERVER), createGunzip(), unpackTar(home));
   for (const [name, path] of Object.entries({ 'raft.db': log, snapshots })) {
     await mkdir(dirname(join(from, path)), { recursive: true });
     await rename(join(home, 'raft', name), join(from, path));
@@ -81,7 +84,8 @@ it.each<[string, (snapshot: string) => Promise<void>]>([
   await change(snapshot);
   const refusal = convert();
   await expect(refusal).rejects.toThrow(NotADataDirectory);
-  await expect(refusal).rejects.toThrow(new RegExp(`${from}.*found none.*as Vault has`));
+  await expect(refusal).rejects.toThrow(from);
+  await expect(refusal).rejects.toThrow(/found none.*as Vault has/);
   await expect(refusal).rejects.toThrow(text);
 });
 
