@@ -147,6 +147,7 @@ export type RaftErrorCode =
   | 'ERR_TOO_MANY_COMMANDS'
   | 'ERR_TOO_MANY_LOCKS'
   | 'ERR_TOO_MANY_SERVERS'
+  | 'ERR_TOO_MANY_WORKERS'
   | 'ERR_UNKNOWN_MACHINE'
   | 'ERR_MACHINE_VERSION'
   // Autopilot

@@ -5,6 +5,7 @@ import { named } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { systemClock } from '../internal/time/clock.ts';
 import { PROTOCOL_HEADER } from '../operator/protocol/frames.ts';
+import { isWorker } from '../operator/workers.ts';
 import type { Config } from '../raft/config.ts';
 import type { ServerAddress, ServerID } from '../raft/configuration.ts';
 import { asError } from '../raft/errors.ts';
@@ -28,6 +29,7 @@ import {
   readStore,
   readStream,
 } from './arguments/replica-options.ts';
+import { asksForWorker, workerOptions } from './arguments/worker-options.ts';
 import { checkRecovery } from './backup/restore.ts';
 import type { AnyMachine } from './commands/state-machine.ts';
 import { OpenMaps } from './map/open-maps.ts';
@@ -54,7 +56,9 @@ export interface Platform {
   readonly config: (store: ReplicaStore) => Partial<Config>;
   /** Opens the store, if none is given. */
   openStore(options: PlatformOptions): Promise<ReplicaStore>;
-  /** Opens the port at `address`, if no stream layer is given. */
+  /** A name that no other process has had; absent where there are no workers. */
+  readonly newWorkerName?: () => string;
+  /** Opens the port at `address`, if no stream layer is given. A worker may have no address. */
   openStream(address: ServerAddress, options: PlatformOptions): Promise<StreamLayer>;
   /** The defaults of `address` and `listen` with `discover`. */
   addressesBeside?(discover: DiscoverOptions, listen?: string): { address: string; listen: string };
@@ -75,7 +79,7 @@ export interface Platform {
 /** The options that a {@link Platform} looks at. */
 export type PlatformOptions = Pick<
   AllReplicaOptions<AnyMachine>,
-  'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
+  'id' | 'cluster' | 'data' | 'listen' | 'tls' | 'logger' | 'config' | 'peers' | 'join'
 >;
 
 const MAX_POOL = 3;
@@ -84,13 +88,15 @@ const NO_VOTE = 'this replica has no vote, as the browser may delete its data';
 
 interface Place {
   readonly id: ServerID;
+  /** Empty for a worker that takes a free port. */
   readonly address: ServerAddress;
-  readonly peers: ReadonlyMap<ServerID, ServerAddress>;
+  readonly peers: ReadonlyMap<ServerID, ServerAddress> | null;
 }
 
 function placeOf({ id = '', peers, stream, address = stream?.addr() }: AnyOptions): Place {
   if (peers === undefined) {
-    if (id !== '' && address !== undefined) return { id, address, peers: new Map([[id, address]]) };
+    if (isWorker({ id })) return { id, address: address ?? '', peers: null };
+    if (id !== '' && address !== undefined) return { id, address, peers: null };
     throw invalidConfig(`expected an id and an address, got "${id}" and ${address}`);
   }
   const all = new Map(Object.entries(peers));
@@ -99,8 +105,11 @@ function placeOf({ id = '', peers, stream, address = stream?.addr() }: AnyOption
   throw invalidConfig(`id must be one of the peers, ${[...all.keys()].join(', ')}; got "${id}"`);
 }
 
-/** Gives a replica with `discover` an address, if nothing else does. */
-function withAddress(options: AnyOptions, platform: Platform): AnyOptions {
+/** Gives a worker an id, and a replica with `discover` an address if nothing else does. */
+function withDefaults(options: AnyOptions, platform: Platform): AnyOptions {
+  if (asksForWorker(options) && platform.newWorkerName !== undefined) {
+    return workerOptions(options, platform.newWorkerName());
+  }
   const { discover, address, stream, listen } = options;
   if (discover === undefined || (address ?? stream) !== undefined) return options;
   return { ...options, ...platform.addressesBeside?.(discover, listen) };
@@ -222,7 +231,7 @@ export async function assembleReplica<
     }
   };
   try {
-    const options = withAddress(readReplicaOptions(given), platform);
+    const options = withDefaults(readReplicaOptions(given), platform);
     const { cluster, discover } = options;
     const { id, address, peers, votes, settings } = checkedOptions(options, platform);
     const machines = await claimMachines(claim, options);
@@ -242,7 +251,7 @@ export async function assembleReplica<
     const node = await openRunner({
       id,
       isVoter: votes,
-      peers,
+      peers: peers ?? new Map([[id, address || stream.addr()]]),
       discovery,
       config,
       snapshots: store.snapshots,

@@ -51,27 +51,34 @@ type Without<Key extends string> = { readonly [K in Key]?: undefined };
  * | who the others are | `peers`; or `join`, with `address` or `stream`; or `discover` |
  * | how it is connected | a port, with `listen` and `tls` if you need them; or `stream` |
  * | where its data is | `data`; or `store` |
+ *
+ * A worker needs only `cluster`, `join`, `voter: false` and `machine`.
  */
 export type ReplicaOptions<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
 > = AllReplicaOptions<M, Others> &
-  (
-    | (With<'peers'> & Without<'join' | 'discover' | 'address'>)
-    | (With<'join' | 'address'> & Without<'peers' | 'discover'>)
-    | (With<'join' | 'stream'> & Without<'peers' | 'discover'>)
-    | (With<'discover'> & Without<'peers' | 'join'>)
-  ) &
   (Without<'stream'> | Without<'listen' | 'tls'>) &
+  (WithData | Worker);
+
+type WithData = { readonly id: string | undefined } & (
+  | (With<'peers'> & Without<'join' | 'discover' | 'address'>)
+  | (With<'join' | 'address'> & Without<'peers' | 'discover'>)
+  | (With<'join' | 'stream'> & Without<'peers' | 'discover'>)
+  | (With<'discover'> & Without<'peers' | 'join'>)
+) &
   ((With<'data'> & Without<'store'>) | (With<'store'> & Without<'data'>));
+
+type Worker = { readonly voter: false } & With<'join'> &
+  Without<'id' | 'data' | 'store' | 'peers' | 'discover'>;
 
 /** Each option of a replica. {@link ReplicaOptions} says which of them go together. */
 export interface AllReplicaOptions<
   M extends Machine,
   Others extends Record<string, Machine> = Record<never, Machine>,
 > {
-  /** The name of this replica, which no other one has. It never changes. */
-  readonly id: string | undefined;
+  /** The name of this replica, which no other one has. It never changes. A worker has none. */
+  readonly id?: string | undefined;
   /**
    * The name of the cluster, the same on all its replicas: 1 to 128 letters, digits and `_.:/-`. A
    * replica talks only to replicas of this name. It is stored with the data, and a later start
@@ -99,7 +106,7 @@ export interface AllReplicaOptions<
    * bootstraps one. If the list is empty, it waits until a member calls {@link Replica.join}.
    */
   readonly join?: readonly string[];
-  /** A directory of this replica only, which outlives the process. */
+  /** A directory of this replica only, which outlives the process. A worker has none. */
   readonly data?: string;
   /**
    * In place of `data`, such as in a browser: keeps the data of this replica. The replica closes it
@@ -135,7 +142,7 @@ export interface AllReplicaOptions<
   readonly stream?: StreamLayer;
   /**
    * False for a replica that follows the others and takes writes, but is in no quorum. It cannot
-   * bootstrap a cluster, so it needs `join` or `discover`. Decides at each start, also after
+   * bootstrap a cluster, so it needs `join` or `discover`; without `data` it is a worker. Decides at each start, also after
    * `demoteVoter`. Default: true; in a browser false, as browsers may delete data.
    */
   readonly voter?: boolean;

@@ -20,6 +20,8 @@ export interface ReplicaLimits extends RequestLimits {
   readonly waitingCommands: number;
   /** Bytes of them. */
   readonly waitingBytes: number;
+  /** Workers in a cluster. Each gets every entry from the leader, and has a connection to it. */
+  readonly workers: number;
   /** Locks that this process holds or waits for. */
   readonly lockRequests: number;
   /** Bytes of keys and values that a map keeps for its watches; each change counts a little more. */
@@ -32,8 +34,9 @@ export const REPLICA_LIMITS: ReplicaLimits = Object.freeze({
   inFlightBytes: 4 * MIB,
   waitingCommands: 65_536,
   waitingBytes: 256 * MIB,
+  workers: 200,
   lockRequests: 65_536,
-  connections: 64,
+  connections: 256,
   incompleteBytes: 256 * MIB,
   startedAtOnce: 16,
   unanswered: 1024,

@@ -361,7 +361,7 @@ export class Replica<
 
   /**
    * Stops in order. Call it on SIGINT and SIGTERM. The replica stays a member, and goes on when it
-   * is started again.
+   * is started again. A worker leaves.
    *
    * It rejects the requests that wait for a lock, aborts the signals of locks and of `singleton`,
    * and lets jobs of `once` finish. Until they have all ended, they can read and write. Then it

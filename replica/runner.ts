@@ -1,4 +1,3 @@
-import { onAbort } from '../internal/abort.ts';
 import { type Deferred, newDeferred } from '../internal/deferred.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { systemRandom } from '../internal/random.ts';
@@ -26,7 +25,7 @@ import { NodeEvents } from './events/node-events.ts';
 import { snapshotUpTo } from './events/snapshot-stream.ts';
 import { LOCKS, type LockCommand } from './locks/lock-command.ts';
 import { LockRunner } from './locks/lock-runner.ts';
-import { MapMachine } from './map/map-machine.ts';
+import { hostMaps } from './map/open-maps.ts';
 import { Joining } from './membership/joining.ts';
 import { CLOSED, LeaderDuties, transferIfLeader } from './membership/leader-duties.ts';
 import { MembershipChanges } from './membership/membership-changes.ts';
@@ -108,7 +107,7 @@ export class ReplicaRunner {
       isReady: () => this.#joining.phases.isReady,
     });
     this.#started.promise.catch(() => {});
-    for (const machine of Object.values(machines)) this.#host(machine);
+    hostMaps(Object.values(machines), limits, closing, (error) => void this.#stop(error));
     this.#joining.tell({ kind: 'round' });
   }
 
@@ -310,14 +309,6 @@ export class ReplicaRunner {
     if (!this.#session.isOpen) throw new Error('its versions are not announced yet');
   }
 
-  /** Tells a map its limits, when its watches end, and whom to tell of a failure. */
-  #host(machine: AnyMachine): void {
-    if (!(machine instanceof MapMachine)) return;
-    machine.onFailure = (error) => void this.#stop(error);
-    machine.history.maxBytes = this.#parts.limits.historyBytes;
-    onAbort(this.#closing.signal, () => machine.history.close());
-  }
-
   #becomeReady(): void {
     this.#logger.info({}, 'this replica is ready');
     this.#session.tell({ kind: 'resend' });
@@ -337,9 +328,9 @@ export class ReplicaRunner {
       const own = { raft, process, clock: this.#clock, closing: this.#closing.signal, requests };
       const voters = new VoterWatch({ ...this.#parts, ...own, isReady });
       this.#voters = voters;
-      const { peers, discovery } = this.#parts;
-      const founders = { peers, expect: discovery?.expect ?? null };
-      requests.use(new LeaderDuties({ raft, fsm: this.#fsm, voters, requests, ...founders }), raft);
+      const { peers, discovery, limits } = this.#parts;
+      const rules = { peers, expect: discovery?.expect ?? null, maxWorkers: limits.workers };
+      requests.use(new LeaderDuties({ raft, fsm: this.#fsm, voters, requests, ...rules }), raft);
       raft.registerObserver({ observe: (observation) => this.#observe(observation) });
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.tell({ kind: 'resend' });
@@ -374,6 +365,7 @@ export class ReplicaRunner {
     const reason = closed(cause);
     this.locks.stop(reason);
     if (cause === null) await this.#session.drain(reason, IDLE_LIMIT_MS);
+    if (cause === null) await this.membership.leaveIfWorker(this.id);
     const limitMs = this.#parts.config.electionTimeout;
     const failure =
       cause === null ? await transferIfLeader(this.#raft, this.#clock, limitMs) : null;

@@ -1,35 +1,46 @@
+import { hostname } from 'node:os';
+import { pid } from 'node:process';
 import { invalidConfig } from '../internal/checks.ts';
 import { newLineLogger } from '../internal/log/line-logger.ts';
 import { named } from '../internal/log/logger.ts';
+import { systemRandom } from '../internal/random.ts';
 import { writeArchive } from '../operator/archive/archive.ts';
+import { isWorker } from '../operator/workers.ts';
+import { newInmemSnapshotStore } from '../snapshot/inmem-snapshot-store.ts';
 import { keepRefusal } from '../store/failure-file.ts';
-import { splitHostPort } from '../transport/stream/socket-address.ts';
+import { newInmemStore } from '../store/inmem-store.ts';
+import { ownHostTowards } from '../transport/stream/own-host.ts';
+import { joinHostPort, splitHostPort } from '../transport/stream/socket-address.ts';
 import { newTCPStreamLayer } from '../transport/stream/tcp-stream-layer.ts';
 import { assembleReplica, type Platform } from './assemble.ts';
 import type { Machine } from './map/replicated-map.ts';
 import { addressesBeside, checkKeys, GossipDiscovery } from './membership/discovery.ts';
 import { openDirectory, storeIn } from './open-directory.ts';
 import type { ReplicaOptions } from './options.ts';
+import { randomName } from './random-name.ts';
 import type { Replica } from './replica.ts';
 
 const node: Platform = {
   isVoter: true,
   config: () => ({}),
-  async openStore({ data }) {
-    if (data === undefined)
-      throw invalidConfig('expected a directory as data, or a store; got neither');
-    return openDirectory(data);
+  newWorkerName: () => `${hostname()}-${pid}-${randomName(systemRandom)}`,
+  async openStore({ id = '', data }) {
+    if (data !== undefined) return openDirectory(data);
+    if (isWorker({ id }))
+      return Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
+    throw invalidConfig('expected a directory as data, a store, or voter: false; got none of them');
   },
   async openStream(address, options) {
-    const { listen = address, tls, logger, config, peers = {}, join: members = [] } = options;
+    const { tls, logger, config, peers = {}, join: members = [] } = options;
     // A malformed address of another replica would show only as one that never answers.
     for (const other of [...Object.values(peers), ...members]) splitHostPort(other);
-    if (tls === undefined) return newTCPStreamLayer(listen, address);
+    const listen = options.listen ?? (address || joinHostPort(await ownHostTowards(members), 0));
+    if (tls === undefined) return newTCPStreamLayer(listen, address || null);
     const log = logger
       ? named(logger, 'raft-net')
       : newLineLogger('raft-net', undefined, config?.logLevel);
     const { newTLSStreamLayer } = await import('../transport/stream/tls-stream-layer.ts');
-    return newTLSStreamLayer(listen, address, { logger: log, ...tls });
+    return newTLSStreamLayer(listen, address || null, { logger: log, ...tls });
   },
   writeArchive,
   addressesBeside,
@@ -44,6 +55,9 @@ const node: Platform = {
  * Starts one replica of your state machine; start it in at least three processes. The first time,
  * they found a cluster once all of them are there. Later, each goes on with its data; one that has
  * lost its disk gets everything from the others. Damaged data fails the start: see {@link needsReset}.
+ *
+ * With `voter: false`, `join` and no `data`, it is a worker: its data is in memory, it takes an id and
+ * a free port itself, and it leaves the cluster when it is closed.
  *
  * Resolves before the others are there, so that your service can answer probes: see
  * {@link Replica.ready}. Until then, `apply()` and `sync()` wait.

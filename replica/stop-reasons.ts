@@ -13,3 +13,9 @@ export function removed(id: ServerID): RaftError {
   const text = `${id} was removed from the cluster; started again, it would join as a new member`;
   return new RaftError('ERR_REMOVED', text);
 }
+
+/** Stops a worker whose cluster was recovered or restored. */
+export function orphaned(): RaftError {
+  const text = 'another cluster has taken the place of the one that this worker has joined';
+  return new RaftError('ERR_OTHER_CLUSTER', `${text}: start it again`);
+}

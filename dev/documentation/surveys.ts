@@ -38,6 +38,7 @@ export const REPLICA = {
   callError: null,
   expectedVoters: 0,
   peers: [],
+  workers: 0,
   machines: [{ name: '', supported: 1, inForce: 1 }],
 };
 const QUIET = { commitWaitMs: 0, isCommitting: false, lagging: [], diskFullInMs: null };

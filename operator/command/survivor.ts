@@ -14,6 +14,7 @@ import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
 import { NotADataDirectory, type Places } from '../stored/places.ts';
 import { readSnapshots } from '../stored/read-snapshots.ts';
+import { isWorker } from '../workers.ts';
 import type { Survivor } from './recovery-checks.ts';
 
 /** The stores of a stopped server; one object may be both. */
@@ -67,7 +68,7 @@ export async function readSurvivor(
     clusterID: snapshot?.clusterID || clusterID,
     lastIndex: (last ?? snapshot)?.index ?? 0,
     lastTerm: (last ?? snapshot)?.term ?? 0,
-    members: latest.servers,
+    members: latest.servers.filter((one) => !isWorker(one)),
     writtenMs: last?.appendedAt.getTime() ?? ageOf(snapshot?.id ?? '')?.wallMs ?? 0,
   };
 }

@@ -31,6 +31,7 @@ const readReplica = objectOf<ReplicaCheckup>({
   callError: orNull(readShown),
   expectedVoters: readNumber,
   peers: listOf(objectOf<ReplicaCheckup['peers'][number]>({ id: readShown, address: readShown })),
+  workers: readNumber,
   machines: listOf(
     objectOf<MachineVersion>({ name: readShown, supported: readNumber, inForce: readNumber }),
   ),

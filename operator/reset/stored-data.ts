@@ -1,4 +1,5 @@
 /** What can still be read of a stopped server, whose data may be damaged. */
+
 import { HeldReader } from '../../internal/held-reader.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
@@ -15,6 +16,7 @@ import {
   type StableRecord,
   type StableStore,
 } from '../../raft/ports/stable.ts';
+import { isWorker } from '../workers.ts';
 
 /** The data of a stopped server, in a directory or a store. */
 export interface StoredData {
@@ -62,7 +64,7 @@ export async function ownerOf(data: StoredData): Promise<Owner> {
   return {
     id: identity.serverID,
     clusterID: identity.clusterID || recovery?.clusterID || snapshot?.clusterID || '',
-    addresses: configuration?.servers.map(({ address }) => address) ?? [],
+    addresses: configuration?.servers.flatMap((one) => (isWorker(one) ? [] : one.address)) ?? [],
     hasData,
   };
 }

@@ -12,6 +12,7 @@ import type { ObservationData } from '../../raft/observation.ts';
 import type { Meter } from '../../raft/ports/metrics.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Progress } from '../verdict/checkup.ts';
+import { withoutWorkers } from '../workers.ts';
 import { type ChangeLimits, Changes } from './changes.ts';
 import { type Reading, type Source, showInGauges } from './gauges.ts';
 import { QuietLogger } from './quiet-logger.ts';
@@ -103,7 +104,7 @@ export class Signals {
 
   #read(): Reading {
     const leaderChanges = this.#changes?.leaderChanges ?? 0;
-    const status = this.#node?.status() ?? this.#waiting();
+    const status = withoutWorkers(this.#node?.status() ?? this.#waiting());
     const progress = this.#trends.progress(status, this.#clock.monotonicMs());
     return { status, progress, leaderChanges, silenceMs: this.#limits.silenceMs };
   }
@@ -130,8 +131,8 @@ export class Signals {
       this.#blockedLog.write('warn', 'blocked', nowMs, {}, text);
       return;
     }
-    const status = this.#node?.status();
-    if (status === undefined || status.role === 'Shutdown') return;
+    const status = this.#node && withoutWorkers(this.#node.status());
+    if (status === null || status.role === 'Shutdown') return;
     this.#changes?.look(status, nowMs);
     this.#trends.look(status, nowMs);
   }

@@ -45,6 +45,8 @@ export interface ReplicaCheckup {
   readonly expectedVoters: number;
   /** Its `peers`. */
   readonly peers: readonly Pick<Server, 'id' | 'address'>[];
+  /** How many workers are members. */
+  readonly workers: number;
   readonly machines: readonly MachineVersion[];
 }
 

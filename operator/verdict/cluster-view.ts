@@ -1,5 +1,6 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import { type FollowerStatus, type NodeStatus, WAITING } from '../../raft/node-status.ts';
+import { isWorker } from '../workers.ts';
 import { type Counts, toleranceOf } from './summary.ts';
 import {
   type Answer,
@@ -163,6 +164,7 @@ function serversOf(survey: Survey, home: Home, reference: NodeStatus | null): Se
     }
   }
   return listed
+    .filter((one) => !isWorker(one))
     .map((one) => serverView(one, home, reference))
     .filter(({ isMember, condition }) => isMember || condition !== 'other-service');
 }

@@ -68,6 +68,8 @@ export interface Verdict {
   readonly failureTolerance: number | null;
   readonly servers: readonly ServerRow[];
   readonly machines: readonly MachineRow[];
+  /** How many workers the leader has. They are in no row, and in no finding. */
+  readonly workers: number;
   /** What needs a person. */
   readonly findings: readonly Finding[];
   /** What has passed, or passes by itself. */

@@ -111,6 +111,7 @@ export function verdictOf(examination: Examination): Verdict {
     failureTolerance: counts.voters === 0 || health === 'UNKNOWN' ? null : Math.max(mayFail, 0),
     servers: servers.map((server) => rowOf(cluster, server)),
     machines: machinesOf(cluster),
+    workers: leader?.checkup?.replica?.workers ?? 0,
     findings,
     notes: servers.flatMap((server) => serverNotes(cluster, server)),
   };

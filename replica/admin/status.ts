@@ -1,5 +1,6 @@
 import { sharedAttempts } from '../../operator/requests/checkup.ts';
 import type { ReplicaCheckup } from '../../operator/verdict/checkup.ts';
+import { isWorker, withoutWorkers } from '../../operator/workers.ts';
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
 import { LOCKS } from '../locks/lock-command.ts';
@@ -42,18 +43,19 @@ export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
   const members = node.members.length > 0 ? node.members : expectedMembers(parts);
   // Without a reason, it may only be replaying the entry that has opened its cluster.
   const isClosed = node.leader !== '' && waitsFor !== null && !joining().introduce().isOpen;
-  return { ...node, members, isReplica: true, clusterName, isClosed, waitsFor };
+  return withoutWorkers({ ...node, members, isReplica: true, clusterName, isClosed, waitsFor });
 }
 
 /** Asks the leader for a read index. That takes the way of a call, and writes nothing. */
 export function replicaCheck(parts: AdminParts): () => Promise<ReplicaCheckup> {
-  const { peers, join, discovery, clock, fsm, requests } = parts;
+  const { peers, join, discovery, clock, fsm, requests, runner } = parts;
   const whyCallFails = sharedAttempts(clock, () => requests().readIndex());
   const named = join === null && discovery === null ? [...peers] : [];
   return async () => ({
     callError: await whyCallFails(''),
     expectedVoters: discovery?.expect ?? named.length,
     peers: named.map(([id, address]) => ({ id, address })),
+    workers: runner.raft?.status().members.filter(isWorker).length ?? 0,
     machines: fsm()
       .supportedVersions.filter(([name]) => name !== LOCKS)
       .map(([name, supported]) => ({ name, supported, inForce: fsm().versionOf(name) })),

@@ -15,6 +15,7 @@ import {
   recordOf,
 } from '../../internal/readers.ts';
 import { isBytes } from '../../internal/shapes.ts';
+import { isWorker, WORKER_PREFIX } from '../../operator/workers.ts';
 import { checkParts, readServerName } from '../../raft/arguments.ts';
 import { MAX_SERVERS } from '../../raft/configuration.ts';
 import { DURABLE_METHODS, isDurable } from '../../raft/ports/durable-fsm.ts';
@@ -205,7 +206,11 @@ const ALTERNATIVES = [
   ['tls', 'stream'],
 ] as const;
 
-function checkPeers({ peers = {} }: AnyOptions): void {
+function checkPeers({ id = '', peers = {} }: AnyOptions): void {
+  const reserved = [id, ...Object.keys(peers)].find((one) => isWorker({ id: one }));
+  if (reserved !== undefined) {
+    throw invalidConfig(`expected an id outside of "${WORKER_PREFIX}", got "${reserved}"`);
+  }
   const known = Object.values(peers);
   if (known.length > MAX_SERVERS) {
     throw invalidConfig(`expected at most ${MAX_SERVERS} peers, got ${known.length}`);

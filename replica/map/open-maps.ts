@@ -1,4 +1,21 @@
+import { onAbort } from '../../internal/abort.ts';
+import type { ReplicaLimits } from '../replica-limits.ts';
 import { MapMachine } from './map-machine.ts';
+
+/** Tells those of the machines that are maps their limit, their end, and whom to tell of a failure. */
+export function hostMaps(
+  machines: readonly object[],
+  { historyBytes }: Pick<ReplicaLimits, 'historyBytes'>,
+  closing: AbortSignal,
+  onFailure: MapMachine['onFailure'],
+): void {
+  for (const machine of machines) {
+    if (!(machine instanceof MapMachine)) continue;
+    machine.onFailure = onFailure;
+    machine.history.maxBytes = historyBytes;
+    onAbort(closing, () => machine.history.close());
+  }
+}
 
 /** The maps that one replica has opened. */
 export class OpenMaps {

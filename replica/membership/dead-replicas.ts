@@ -1,3 +1,4 @@
+import { isWorker } from '../../operator/workers.ts';
 import { type ServerID, ServerSuffrage } from '../../raft/configuration.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 
@@ -11,6 +12,9 @@ export interface RemovalPolicy {
 
 /** A restart takes less than a minute, and so removes nobody. */
 export const DEFAULT_REMOVAL: RemovalPolicy = { after: 60_000, minVoters: 3 };
+
+/** A worker never starts again under its id. One that was only paused joins again. */
+const WORKER_SILENCE_MS = 10_000;
 
 /** Questions in a row that a voter must miss: gossip may be blocked while the leader reaches it. */
 const MISSED_ROUNDS = 3;
@@ -60,7 +64,11 @@ export function deadNonvoter(
   peers: ReadonlyMap<ServerID, unknown>,
 ): ServerID | undefined {
   // Without a failure, the silence may be a pause of this process.
-  const dead = followers.filter(({ silenceMs, failure }) => silenceMs >= after && failure !== null);
+  const dead = followers.filter(
+    ({ id, silenceMs, failure }) =>
+      failure !== null &&
+      (silenceMs >= after || (isWorker({ id }) && silenceMs >= WORKER_SILENCE_MS)),
+  );
   const nonvoters = members.filter(({ suffrage }) => suffrage === ServerSuffrage.Nonvoter);
   return dead.find(({ id }) => !peers.has(id) && nonvoters.some((one) => one.id === id))?.id;
 }

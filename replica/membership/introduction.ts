@@ -1,5 +1,6 @@
 import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
+import { hasCode } from '../../raft/errors.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 
 /** What a replica says of itself. It is empty if it has no `clusterID`. */
@@ -34,6 +35,12 @@ export function errorsOf(answers: Iterable<Introduction | Error | null | undefin
 /** The replicas that have answered, and are not empty. */
 export function membersIn(answers: Answers): Introduction[] {
   return [...answers.values()].flatMap((one) => (isError(one) || !one.clusterID ? [] : one));
+}
+
+/** True if replicas of another cluster answer, and none of the asker's: as after a recovery. */
+export function isReplaced(answers: Answers): boolean {
+  const isOfOther = [...answers.values()].some((one) => hasCode(one, 'ERR_OTHER_CLUSTER'));
+  return isOfOther && membersIn(answers).length === 0;
 }
 
 /** Says who has which cluster, if these replicas have several; else `null`. */

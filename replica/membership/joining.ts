@@ -1,5 +1,6 @@
 import type { Clock } from '../../internal/time/clock.ts';
 import { sleep } from '../../internal/time/wait.ts';
+import { isWorker } from '../../operator/workers.ts';
 import { type ServerAddress, votersOf } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { Raft } from '../../raft/raft.ts';
@@ -175,7 +176,7 @@ function viewOf(raft: Raft, isOpen: boolean): NodeView {
   return {
     leader: raft.leader(),
     clusterID: raft.clusterID(),
-    members: configuration.servers.map(({ address }) => address),
+    members: configuration.servers.flatMap((one) => (isWorker(one) ? [] : one.address)),
     voters: votersOf(configuration).map(({ id }) => id),
     isOpen,
   };

@@ -2,6 +2,7 @@ import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import { isError } from '../../internal/shapes.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { isWithin } from '../../internal/time/wait.ts';
+import { isWorker } from '../../operator/workers.ts';
 import {
   type Server,
   type ServerAddress,
@@ -57,6 +58,7 @@ export interface LeaderDutiesOptions extends Pick<PhaseSettings, 'peers' | 'expe
   readonly raft: Raft;
   readonly fsm: ReplicatedFSM;
   readonly voters: VoterWatch;
+  readonly maxWorkers: number;
   readonly requests: { identify(address: ServerAddress): Promise<Introduction> };
 }
 
@@ -157,7 +159,8 @@ export class LeaderDuties {
     if (known !== undefined && known.address !== address) {
       throw new RaftError('ERR_NOT_MEMBER', `${id} is at ${known.address} now, not at ${address}`);
     }
-    await this.#raft.removeServer(id, members.index(), CHANGE_TIMEOUT_MS);
+    // A worker never moves, and many leave at once.
+    await this.#raft.removeServer(id, isWorker({ id }) ? 0 : members.index(), CHANGE_TIMEOUT_MS);
   }
 
   /**
@@ -206,6 +209,7 @@ export class LeaderDuties {
       const text = `expected at most ${MAX_ADDING} servers that join at the same time, got more`;
       throw new RaftError('ERR_TOO_MANY_SERVERS', text);
     }
+    if (isWorker(applicant)) this.#expectRoomFor(id);
     this.#busy.set(id, address);
     try {
       const known = this.#member(id);
@@ -214,6 +218,15 @@ export class LeaderDuties {
     } finally {
       this.#busy.delete(id);
     }
+  }
+
+  #expectRoomFor(worker: ServerID): void {
+    const { servers } = this.#raft.getConfiguration().configuration();
+    const ids = new Set([...servers.map(({ id }) => id), ...this.#busy.keys(), worker]);
+    const { maxWorkers } = this.#options;
+    if ([...ids].filter((id) => isWorker({ id })).length <= maxWorkers) return;
+    const text = `expected at most ${maxWorkers} workers in a cluster, got one more`;
+    throw new RaftError('ERR_TOO_MANY_WORKERS', `${text}: run fewer, or a second cluster`);
   }
 
   /** Throws if another process with the id of the applicant answers at the address of the member. */

@@ -1,9 +1,11 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { isWorker } from '../../operator/workers.ts';
 import {
   inConfiguration,
   type Server,
   type ServerAddress,
+  type ServerID,
   votersOf,
 } from '../../raft/configuration.ts';
 import { asError, hasCode, wrapError } from '../../raft/errors.ts';
@@ -15,6 +17,9 @@ import type { Joining } from './joining.ts';
 
 /** Time between two attempts. */
 const ROUND_MS = 100;
+
+/** How long a worker that closes tries to leave. After that, the leader removes it as dead. */
+const GOODBYE_MS = 2000;
 
 /** Errors after which trying again is of no use. */
 const PERMANENT = new Set<RaftErrorCode>([
@@ -84,6 +89,13 @@ export class MembershipChanges {
     if (address === peerRequests.address) return this.#removeItself(server, timeout);
     await this.#remove(server, timeout);
     await this.dismiss(server, timeout);
+  }
+
+  /** Removes this replica if it is a worker, which nobody will start again. Never rejects. */
+  async leaveIfWorker(id: ServerID): Promise<void> {
+    const { raft, peerRequests } = this.#options;
+    if (!isWorker({ id }) || raft() === null) return;
+    await this.#remove({ id, address: peerRequests.address }, GOODBYE_MS).catch(() => {});
   }
 
   /**

@@ -42,6 +42,7 @@ export interface NodeView {
   /** '' if it knows none. */
   readonly leader: ServerAddress;
   readonly clusterID: string;
+  /** Without workers: during an election, each of them would ask all others. */
   readonly members: readonly ServerAddress[];
   readonly voters: readonly ServerID[];
   readonly isOpen: boolean;

@@ -1,13 +1,15 @@
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import { isError } from '../../internal/shapes.ts';
+import { isWorker } from '../../operator/workers.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
-import { removed } from '../stop-reasons.ts';
+import { orphaned, removed } from '../stop-reasons.ts';
 import { Bootstrap, foundersOf, isFounder } from './bootstrap.ts';
 import {
   type Answers,
   errorsOf,
   findLeader,
   type Introduction,
+  isReplaced,
   membersIn,
 } from './introduction.ts';
 import type { Phase, PhaseEffect, PhaseInput, PhaseSettings, View } from './phase-types.ts';
@@ -19,8 +21,12 @@ const LOOK_MS = 1000;
 
 const NOT_READY = 'the leader has not admitted it, as it is not ready: the logs of both say why';
 
-/** The leader refuses the code of this replica, and would do so at every attempt. */
-const TOO_OLD = new Set<RaftErrorCode>(['ERR_MACHINE_VERSION', 'ERR_UNKNOWN_MACHINE']);
+/** The leader would refuse this replica for the same reason at every attempt. */
+const FINAL = new Set<RaftErrorCode>([
+  'ERR_MACHINE_VERSION',
+  'ERR_TOO_MANY_WORKERS',
+  'ERR_UNKNOWN_MACHINE',
+]);
 
 /**
  * Decides what a replica does about its membership. It only computes: `Joining` performs the
@@ -192,6 +198,7 @@ export class Phases {
       if (reason !== null) return this.#wait(reason);
       return this.#start('founder', 'all replicas are there and empty: founding');
     }
+    if (isWorker(own) && !this.isEmpty && isReplaced(answers)) return this.#stop(orphaned());
     this.#bootstrap.reset();
     const found = findLeader(own, answers);
     if (typeof found === 'string') return this.#wait(found + errorsOf([view.gossip?.lastError]));
@@ -222,7 +229,7 @@ export class Phases {
     // While this replica was away, another process joined with the same id. If this one went on
     // with its old data, two processes would vote under one id.
     if (isRunning && code === 'ERR_ID_IN_USE') return this.#stop(error);
-    if (code !== null && TOO_OLD.has(code)) return this.#stop(error);
+    if (code !== null && FINAL.has(code)) return this.#stop(error);
     // This error quotes those of this replica's state machine, and readers see what it waits for.
     if (code === 'ERR_SERVER_NOT_READY') return this.#wait(NOT_READY, { error });
     return this.#wait(`the leader has not admitted it: ${error.message}`);

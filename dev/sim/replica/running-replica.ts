@@ -1,4 +1,5 @@
 import { randomInteger } from '../../../internal/random.ts';
+import { isWorker, WORKER_PREFIX } from '../../../operator/workers.ts';
 import type { Config } from '../../../raft/config.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import { runnableFSM } from '../../../raft/durable/database-fsm.ts';
@@ -79,7 +80,7 @@ export class RunningReplica implements Running, StartedReplica {
     const { options, discovery } = start;
     const all = {
       ...options,
-      id: node.id,
+      ...(!isWorker(node) && { id: node.id }),
       logger: node.newLogger(process),
       ...(discovery && { discover: discovery.expect > 0 ? { expect: discovery.expect } : {} }),
     };
@@ -106,6 +107,8 @@ export class RunningReplica implements Running, StartedReplica {
 /** The disk and the network of a node, in place of files and sockets. */
 class SimulatedPlatform implements Platform {
   readonly isVoter = true;
+  /** Other nodes have a disk, although their options name none. */
+  readonly newWorkerName?: () => string;
   runner: ReplicaRunner | null = null;
   readonly #node: SimNode;
   readonly #process: SimProcess;
@@ -117,6 +120,7 @@ class SimulatedPlatform implements Platform {
     this.#node = node;
     this.#process = process;
     this.#start = start;
+    if (isWorker(node)) this.newWorkerName = () => node.id.slice(WORKER_PREFIX.length);
     const { localID: _, logger: __, ...tuned } = configOf(node.profile);
     this.#config = { ...tuned, ...start.config, clock: process, random: node.newRandom() };
   }

@@ -2,6 +2,7 @@ import { silentLogger } from '../../../internal/log/logger.ts';
 import type { Random } from '../../../internal/random.ts';
 import { PROTOCOL_HEADER } from '../../../operator/protocol/frames.ts';
 import { RequestClient } from '../../../operator/protocol/request-client.ts';
+import { WORKER_PREFIX } from '../../../operator/workers.ts';
 import type { Config } from '../../../raft/config.ts';
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { AnyMachine } from '../../../replica/commands/state-machine.ts';
@@ -150,6 +151,12 @@ export class SimulatedReplicas<M extends AnyMachine> {
     const replica = new SimulatedReplica<M>(this.cluster.add(id), new Map([[id, address]]), join);
     this.replicas.push(replica);
     return replica;
+  }
+
+  /** One more worker, which knows the founders. */
+  addWorker(name: string): SimulatedReplica<M> {
+    const join = this.#options.ids.map((id) => this.addressOf(id));
+    return Object.assign(this.add(WORKER_PREFIX + name, join), { isVoter: false });
   }
 
   addressOf(id: ServerID): ServerAddress {

@@ -125,7 +125,8 @@ function versionLines({ machines }: Verdict): string[] {
 
 /** What `quorate status` prints: the verdict, the facts, and what to do. */
 export function statusLines(verdict: Verdict, style: Style): string[] {
-  const versions = versionLines(verdict).map((line) => style('dim', line));
+  const workers = verdict.workers > 0 ? [`workers: ${verdict.workers}`] : [];
+  const versions = [...versionLines(verdict), ...workers].map((line) => style('dim', line));
   const table = [...tableLines(verdict, style), ...versions, ...raftOnlyLines(verdict, style)];
   const notes = verdict.notes.flatMap(({ cause }) => paragraph(`note: ${cause}`, WIDTH, '      '));
   return [

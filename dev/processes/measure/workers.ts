@@ -1,0 +1,117 @@
+/**
+ * Workers join three replicas at once, write, take turns at a lock, and are replaced, each as a
+ * process of `node:cluster`. Prints what they cost the leader:
+ * `node dist/dev/processes/measure/workers.js [--workers 100] [--writes 100] [--seconds 10]`.
+ */
+import cluster, { type Worker } from 'node:cluster';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { freeAddress } from '../cluster/ports.ts';
+import { check, numbersOf, runCheck } from '../command-line.ts';
+import type { Report } from './worker-process.ts';
+
+/** The share of the workers that a rolling restart replaces at a time, as in Kubernetes. */
+const SURGE = 0.25;
+
+/** The next message of a process. Rejects if it ends first. */
+async function heard(one: Worker): Promise<Report> {
+  const ended = new AbortController();
+  const end = (): void => ended.abort();
+  one.once('exit', end);
+  const [report] = await once(one, 'message', ended).catch(() => {
+    throw new Error(`a process has ended with ${one.process.exitCode}`);
+  });
+  one.off('exit', end);
+  return report;
+}
+
+function order(one: Worker, text: string): Promise<Report> {
+  one.send(text);
+  return heard(one);
+}
+
+const orderAll = (all: readonly Worker[], text: string) =>
+  Promise.all(all.map((one) => order(one, text)));
+
+async function start(envs: readonly object[]): Promise<Worker[]> {
+  const all = envs.map((env) => cluster.fork(env));
+  await Promise.all(all.map(heard));
+  await orderAll(all, 'report');
+  return all;
+}
+
+async function stop(one: Worker): Promise<void> {
+  one.process.kill('SIGTERM');
+  const [code] = await once(one, 'exit');
+  check(code === 0, `expected a process to end with 0, got ${code}`);
+}
+
+async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
+  const startMs = performance.now();
+  const result = await work();
+  console.log(`${what}: ${((performance.now() - startMs) / 1000).toFixed(1)} s`);
+  return result;
+}
+
+/** Milliseconds of processor time a second, and megabytes. */
+async function costsOf(leader: Worker, seconds: number) {
+  await order(leader, `write ${seconds * 1000}`);
+  const busy = await order(leader, `write ${seconds * 1000}`);
+  const idle = await order(leader, `idle ${seconds * 1000}`);
+  return { idle: idle.cpuMs / seconds, busy: busy.cpuMs / seconds, mb: idle.rssBytes / 1e6 };
+}
+
+async function play(directory: string): Promise<string> {
+  const { workers: count, writes, seconds } = numbersOf({ workers: 100, writes: 100, seconds: 10 });
+  const PEERS = [await freeAddress(), await freeAddress(), await freeAddress()].join();
+  const envOf = (ID: string) => ({ ID, PEERS, DATA: join(directory, ID), WRITES: writes });
+  const startWorkers = (length: number) => start(Array.from({ length }, () => envOf('')));
+  const replicas = await start(['r0', 'r1', 'r2'].map(envOf));
+  const reports = await orderAll(replicas, 'report');
+  const leader = replicas[reports.findIndex(({ isLeader }) => isLeader)];
+  check(leader !== undefined, 'expected a leader');
+  const alone = await costsOf(leader, seconds);
+  const { term } = await order(leader, 'report');
+
+  const old = await timed('start and join', () => startWorkers(count));
+  const [first] = await timed('a write and a turn for each', () => orderAll(old, 'turn'));
+  const served = await costsOf(leader, seconds);
+  await timed('rolling restart, with another turn', async () => {
+    while (old.length > 0) {
+      const leaving = old.splice(0, Math.ceil(count * SURGE));
+      const fresh = await startWorkers(leaving.length);
+      await Promise.all([orderAll(fresh, 'turn'), ...leaving.map(stop)]);
+    }
+  });
+  const end = await order(leader, 'report');
+  const [found, expected] = [
+    [end.term, end.members, end.turns, end.keys].join(),
+    [term, 3 + count, 2 * count, 2 * count + 2].join(),
+  ];
+  check(found === expected, `expected ${expected} as term, members, turns and keys, got ${found}`);
+  const shown = (key: keyof typeof alone): string =>
+    `${alone[key].toFixed(1)} alone, ${served[key].toFixed(1)} with workers, ` +
+    `${((served[key] - alone[key]) / count).toFixed(2)} for each`;
+  console.log(`leader, idle, ms a second: ${shown('idle')}`);
+  console.log(`leader, ${writes} writes a second, ms a second: ${shown('busy')}`);
+  console.log(
+    `leader, MB: ${shown('mb')}; a worker has ${((first?.rssBytes ?? 0) / 1e6).toFixed()}`,
+  );
+  return `${count} workers, and no election`;
+}
+
+await runCheck('workers', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'quorate-workers-'));
+  const exec = fileURLToPath(new URL('./worker-process.js', import.meta.url));
+  cluster.setupPrimary({ exec, args: [], stdio: ['ignore', 'inherit', 'ignore', 'ipc'] });
+  try {
+    return await play(directory);
+  } finally {
+    const all = Object.values(cluster.workers ?? {}).flatMap((one) => one ?? []);
+    await Promise.all(all.map((one) => one.process.kill('SIGKILL') && once(one, 'exit')));
+    await rm(directory, { recursive: true, force: true });
+  }
+});

@@ -1,0 +1,42 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { RaftError } from '../../internal/raft-error.ts';
+import type { ServerAddress } from '../../raft/configuration.ts';
+import { asError } from '../../raft/errors.ts';
+import { hostLookup } from './host-lookup.ts';
+import { splitHostPort } from './socket-address.ts';
+
+const LOOKUP_LIMIT_MS = 10_000;
+
+/** Connecting a UDP socket sends nothing, so the other host need not run. */
+async function hostTowards(address: ServerAddress): Promise<string> {
+  const { host, port } = splitHostPort(address);
+  const found = await hostLookup.find(host, AbortSignal.timeout(LOOKUP_LIMIT_MS));
+  // A machine with an IPv6 address on loopback may have no other.
+  const [to] = found.toSorted((one, other) => one.family - other.family);
+  const socket = createSocket(to?.family === 6 ? 'udp6' : 'udp4');
+  try {
+    socket.connect(port, to?.address);
+    await once(socket, 'connect');
+    return socket.address().address;
+  } finally {
+    socket.close();
+  }
+}
+
+/**
+ * The IP address from which this machine reaches the first of these addresses that it has a route
+ * to. Rejects with `ERR_NOT_ADVERTISABLE` if there is none.
+ */
+export async function ownHostTowards(addresses: readonly ServerAddress[]): Promise<string> {
+  const errors: string[] = [];
+  for (const address of addresses) {
+    try {
+      return await hostTowards(address);
+    } catch (error) {
+      errors.push(`${address}: ${asError(error).message}`);
+    }
+  }
+  const text = `expected a route to another server, got none (${errors.join('; ')})`;
+  throw new RaftError('ERR_NOT_ADVERTISABLE', `${text}: correct the names, or give an address`);
+}
