@@ -1,8 +1,9 @@
 /** All that `operator/` and `replica/` use of a node beside its public API. */
+
 import { type Logger, silentLogger } from '../internal/log/logger.ts';
 import { PartLogger } from '../internal/log/part-logger.ts';
 import { defaultConfig } from './config.ts';
-import type { Configuration } from './configuration.ts';
+import type { Configuration, ServerID } from './configuration.ts';
 import type { StateSource } from './durable/open-state.ts';
 import { ErrRaftShutdown } from './errors.ts';
 import { type LogStore, LogType } from './ports/log.ts';
@@ -22,6 +23,8 @@ export interface NodeAccess extends StateSource {
   readonly parts: Pick<Parts, 'config' | 'logs' | 'snaps' | 'trans'>;
   /** Puts a filter in front of the logger of the node. */
   filterLog(filter: (logger: Logger) => Logger): void;
+  /** Decides the `peer_id` in the metrics of each follower. */
+  labelPeers(labelOf: (peer: ServerID) => string): void;
   /** Replaces the reader that waits for a barrier. Throws `ErrRaftShutdown` for a new one. */
   readAtBarrier(reader: BarrierReader | null): void;
   /** On the leader: appends a barrier with a mark, and resolves with its index when it is applied. */
@@ -40,6 +43,9 @@ export function accessTo(runner: NodeRunner, parts: Parts): NodeAccess {
     fullSnapshots: runner.fullSnapshots,
     filterLog(filter) {
       if (runner.node.log instanceof PartLogger) runner.node.log.filter(filter);
+    },
+    labelPeers(labelOf) {
+      runner.telemetry.labelOf = labelOf;
     },
     readAtBarrier(reader) {
       if (reader !== null && runner.isStopped) throw ErrRaftShutdown;

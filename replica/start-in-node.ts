@@ -28,7 +28,7 @@ const node: Platform = {
     if (data !== undefined) return openDirectory(data);
     if (isWorker({ id }))
       return Object.assign(newInmemStore(), { snapshots: newInmemSnapshotStore() });
-    throw invalidConfig('expected a directory as data, a store, or voter: false; got none of them');
+    throw invalidConfig('expected a directory as data, or a store; got neither');
   },
   async openStream(address, options) {
     const { tls, logger, config, peers = {}, join: members = [] } = options;

@@ -9,7 +9,7 @@ export const GUIDES: Groups = {
   'Coming from Go': 'porting-from-go mixed-clusters differences-from-go api-parity',
   'Build on Raft': `your-own-transport-or-store stream-layers snapshots-in-workers autopilot
     discovery testing`,
-  'Build on replicas': 'replicas map state-on-disk locks changing-code browser',
+  'Build on replicas': 'replicas map state-on-disk locks workers changing-code browser',
   'Run a cluster': `deploy operating ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
   'Look up': 'where-it-runs guarantees limits formats performance ../CHANGELOG',

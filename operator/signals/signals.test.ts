@@ -13,6 +13,7 @@ import { newInmemStore } from '../../store/inmem-store.ts';
 import { VirtualClock } from '../../testing/kit/virtual-clock.ts';
 import { newInmemTransport } from '../../transport/inmem-transport.ts';
 import { serveOperator } from '../serve-operator.ts';
+import { WORKER_PREFIX } from '../workers.ts';
 import { GAUGES } from './gauges.ts';
 
 /** A clock that can jump, as that of a process that was blocked. */
@@ -63,14 +64,16 @@ async function startCluster(absent: readonly string[] = [], hasOperator = true) 
   const leader = nodes.find(({ raft }) => raft.status().role === 'Leader');
   const [follower, other] = nodes.filter((node) => node !== leader);
   if (!leader || !follower || !other) throw new Error('expected a leader and two followers');
+  const scrapeText = async (): Promise<string> =>
+    new PrometheusSerializer().serialize((await reader.collect()).resourceMetrics);
   /** The values of a gauge, by the values of their labels. */
   const scrape = async (name: string): Promise<Record<string, number>> => {
-    const text = new PrometheusSerializer().serialize((await reader.collect()).resourceMetrics);
+    const text = await scrapeText();
     const series = `^${name}\\{server_id="(\\w)"(?:,peer_id="(\\w)")?.*\\} (.*)$`;
     const found = [...text.matchAll(new RegExp(series, 'gm'))];
     return Object.fromEntries(found.map(([, id, peer = '', value]) => [id + peer, Number(value)]));
   };
-  return { clock, nodes, leader, follower, other, connect, scrape };
+  return { clock, nodes, leader, follower, other, connect, scrape, scrapeText };
 }
 
 /** Takes the lines from INFO on out of a log. */
@@ -204,6 +207,21 @@ describe('the gauges', () => {
     await clock.sleep(10_000);
     expect(await scrape('raft_running')).toEqual({ a: 1, b: 1, c: 1, [leader.id]: 0 });
     expect(await scrape('raft_leader_changes')).toEqual({ a: 2, b: 2, c: 2, [leader.id]: 1 });
+  });
+
+  it('leave workers out, and count their entries under one label', async () => {
+    const { clock, leader, scrape, scrapeText } = await startCluster();
+    const id = `${WORKER_PREFIX}1`;
+    const worker = newInmemTransport(id, { clock })[1];
+    const [store, config] = [newInmemStore(), { ...defaultConfig(), localID: id, clock }];
+    const own = { ...config, logger: new KeptLog() };
+    const raft = await newRaft(own, new ListFSM(), store, store, newInmemSnapshotStore(), worker);
+    onTestFinished(() => raft.shutdown());
+    leader.trans.connect(id, worker);
+    await Promise.all([leader.raft.addNonvoter(id, id, 0, 0), clock.sleep(1000)]);
+    expect(Object.keys(await scrape('raft_follower_lag_entries'))).toHaveLength(2);
+    expect(await scrapeText()).toContain('peer_id="workers"');
+    expect(await scrapeText()).not.toContain(WORKER_PREFIX);
   });
 
   it('are all in docs/metrics.md', () => {

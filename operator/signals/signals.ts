@@ -12,7 +12,7 @@ import type { ObservationData } from '../../raft/observation.ts';
 import type { Meter } from '../../raft/ports/metrics.ts';
 import type { Raft } from '../../raft/raft.ts';
 import type { Progress } from '../verdict/checkup.ts';
-import { withoutWorkers } from '../workers.ts';
+import { isWorker, withoutWorkers } from '../workers.ts';
 import { type ChangeLimits, Changes } from './changes.ts';
 import { type Reading, type Source, showInGauges } from './gauges.ts';
 import { QuietLogger } from './quiet-logger.ts';
@@ -77,6 +77,8 @@ export class Signals {
     this.#changes = changes;
     this.#node = node;
     node.access.filterLog((logger) => new QuietLogger(logger, clock, changes));
+    // A meter never forgets a label, and each worker has a new id.
+    node.access.labelPeers((id) => (isWorker({ id }) ? 'workers' : id));
     node.registerObserver({ observe: ({ data }) => void this.#observe(changes, data) });
     changes.leaderIs(node.status().leader, clock.monotonicMs());
     this.start();

@@ -30,6 +30,8 @@ export class Telemetry {
   /** The current time, to measure durations. */
   readonly nowMs: () => number;
   readonly delays: Delays;
+  /** See `NodeAccess.labelPeers`. */
+  labelOf = (peer: ServerID): string => peer;
   readonly #sink: MetricSink;
   readonly #proposals: ProposalLog | undefined;
   #mainSaturation: Saturation | null = null;
@@ -60,7 +62,7 @@ export class Telemetry {
 
   /** Records one value, or adds it to a counter. */
   record(name: NodeMetric, value: number, peer?: ServerID): void {
-    this.#sink.record(name, value, peer);
+    this.#sink.record(name, value, peer && this.labelOf(peer));
   }
 
   /** Records the time since `startMs`. Reads the clock only if the value is recorded. */

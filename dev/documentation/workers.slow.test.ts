@@ -1,0 +1,51 @@
+import { rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { beforeAll, expect, it, onTestFinished } from 'vitest';
+import { quorate } from '../fixtures/operator/admin-cluster.ts';
+import { freeAddress } from '../processes/cluster/ports.ts';
+import { buildFirst, killChildren, startProgram } from '../processes/cluster/program.ts';
+import { userDirectory } from '../processes/cluster/user-directory.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { blocksOf } from './page-service.ts';
+
+/** Starts four workers of `node:cluster`, as pm2 does, and passes SIGTERM on. */
+const PRIMARY = `
+  import cluster from 'node:cluster';
+  cluster.setupPrimary({ exec: process.argv[2] });
+  const all = [1, 2, 3, 4].map(() => cluster.fork());
+  process.once('SIGTERM', () => all.forEach((one) => one.process.kill()));`;
+
+beforeAll(buildFirst);
+
+it('of the four workers of docs/workers.md, one sends the invoices, and all leave', async () => {
+  const directory = userDirectory();
+  onTestFinished(() => killChildren().then(() => rm(directory, { recursive: true, force: true })));
+  const addresses = [await freeAddress(), await freeAddress(), await freeAddress()];
+  const save = async (name: string, program: string): Promise<string> => {
+    const adapted = program
+      .replace(/127\.0\.0\.1:700(\d)/g, (_, number) => addresses[number - 1] ?? '')
+      .replace('`data/', `\`${directory}/data/`)
+      .replace('new Date()', "new Date('2026-12-17T03:05:00Z')")
+      .replace('60_000)', '100)');
+    await writeFile(join(directory, name), adapted);
+    return join(directory, name);
+  };
+  const [replica = '', worker = ''] = blocksOf('docs/workers.md', 'js');
+  const script = await save('replica.mjs', replica);
+  for (const id of ['a', 'b', 'c']) startProgram(script, [id]);
+  const primary = startProgram(await save('primary.mjs', PRIMARY), [
+    await save('worker.mjs', worker),
+  ]);
+  const countIs = (count: number) =>
+    waitFor(`${count} workers`, async () => {
+      const { health, workers } = JSON.parse(
+        (await quorate('status', addresses[0] ?? '', '--json')).out,
+      );
+      return health === 'HEALTHY' && workers === count;
+    });
+  await countIs(4);
+  await primary.printed('sending the invoices');
+  expect(await primary.kill('SIGTERM')).toBe(0);
+  await countIs(0);
+  expect(primary.output).toBe('sending the invoices\n');
+});
