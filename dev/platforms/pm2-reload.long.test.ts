@@ -37,6 +37,8 @@ async function install(port: number) {
   await writeFile(join(cwd, 'package.json'), '{}');
   await writeFile(join(cwd, 'server.mjs'), moved(shown('README.md', 'js', 'startReplica')));
   await writeFile(join(cwd, 'ecosystem.config.cjs'), shown('docs/deploy.md', 'js', 'apps:'));
+  await writeFile(join(cwd, 'replica.mjs'), moved(shown('docs/workers.md', 'js', 'data/')));
+  await writeFile(join(cwd, 'worker.mjs'), moved(shown('docs/workers.md', 'js', 'voter: false')));
   await sh(`npm install --no-audit --no-fund --ignore-scripts pm2@7.0.4 '${ROOT}'`);
   onTestFinished(async () => void (await sh('pm2 kill')));
   return { sh, logOfPm2: () => readFile(join(env.PM2_HOME, 'pm2.log'), 'utf8') };
@@ -87,4 +89,22 @@ it('docs/deploy.md reloads three voters under pm2, and two always take writes', 
   );
   expect([...ends].map((end) => end.slice(1))).toEqual(NAMES.map((name) => [name, '0', 'SIGINT']));
   for (const key of acknowledged) expect(await ask(0, key), key).toBe('1\n');
+});
+
+it('docs/workers.md runs four workers under pm2, and replaces them', async (context) => {
+  needs(context, 'sh');
+  const { sh, logOfPm2 } = await install(await findPorts(FIRST_PORT));
+  const [start = '', reload = ''] = shown('docs/workers.md', 'sh', 'pm2 start').split('\n');
+  const fourWorkers = () =>
+    waitFor('four workers', async () => {
+      const { stdout } = await sh('quorate status 127.0.0.1:7001');
+      return stdout.includes('workers: 4\n');
+    });
+  await sh('for id in a b c; do pm2 start replica.mjs --name $id -- $id; done');
+  await sh(start);
+  await fourWorkers();
+  await sh(reload);
+  await fourWorkers();
+  const ends = (await logOfPm2()).matchAll(/App \[worker:\w+\] exited with code \[(\d+)\]/g);
+  expect([...ends].map(([, code]) => code)).toEqual(['0', '0', '0', '0']);
 });
