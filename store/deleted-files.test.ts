@@ -1,6 +1,7 @@
 import { cp, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { needs } from '../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
 import { logOf } from '../dev/fixtures/runtime.ts';
 import { KEY_CURRENT_TERM } from '../raft/ports/stable.ts';
@@ -21,7 +22,8 @@ async function replace(path: string): Promise<void> {
 
 let path = '';
 
-beforeEach(async () => {
+beforeEach(async (context) => {
+  needs(context, 'Unix'); // Windows lets nobody remove or move the files of an open store
   path = join(await temporaryDirectory(onTestFinished), 'store');
   vi.useFakeTimers({ toFake: ['performance'] });
 });

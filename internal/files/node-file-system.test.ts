@@ -3,9 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { devNull, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { needs } from '../../dev/fixtures/needs.ts';
 import { nodeFileSystem } from './node-file-system.ts';
 
-it('reads and writes more bytes than Node.js takes at once', async () => {
+it('reads and writes more bytes than Node.js takes at once', async (context) => {
+  needs(context, 'Unix'); // the null device of Windows cannot be synced
   const bytes = new Uint8Array(2 ** 31 + 1);
   const file = await nodeFileSystem.edit(devNull);
   await file.write(bytes, 0);

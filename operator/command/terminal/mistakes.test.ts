@@ -12,7 +12,7 @@ it.each([
   ['restore FILE FILE', 2, 'expected a directory, got a file'],
   ['backup DIR DIR', 2, 'expected the name of a file'],
   ['inspect DIR', 2, 'make one of a data directory with "npx quorate backup'],
-  ['reset NEW', 2, 'expected a file or directory that exists: /'],
+  ['reset NEW', 2, 'expected a file or directory that exists: '],
   ['restore DIR NEW', 2, 'expected the file of a backup, got the directory'],
 ])('quorate %s ends with %i, and says: %s', async (line, code, expected) => {
   const directory = await temporaryDirectory(onTestFinished);

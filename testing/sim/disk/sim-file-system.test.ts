@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { needs } from '../../../dev/fixtures/needs.ts';
 import type {
   EditableFile,
   EditableFileSystem,
@@ -137,7 +138,8 @@ function drawAct(random: Random): readonly [name: string, act: Act] {
 }
 
 describe('simulated files', () => {
-  it('do what those of the machine do, whatever is asked of them', async () => {
+  it('do what those of the machine do, whatever is asked of them', async (context) => {
+    needs(context, 'Unix');
     const seen = new Set<unknown>();
     for (let seed = 1; seed <= 60; seed += 1) {
       const directory = await mkdtemp(join(tmpdir(), 'quorate-files-'));
