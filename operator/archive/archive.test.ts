@@ -71,7 +71,7 @@ it.for([
   ['tar -cf - meta.json state.bin', 'wrong checksum'],
   ['tar -cf - meta.json state.bin SHA256SUMS ours | head -c 3600', 'no whole tar.gz file'],
   ['tar -cf - meta.json state.bin SHA256SUMS; echo more', 'no whole tar.gz file'],
-])('%s is refused', async ([command, message], context) => {
+] as const)('%s is refused', async ([command, message], context) => {
   needs(context, 'Unix', 'GNU tar');
   const run = await unpacked();
   await expect(read(gzipSync(run(command)))).rejects.toThrow(message);
