@@ -71,7 +71,8 @@ export class VersionTable {
 
   /**
    * A configuration was applied. A replacement ends when its nonvoter gets a vote or is removed. If
-   * the leader has failed before it added that nonvoter, it ends with the next other change.
+   * the leader has failed before it added that nonvoter, it ends with the next change of another
+   * voter. Workers come and go at any time, also between the two steps.
    */
   configure(configuration: Configuration): void {
     const voters = votersOf(configuration).map(({ id }) => id);
@@ -80,9 +81,13 @@ export class VersionTable {
       return inConfiguration(configuration, id) ? 'nonvoter' : 'removed';
     };
     const isOtherChange = [...this.replacing].every(([id, before]) => standingOf(id) === before);
+    const othersOf = (ids: readonly ServerID[]) => ids.filter((id) => !this.replacing.has(id));
+    const hasOtherVoters = othersOf(voters).join() !== othersOf(this.#voters).join();
     for (const [id, before] of this.replacing) {
       const now = standingOf(id);
-      const isOver = isOtherChange ? now === 'removed' : before === 'nonvoter' && now !== before;
+      const isOver = isOtherChange
+        ? now === 'removed' && hasOtherVoters
+        : before === 'nonvoter' && now !== before;
       if (isOver) this.replacing.delete(id);
       else this.replacing.set(id, now);
     }

@@ -206,7 +206,7 @@ describe('a voter with older code that replaces its disk', () => {
     expect(a.node?.versionOf('')).toBe(1);
   });
 
-  it('does so until the next change, if the leader fails between removing and adding it', async () => {
+  it('does so until other voters change, if the leader fails between removing and adding it', async () => {
     const { replicas, a, c, write, leader } = await replacing();
     const isRemoved = () => leader().node?.raft?.status().members.length === 2;
     await replicas.until('the removal', isRemoved);
@@ -217,6 +217,19 @@ describe('a voter with older code that replaces its disk', () => {
     await replicas.allReady();
     await write(a);
     expect(a.node?.versionOf('')).toBe(2);
+  });
+
+  it('does so while a nonvoter joins between removing and adding it', async () => {
+    const { replicas, a, c, write, leader } = await replacing();
+    const isRemoved = () => leader().node?.raft?.status().members.length === 2;
+    await replicas.until('the removal', isRemoved);
+    replicas.crash(c);
+    replicas.crash(leader());
+    const worker = replicas.addWorker('w');
+    replicas.start(replicas.replicas.filter((one) => one !== c));
+    await replicas.until('the worker', () => worker.isReady && a.isReady);
+    await write(a);
+    expect(a.node?.versionOf('')).toBe(1);
   });
 
   it('does so until it is given up', async () => {
