@@ -1,21 +1,20 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { whileRefused } from './refusals.ts';
-
-beforeEach(() => void vi.useFakeTimers());
-afterEach(() => void vi.useRealTimers());
 
 /** How a change ends that fails with `code` for `busyMs`, and when. */
 async function outcome(platform: string, code: string, busyMs: number): Promise<string> {
-  const startMs = Date.now();
-  const ended = whileRefused(platform, async () => {
-    if (Date.now() - startMs < busyMs) throw Object.assign(new Error(), { code });
-  }).then(
+  let nowMs = 0;
+  const attempt = async (): Promise<void> => {
+    if (nowMs < busyMs) throw Object.assign(new Error(), { code });
+  };
+  const pause = async (ms: number): Promise<void> => {
+    nowMs += ms;
+  };
+  const end = await whileRefused(platform, attempt, pause).then(
     () => 'done',
     (error) => error.code,
   );
-  const timed = ended.then((end) => `${end} after ${Date.now() - startMs} ms`);
-  await vi.runAllTimersAsync();
-  return timed;
+  return `${end} after ${nowMs} ms`;
 }
 
 it.each(['EPERM', 'EACCES', 'EBUSY', 'ENOTEMPTY'])('outlasts %s on Windows', async (code) => {
