@@ -4,7 +4,7 @@ import type { NodeStatus } from '../raft/node-status.ts';
 /** Begins the id of each worker. A configuration has no other place for such a mark. */
 export const WORKER_PREFIX = 'quorate/worker/';
 
-/** True for a replica that has no vote and no disk, and whose id ends with its process. */
+/** True for a replica that has no vote and no disk, and gets a new id at each start. */
 export function isWorker({ id }: { readonly id: ServerID }): boolean {
   return id.startsWith(WORKER_PREFIX);
 }

@@ -142,8 +142,9 @@ export interface AllReplicaOptions<
   readonly stream?: StreamLayer;
   /**
    * False for a replica that follows the others and takes writes, but is in no quorum. It cannot
-   * bootstrap a cluster, so it needs `join` or `discover`; without `data` it is a worker. Decides at each start, also after
-   * `demoteVoter`. Default: true; in a browser false, as browsers may delete data.
+   * bootstrap a cluster, so it needs `join` or `discover`; without `data` it is a worker. Decides at
+   * each start, also after `demoteVoter`. Default: true; in a browser false, as browsers may delete
+   * data.
    */
   readonly voter?: boolean;
   /**

@@ -46,7 +46,7 @@ export function statusOf(parts: AdminParts, startMs: number): NodeStatus {
   return withoutWorkers({ ...node, members, isReplica: true, clusterName, isClosed, waitsFor });
 }
 
-/** Asks the leader for a read index. That takes the way of a call, and writes nothing. */
+/** Checks that calls reach the leader, by asking it for a read index, which writes nothing. */
 export function replicaCheck(parts: AdminParts): () => Promise<ReplicaCheckup> {
   const { peers, join, discovery, clock, fsm, requests, runner } = parts;
   const whyCallFails = sharedAttempts(clock, () => requests().readIndex());

@@ -12,7 +12,7 @@ const LOOKUP_LIMIT_MS = 10_000;
 async function hostTowards(address: ServerAddress): Promise<string> {
   const { host, port } = splitHostPort(address);
   const found = await hostLookup.find(host, AbortSignal.timeout(LOOKUP_LIMIT_MS));
-  // A machine with an IPv6 address on loopback may have no other.
+  // IPv4 comes first, because a name may have an IPv6 address to which there is no route.
   const [to] = found.toSorted((one, other) => one.family - other.family);
   const socket = createSocket(to?.family === 6 ? 'udp6' : 'udp4');
   try {

@@ -6,7 +6,7 @@ import type { AliveMessage } from '../../../gossip/messages.ts';
 import { encodeTags } from '../../../gossip/tags.ts';
 import type { PacketMessage } from '../../../gossip/wire/packet.ts';
 import { seededRandom } from '../../../internal/random.ts';
-import { CALM } from '../../../testing/sim/network/network.ts';
+import { CALM } from '../../../testing/sim/network/weather.ts';
 import type { Member } from './gossip-cluster.ts';
 import { disagreement } from './rules.ts';
 import { ScriptedCluster } from './scripted-cluster.ts';

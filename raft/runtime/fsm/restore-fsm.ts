@@ -108,7 +108,8 @@ async function readWith(
     throw wrapError('ERR_FSM_RESTORE', `failed to restore snapshot ${meta.id}`, error);
   } finally {
     progress.end();
-    // Not awaited: a read that the FSM has left may hang. Windows' rename waits for the file.
+    // The release is not awaited, because it waits for any read that the FSM has begun, and that
+    // read may never end. If a rename comes first, Windows refuses it, and it is tried again.
     void held.release();
   }
 }

@@ -1,6 +1,6 @@
 import { type Random, randomInteger, seededRandom } from '../../../internal/random.ts';
 import type { NodeView } from '../checker/node-view.ts';
-import { CALM } from '../network/network.ts';
+import { CALM } from '../network/weather.ts';
 import { MAX_FAULT_MS } from '../world/delays.ts';
 import { oneOf } from '../world/one-of.ts';
 import type { SimNode } from '../world/sim-node.ts';

@@ -8,6 +8,7 @@ import type { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { DeliveryCheck } from './delivery-check.ts';
 import { MessageGate, OPEN } from './message-gate.ts';
 import { SimProxies } from './proxies.ts';
+import { CALM, drawDelay, type NetworkWeather } from './weather.ts';
 
 /** So many bytes fit into a packet on any link. */
 const PACKET_BYTES = 1400;
@@ -40,35 +41,6 @@ export interface NetworkWatcher {
   violated?(rule: string, message: string): void;
 }
 
-/** The faults of a network: probabilities from 0 to 1, times in milliseconds. */
-export interface NetworkWeather {
-  /** The shortest delay of a message, in milliseconds. */
-  readonly minDelayMs: number;
-  /** The longest delay of a message, in milliseconds. */
-  readonly maxDelayMs: number;
-  /** Probability that a message is lost. */
-  readonly drop: number;
-  /** Probability that a request arrives two times. */
-  readonly duplicate: number;
-  /** Probability that a message takes ten times as long, and so is overtaken. */
-  readonly straggle: number;
-  /**
-   * How delays are spread: evenly, mostly short with few long ones, or so that a few are as long as
-   * all others together. Default: evenly.
-   */
-  readonly spread?: DelaySpread;
-}
-
-/** A distribution of delays. */
-export type DelaySpread = 'even' | 'exponential' | 'heavy-tail';
-
-/** A number from 0, of which 1 is the rough upper end, by one of the distributions. */
-function drawDelay(spread: DelaySpread, at: number): number {
-  if (spread === 'exponential') return -Math.log(1 - at) / 3;
-  if (spread === 'heavy-tail') return ((1 - at) ** (-1 / 1.3) - 1) / 4;
-  return at;
-}
-
 /** A connection that the network may reset; its user is notified. */
 interface Connection {
   readonly from: ServerAddress;
@@ -79,15 +51,6 @@ interface Connection {
   /** The process at `from` has ended; its system lives on if it has power. */
   readonly crashed?: (hasPower: boolean) => void;
 }
-
-/** No faults: for the liveness phase. */
-export const CALM: NetworkWeather = Object.freeze({
-  minDelayMs: 0.2,
-  maxDelayMs: 2,
-  drop: 0,
-  duplicate: 0,
-  straggle: 0,
-});
 
 /** The links between nodes: directed, and each can be cut or slowed separately. */
 export class SimNetwork {
