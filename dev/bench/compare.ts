@@ -3,20 +3,21 @@ import process from 'node:process';
 import { killChildren } from '../processes/cluster/program.ts';
 import { buildEtcd } from './measure/etcd.ts';
 import { lookAtMachine } from './measure/machine.ts';
+import { noRaftRunner } from './measure/no-raft.ts';
 import type { Runner, Sample } from './measure/round.ts';
 import { newRunner } from './measure/runners.ts';
 import { checkSameResults } from './measure/same-results.ts';
-import type { Contender } from './plan/contenders.ts';
-import { roundsOf, secondsOf } from './plan/estimate.ts';
+import { NO_RAFT } from './plan/contenders.ts';
+import { roundsOf, secondsOf, warmUpRoundsOf } from './plan/estimate.ts';
 import { type Plan, planOf, secondsOfRun } from './plan/plan.ts';
 import type { Row } from './plan/rows.ts';
-import { originOf, progressOf, tablesOf } from './report/report.ts';
+import { aimsOf, originOf, progressOf, tablesOf } from './report/report.ts';
 import type { Results, RowResult } from './report/results.ts';
 
 const MAX_REPEATS = 3;
 
 /** Repeats a round that has measured nothing, as when the leader changed. */
-async function roundOf(runner: Runner, { name }: Contender): Promise<Sample> {
+async function roundOf(runner: Runner, name: string): Promise<Sample> {
   for (let left = MAX_REPEATS; ; left -= 1) {
     try {
       return await runner.round();
@@ -27,21 +28,28 @@ async function roundOf(runner: Runner, { name }: Contender): Promise<Sample> {
   }
 }
 
-/** The contenders take turns, so that whatever the machine does meanwhile does it to both. */
+/** The contenders take turns, so that whatever the machine does meanwhile does it to all. */
 async function measureRow(row: Row, plan: Plan): Promise<RowResult> {
   const samples: [Sample[], Sample[]] = [[], []];
-  const runners = new Map<0 | 1, Runner>();
+  const limit: Sample[] = [];
+  const turns: [name: string, runner: Runner, rounds: Sample[]][] = [];
   try {
-    for (const side of [0, 1] as const) runners.set(side, await newRunner(row, side, plan.length));
-    for (let round = 0; round < roundsOf(row, plan); round += 1) {
-      for (const [side, runner] of runners) {
-        samples[side].push(await roundOf(runner, row.pair[side]));
+    for (const side of [0, 1] as const) {
+      turns.push([row.pair[side].name, await newRunner(row, side, plan.length), samples[side]]);
+    }
+    if (row.kind === 'load' && row.hasLimit === true) {
+      turns.push([NO_RAFT, await noRaftRunner(row, plan.length), limit]);
+    }
+    for (let round = -warmUpRoundsOf(row, plan); round < roundsOf(row, plan); round += 1) {
+      for (const [name, runner, rounds] of turns) {
+        const sample = await roundOf(runner, name);
+        if (round >= 0) rounds.push(sample);
       }
     }
   } finally {
-    await Promise.all([...runners.values()].map((runner) => runner.close()));
+    await Promise.all(turns.map(([, runner]) => runner.close()));
   }
-  return { row, samples };
+  return limit.length === 0 ? { row, samples } : { row, samples, limit };
 }
 
 /** Says what begins, and how long it will take. */
@@ -85,5 +93,5 @@ export async function run(args: string[]): Promise<void> {
       await killChildren();
     }
   }
-  console.log(`\n${tablesOf(rows)}\n\n${originOf(results)}`);
+  console.log(`\n${tablesOf(rows)}\n\n${aimsOf(rows)}\n\n${originOf(results)}`);
 }

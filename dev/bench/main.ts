@@ -25,7 +25,7 @@ npm run bench -- crc64              how fast the checksum of a snapshot is
   --all        the group "more", too
   --quick      short rounds and small states: shows that the harness works, measures nothing
   --rounds N   rounds of each contender, 5 by default; twice as many failovers, at most 3 long ones
-  --seconds N  length of a round under load, 4 by default
+  --seconds N  length of a round under load, 3 by default
   --json FILE  where the figures go, by default those of a whole run to dev/bench/results.json
 
 ${ROWS.join('\n')}`;

@@ -27,6 +27,9 @@ export type Contender =
   | ReplicaContender
   | { readonly name: string; readonly kind: 'etcd' };
 
+/** Three processes of Node.js that only send the bytes and write them to disk. */
+export const NO_RAFT = 'no Raft';
+
 const node = { name: 'quorate node', kind: 'ts', store: 'wal' } as const;
 const go = { name: 'Go', kind: 'go', store: 'wal' } as const;
 const replica = { name: 'quorate replica', kind: 'replica', machine: 'replicatedMap' } as const;

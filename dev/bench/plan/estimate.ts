@@ -30,6 +30,11 @@ export function roundsOf({ kind }: Row, { rounds }: Effort): number {
   return kind === 'load' ? rounds : Math.min(rounds, MAX_LONG_ROUNDS);
 }
 
+/** Rounds that come first and do not count. */
+export function warmUpRoundsOf({ warmAfterSeconds = 0 }: Row, { length }: Effort): number {
+  return Math.ceil(warmAfterSeconds / (length.warmUpSeconds + length.seconds));
+}
+
 /** Seconds to fill a contender, and for one of its rounds. */
 function partsOf(row: Row, { warmUpSeconds, seconds }: Length): [number, number] {
   switch (row.kind) {
@@ -54,5 +59,6 @@ function partsOf(row: Row, { warmUpSeconds, seconds }: Length): [number, number]
 /** About how many seconds a row takes. */
 export function secondsOf(row: Row, effort: Effort): number {
   const [fill, round] = partsOf(row, effort.length);
-  return row.pair.length * (START_SECONDS + fill + roundsOf(row, effort) * round);
+  const rounds = warmUpRoundsOf(row, effort) + roundsOf(row, effort);
+  return (row.hasLimit === true ? 3 : 2) * (START_SECONDS + fill + rounds * round);
 }

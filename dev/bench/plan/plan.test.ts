@@ -1,12 +1,21 @@
 import { describe, expect, it } from 'vitest';
+import { warmUpRoundsOf } from './estimate.ts';
 import { planOf, RESULTS_FILE, secondsOfRun } from './plan.ts';
 
 const idsOf = (...args: string[]) => planOf(args).rows.map(({ id }) => id);
 
 describe('the plan of a benchmark', () => {
-  it('takes at most 24 minutes for the table, and a minute for a row under load', () => {
-    expect(secondsOfRun(planOf([]))).toBeLessThan(24 * 60);
+  it('takes less than 23 minutes for the table, and a minute for a row under load', () => {
+    expect(secondsOfRun(planOf([]))).toBeLessThan(23 * 60);
     expect(secondsOfRun(planOf(['--only', 'lock/200']))).toBeLessThan(60);
+  });
+
+  it('lets one writer work for thirty seconds before its rounds beside Go count', () => {
+    const plan = planOf(['--only', 'go']);
+    const { warmUpSeconds, seconds } = plan.length;
+    const [alone, ...others] = plan.rows.map((row) => warmUpRoundsOf(row, plan));
+    expect(Number(alone) * (warmUpSeconds + seconds)).toBeGreaterThanOrEqual(30);
+    expect(others).toEqual([0, 0, 0, 0]);
   });
 
   it('keeps the results of a whole run only, but for a file that was named', () => {

@@ -5,7 +5,7 @@ import { moreRows, type Row, usualRows } from './rows.ts';
 /** Where a whole run is written to, and what is published. */
 export const RESULTS_FILE = 'dev/bench/results.json';
 
-const FULL = { rounds: 5, warmUpSeconds: 1, seconds: 4, divisor: 1 };
+const FULL = { rounds: 5, warmUpSeconds: 0.5, seconds: 3, divisor: 1 };
 const QUICK = { rounds: 1, warmUpSeconds: 0.1, seconds: 0.4, divisor: 100 };
 
 /** What a run is to do. */

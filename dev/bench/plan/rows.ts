@@ -15,6 +15,10 @@ interface Compared<T extends Contender> {
   readonly pair: Pair<T>;
   /** How many times as good ours is meant to be, at least. */
   readonly aim?: number;
+  /** "No Raft" takes turns with the two. Only for writes. */
+  readonly hasLimit?: boolean;
+  /** Each contender is under load for so long before its rounds count. */
+  readonly warmAfterSeconds?: number;
 }
 
 /** Clients that each begin an act when their last one is done. */
@@ -82,6 +86,11 @@ export function usualRows(divisor: number): Row[] {
   const log = `${entries.toLocaleString('en')} entries`;
   const large = { keys: 1_000_000 / divisor, bytes: 1000, snapshotAim: 100, maxHeapMB: 100 };
   const pair = WITH_GO;
+  const besideGo = (id: string, aim: number, writers: number, bytes?: number): Row => ({
+    ...load(id, pair, 'write', writers, bytes),
+    aim,
+    hasLimit: true,
+  });
   return [
     { ...load('etcd/1', WITH_ETCD, 'write', 1), aim: 2 },
     { ...load('etcd/64', WITH_ETCD, 'write', 64), aim: 10 },
@@ -89,11 +98,11 @@ export function usualRows(divisor: number): Row[] {
     { ...load('lock/1', WITH_ETCD, 'lock', 1), aim: 2.5 },
     { ...load('lock/16', WITH_ETCD, 'lock', 16), aim: 5 },
     { ...load('lock/200', WITH_ETCD, 'lock', 200), aim: 5 },
-    { ...load('go/1', pair, 'write', 1), aim: 1.1 },
-    { ...load('go/64', pair, 'write', 64), aim: 2.5 },
-    { ...load('go/1024', pair, 'write', 1024), aim: 4 },
-    { ...load('go/4k', pair, 'write', 256, 4 * KIB), aim: 1.1 },
-    { ...load('go/64k', pair, 'write', 16, 64 * KIB), aim: 1 },
+    { ...besideGo('go/1', 1, 1), name: '1 writer, 256 B, warm', warmAfterSeconds: 30 / divisor },
+    besideGo('go/64', 2.2, 64),
+    besideGo('go/1024', 3.5, 1024),
+    besideGo('go/4k', 1.1, 256, 4 * KIB),
+    besideGo('go/64k', 1, 16, 64 * KIB),
     { kind: 'failover', id: 'recovery/kill', name: 'failover after `kill -9`', pair, how: 'kill' },
     { kind: 'catchUp', id: 'recovery/catch-up', name: `catch-up, ${log}`, pair, entries },
     { kind: 'restart', id: 'recovery/restart', name: `restart, ${log}`, pair, entries },

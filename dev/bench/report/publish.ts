@@ -2,14 +2,16 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { RESULTS_FILE } from '../plan/plan.ts';
 import { usualRows } from '../plan/rows.ts';
 import { pictureOf } from './picture.ts';
-import { originOf, tablesOf } from './report.ts';
+import { aimsOf, originOf, tablesOf } from './report.ts';
 import type { Results } from './results.ts';
 
 const PICTURE = 'pictures/performance.svg';
 const CAPTION = 'Operations a second of quorate, etcd and hashicorp/raft';
 
+type Part = 'picture' | 'tables' | 'aims';
+
 /** The page with another text between two marks. @throws Error when the marks are not there */
-export function withPart(page: string, part: 'picture' | 'tables', text: string): string {
+export function withPart(page: string, part: Part, text: string): string {
   const begin = `<!-- ${part}: written by npm run bench -- publish -->`;
   const end = `<!-- end of the ${part} -->`;
   const [from, to] = [page.indexOf(begin), page.indexOf(end)];
@@ -17,11 +19,11 @@ export function withPart(page: string, part: 'picture' | 'tables', text: string)
   return `${page.slice(0, from)}${begin}\n\n${text}\n\n${page.slice(to)}`;
 }
 
-async function rewrite(file: string, part: 'picture' | 'tables', text: string): Promise<void> {
+async function rewrite(file: string, part: Part, text: string): Promise<void> {
   await writeFile(file, withPart(await readFile(file, 'utf8'), part, text));
 }
 
-/** Puts the last whole run, or the one in `file`, into the page on performance and the README. */
+/** Puts the last whole run, or the one in `file`, into the pages on speed and the README. */
 export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
   const results: Results = JSON.parse(await readFile(file, 'utf8'));
   const tables = `${tablesOf(results.rows)}\n\n${originOf(results)}`;
@@ -29,7 +31,8 @@ export async function run([file = RESULTS_FILE]: string[]): Promise<void> {
   await rewrite('README.md', 'picture', `![${CAPTION}](docs/${PICTURE})`);
   await rewrite('docs/performance.md', 'picture', `![${CAPTION}](${PICTURE})`);
   await rewrite('docs/performance.md', 'tables', tables);
-  console.log(`docs/performance.md and README.md show ${file}`);
+  await rewrite('docs/maintainers/speed.md', 'aims', aimsOf(results.rows));
+  console.log(`README.md, docs/performance.md and docs/maintainers/speed.md show ${file}`);
   for (const { id } of usualRows(1)) {
     if (!results.rows.some(({ row }) => row.id === id)) console.error(`the run lacks ${id}`);
   }

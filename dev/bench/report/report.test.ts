@@ -5,7 +5,7 @@ import { ROOT } from '../../root.ts';
 import { usualRows } from '../plan/rows.ts';
 import { pictureOf } from './picture.ts';
 import { withPart } from './publish.ts';
-import { originOf, tablesOf } from './report.ts';
+import { aimsOf, originOf, tablesOf } from './report.ts';
 import type { Results } from './results.ts';
 
 /** A run in which ours is twice as good as the other in everything. */
@@ -28,6 +28,7 @@ const run: Results = {
     return {
       row,
       samples: row.kind === 'load' ? [load(2000), load(1000)] : [time(400), time(800)],
+      ...(row.hasLimit === true ? { limit: load(4000) } : {}),
     };
   }),
 };
@@ -41,15 +42,21 @@ describe('the tables of a run', () => {
 
   it('are one for each pair of contenders', () => {
     expect(tables.split('\n\n')).toHaveLength(5);
-    expect(tables).toContain('|  | quorate replica | p50, p99 | etcd | p50, p99 | ratio | aim |');
+    expect(tables).toContain('|  | quorate replica | p50, p99 | etcd | p50, p99 | ratio |\n');
   });
 
-  it('say which aims are missed, and judge the heap by its size', () => {
-    expect(tables).toContain(
-      '| 1 writer, 256 B | 2,000/s | 0.5, 2 | 1,000/s | 1, 4 | **2** (2–2) | 2 |',
-    );
-    expect(tables).toContain('| 40 ms |  | 80 ms |  | **2** (2–2) | 100, **missed** |');
-    expect(tables).toContain('| 80 MB |  | 160 MB |  | **2** (2–2) | under 100 MB |');
+  it('show the limit beside Go, and no aims', () => {
+    expect(tables).toContain('| Go | p50, p99 | ratio | no Raft |');
+    expect(tables).toContain('warm | 2,000/s | 0.5, 2 | 1,000/s | 1, 4 | **2** (2–2) | 4,000/s |');
+    expect(tables).toContain('`kill -9` | 400 ms |  | 800 ms |  | **2** (2–2) |  |');
+    expect(tables).not.toMatch(/aim|missed/);
+  });
+
+  it('for maintainers say which aims are missed, and judge the heap by its size', () => {
+    const aims = aimsOf(run.rows);
+    expect(aims).toContain('| `etcd/1` | 1 writer, 256 B | etcd | **2** (2–2) | 2 |  |');
+    expect(aims).toContain('| Go | **2** (2–2) | 2.2, **missed** | 4 |');
+    expect(aims).toContain('| 1 GB: heap | `replicatedMap` | **2** (2–2) | under 100 MB |  |');
   });
 
   it('come with the versions and the time of an fsync', () => {
@@ -58,9 +65,11 @@ describe('the tables of a run', () => {
 });
 
 describe('the picture of a run', () => {
-  it('has two bars for each load beside etcd or Go, as long as their speeds', () => {
+  it('has a bar for each contender of a load beside etcd or Go, as long as its speed', () => {
     const widths = [...pictureOf(run).matchAll(/<rect [^>]*width="([\d.]+)"/g)];
-    expect(widths.map(([, width]) => width)).toEqual(Array(11).fill(['140', '70']).flat());
+    expect(widths.map(([, width]) => width)).toEqual(
+      [...Array(6).fill(['140', '70']), ...Array(5).fill(['70', '35', '140'])].flat(),
+    );
   });
 });
 
@@ -69,6 +78,7 @@ describe('a page', () => {
     ['README.md', 'picture'],
     ['docs/performance.md', 'picture'],
     ['docs/performance.md', 'tables'],
+    ['docs/maintainers/speed.md', 'aims'],
   ] as const)('%s takes a new %s in place of the old', async (file, part) => {
     const page = await readFile(join(ROOT, file), 'utf8');
     const once = withPart(page, part, 'the new text');

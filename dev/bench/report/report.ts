@@ -1,5 +1,6 @@
 import type { Sample } from '../measure/round.ts';
-import { median } from '../statistics.ts';
+import { NO_RAFT } from '../plan/contenders.ts';
+import { type Interval, median } from '../statistics.ts';
 import { comparisonsOf, medianOf, type Results, type RowResult } from './results.ts';
 
 /** A number with as many digits as a measurement has. */
@@ -22,28 +23,52 @@ function latencyOf(samples: readonly Sample[]): string {
   return times.some(Number.isNaN) ? '' : times.map((ms) => shown(ms, 2)).join(', ');
 }
 
-function linesOf(result: RowResult): string[] {
-  return comparisonsOf(result).map(({ name, unit, medians, ratio, aim }) => {
+function ratioOf({ low, middle, high }: Interval): string {
+  return `**${shown(middle)}** (${shown(low, 2)}–${shown(high, 2)})`;
+}
+
+function linesOf(result: RowResult, hasLimit: boolean): string[] {
+  const limit = result.limit === undefined ? '' : `${shown(medianOf(result.limit, 'value'))}/s`;
+  return comparisonsOf(result).map(({ name, unit, medians, ratio }) => {
     const cellsOf = (side: 0 | 1): string[] => [
       `${shown(medians[side])}${unit === '/s' ? '' : ' '}${unit}`,
       latencyOf(result.samples[side]),
     ];
-    const range = `${shown(ratio.low, 2)}–${shown(ratio.high, 2)}`;
-    const verdict = aim === null ? '' : `${aim.text}${aim.isReached ? '' : ', **missed**'}`;
-    const times = `**${shown(ratio.middle)}** (${range})`;
-    return tableRow([name, ...cellsOf(0), ...cellsOf(1), times, verdict]);
+    const cells = [name, ...cellsOf(0), ...cellsOf(1), ratioOf(ratio)];
+    return tableRow(hasLimit ? [...cells, limit] : cells);
   });
+}
+
+function namesOf({ row }: RowResult): string {
+  return `${row.pair[0].name} against ${row.pair[1].name}`;
 }
 
 /** A table in Markdown for each pair of contenders. */
 export function tablesOf(rows: readonly RowResult[]): string {
-  const tables = new Map<string, string[]>();
-  for (const result of rows) {
-    const contenders = result.row.pair.flatMap(({ name }) => [name, 'p50, p99']);
-    const head = tableHead(['', ...contenders, 'ratio', 'aim']).join('\n');
-    tables.set(head, [...(tables.get(head) ?? []), ...linesOf(result)]);
-  }
-  return [...tables].map(([head, lines]) => [head, ...lines].join('\n')).join('\n\n');
+  const tables = [...new Set(rows.map(namesOf))].map((names) => {
+    const results = rows.filter((result) => namesOf(result) === names);
+    const hasLimit = results.some(({ limit }) => limit !== undefined);
+    const contenders = results[0]?.row.pair.flatMap(({ name }) => [name, 'p50, p99']) ?? [];
+    const head = tableHead(['', ...contenders, 'ratio', ...(hasLimit ? [NO_RAFT] : [])]);
+    return [...head, ...results.flatMap((result) => linesOf(result, hasLimit))].join('\n');
+  });
+  return tables.join('\n\n');
+}
+
+/** A table in Markdown of the rows that have an aim, which says where it is missed. */
+export function aimsOf(rows: readonly RowResult[]): string {
+  const lines = rows.flatMap((result) => {
+    const { row, samples, limit } = result;
+    const ofLimit = limit && medianOf(limit, 'value') / medianOf(samples[1], 'value');
+    return comparisonsOf(result).flatMap(({ name, ratio, aim }) => {
+      if (aim === null) return [];
+      const verdict = aim.isReached ? aim.text : `${aim.text}, **missed**`;
+      const cells = [`\`${row.id}\``, name, row.pair[1].name, ratioOf(ratio), verdict];
+      return [tableRow([...cells, ofLimit === undefined ? '' : shown(ofLimit)])];
+    });
+  });
+  const head = tableHead(['row', '', 'against', 'ratio', 'aim', `ratio of ${NO_RAFT}`]);
+  return [...head, ...lines].join('\n');
 }
 
 /** What a row came to, and the processor time that each process needs for an operation. */
@@ -55,7 +80,9 @@ export function progressOf(result: RowResult): string {
     const sum = times.map((time) => shown(time)).join(' + ');
     return [`${result.row.pair[side].name}: ${sum} µs of processor time, the leader first`];
   });
-  return [...linesOf(result), ...costs].map((line) => `  ${line}`).join('\n');
+  return [...linesOf(result, result.limit !== undefined), ...costs]
+    .map((line) => `  ${line}`)
+    .join('\n');
 }
 
 /** Where and how a run was made, in Markdown. */

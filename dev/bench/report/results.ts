@@ -7,6 +7,8 @@ import { type Interval, median, ratioOfMedians } from '../statistics.ts';
 export interface RowResult {
   readonly row: Row;
   readonly samples: Pair<readonly Sample[]>;
+  /** Those of "no Raft", if it took part. */
+  readonly limit?: readonly Sample[];
 }
 
 /** A run, as it is saved. */
