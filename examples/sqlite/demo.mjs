@@ -88,6 +88,8 @@ async function play() {
     const rows = await ask(name, '/query', ['SELECT rowid, name, lat FROM cities ORDER BY rowid']);
     assert.ok(JSON.stringify(rows) === JSON.stringify(expected), `${name} has other cities`);
   }
+  const large = await ask('d', '/query', ['SELECT 9007199254740993 AS n']);
+  assert.deepEqual(large, [{ n: '9007199254740993' }]);
   const { stats } = await ask('d', '/status');
   assert.ok(Number(stats.last_snapshot_index) > 0, 'd has got no snapshot');
   console.log('Verdict: good. Each replica has each city once, and d has them from a snapshot.');

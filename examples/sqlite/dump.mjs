@@ -1,5 +1,6 @@
 /** A database as the items of a snapshot: statements, and after each INSERT its rows. */
 import Database from 'better-sqlite3';
+import { quoted } from './rules.mjs';
 
 /** Tables come first, so that no trigger sees their rows again. */
 const SCHEMA = `SELECT type, name, sql FROM sqlite_schema
@@ -8,10 +9,14 @@ const SCHEMA = `SELECT type, name, sql FROM sqlite_schema
 const COLUMNS = `SELECT '_rowid_' FROM pragma_table_list(:name) WHERE NOT wr
   UNION ALL SELECT name FROM pragma_table_xinfo(:name) WHERE NOT hidden`;
 
-const quoted = (name) => `"${name.replaceAll('"', '""')}"`;
-// Text travels as hex: SQLite allows bytes in it that a JavaScript string would change.
-const encoded = (column) => `iif(typeof(${column}) = 'text', hex(${column}), ${column})`;
-const DECODED = `(SELECT iif(typeof(v) = 'text', CAST(unhex(v) AS TEXT), v) FROM (SELECT ? AS v))`;
+// Text travels as bytes, behind a letter for its type: a JavaScript string would change some bytes,
+// and a huge one would fill the heap.
+const encoded = (column) => `CASE typeof(${column})
+  WHEN 'text' THEN CAST('t' || ${column} AS BLOB) WHEN 'blob' THEN CAST('b' || ${column} AS BLOB)
+  ELSE ${column} END`;
+const DECODED = `(SELECT CASE substr(v, 1, 1)
+  WHEN CAST('t' AS BLOB) THEN CAST(substr(v, 2) AS TEXT) WHEN CAST('b' AS BLOB) THEN substr(v, 2)
+  ELSE v END FROM (SELECT ? AS v))`;
 
 /** The items of the database as it is now, whatever is written later. */
 export function dump(file) {

@@ -7,12 +7,22 @@ const REFUSED_WORDS = [
   [/\b(ROLLBACK|DEFERRED)\b/i, 'it could fail the other commands of the batch'],
   [/\b(TEMP|TEMPORARY|VIRTUAL|AUTOINCREMENT)\b/i, 'snapshots would lack its state'],
   [/\b(sqlite_\w+|pragma_\w+|fts\d\w+|dbstat)\b/i, 'it differs between replicas'],
-  [/\b(_position|_rowid_)\b/i, 'the state machine needs this name'],
+  [/\b(_position|_rowid_|_machine_\w+)\b/i, 'the state machine needs this name'],
 ];
 /** They read the clock, the time zone, random numbers, or what the connection did before. */
 const UNSTABLE_FUNCTIONS = `random randomblob changes total_changes last_insert_rowid
   current_date current_time current_timestamp date time datetime julianday unixepoch strftime
   timediff`.split(/\s+/);
+/** A name may be in quotes, and a comment may stand before its parenthesis. */
+const UNSTABLE_CALL = new RegExp(
+  String.raw`\b(${UNSTABLE_FUNCTIONS.join('|')})` +
+    String.raw`(?=["\x60\]]?\s*(\(|/\*|--))|\bcurrent_(date|time|timestamp)\b`,
+  'i',
+);
+const TABLES = `SELECT name, NOT wr AS hasRowID FROM pragma_table_list
+  WHERE schema = 'main' AND type = 'table' AND name NOT IN ('sqlite_schema', '_position')`;
+
+export const quoted = (name) => `"${name.replaceAll('"', '""')}"`;
 
 /** Throws for a command that must not enter the log. */
 export function checkCommand(command) {
@@ -26,6 +36,9 @@ export function checkCommand(command) {
       const [word] = words.exec(sql) ?? [];
       if (word !== undefined) throw new Error(`${word} is refused: ${reason}`);
     }
+    // ALTER TABLE checks the old rows with SQLite's own functions, not with ours.
+    const [call] = (/^\s*ALTER/i.test(sql) && UNSTABLE_CALL.exec(sql)) || [];
+    if (call !== undefined) throw new Error(`${call} is refused: it may differ between replicas`);
   }
   return command;
 }
@@ -41,6 +54,33 @@ export function refuseUnstableFunctions(db) {
     db.function(name, { varargs: true }, () => {
       throw new Error(`${name}() may differ between replicas: pass its value as a parameter`);
     });
+  }
+}
+
+/** SQLite numbers columns of the same name, and from the sixth on at random. */
+export function checkColumnName(name) {
+  if (/:\d+$/.test(name)) throw new Error('expected a name of its own for each column: use AS');
+  return name;
+}
+
+/**
+ * Checks the names of all columns, and lets each table refuse the largest row ID: after that one,
+ * SQLite draws IDs at random. Temporary triggers run before all others, and are in no snapshot.
+ */
+export function guardTables(db) {
+  const list = (sql, ...parameters) => db.prepare(sql).all(parameters);
+  for (const { name } of list('SELECT name FROM sqlite_temp_schema')) {
+    db.exec(`DROP TRIGGER temp.${name}`);
+  }
+  for (const [at, { name, hasRowID }] of list(TABLES).entries()) {
+    for (const column of list('SELECT name FROM pragma_table_xinfo(?)', name)) {
+      checkColumnName(column.name);
+    }
+    if (!hasRowID) continue;
+    const refusal = `ON main.${quoted(name)} WHEN new._rowid_ = ${2n ** 63n - 1n}
+      BEGIN SELECT RAISE(ABORT, 'expected a row ID below 2^63 - 1'); END`;
+    db.exec(`CREATE TEMP TRIGGER _machine_insert_${at} AFTER INSERT ${refusal};
+      CREATE TEMP TRIGGER _machine_update_${at} BEFORE UPDATE ${refusal}`);
   }
 }
 

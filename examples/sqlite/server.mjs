@@ -40,6 +40,9 @@ const routes = {
   '/status': () => ({ ...replica.status(), stats: replica.raft.stats() }),
 };
 
+/** As a number of JSON, a large integer would be rounded by many clients. */
+const exact = (_key, value) => (typeof value === 'bigint' ? String(value) : value);
+
 const server = createServer(async (request, response) => {
   const { method, url, headers } = request;
   try {
@@ -47,7 +50,7 @@ const server = createServer(async (request, response) => {
     if (method !== 'POST' || 'origin' in headers) throw new Error('expected a POST of a program');
     if (!(headers['content-length'] <= MAX_BODY_BYTES)) throw new Error('expected at most 1 MB');
     if (!Object.hasOwn(routes, url)) throw new Error(`expected one of ${Object.keys(routes)}`);
-    response.end(`${JSON.stringify(await routes[url](request))}\n`);
+    response.end(`${JSON.stringify(await routes[url](request), exact)}\n`);
   } catch (error) {
     // After 504 the command may have been applied, so a client must not simply send it again.
     response.writeHead(error.code === 'ERR_OUTCOME_UNKNOWN' ? 504 : 400).end(`${error.message}\n`);

@@ -2,7 +2,19 @@ import { closeSync, fsyncSync, mkdirSync, openSync, renameSync, rmSync } from 'n
 import { join } from 'node:path';
 import Database from 'better-sqlite3';
 import { dump, load } from './dump.mjs';
-import { checkCommand, checkQuery, isFaultOfStatement, refuseUnstableFunctions } from './rules.mjs';
+import { Statements } from './rows.mjs';
+import {
+  checkCommand,
+  checkQuery,
+  guardTables,
+  isFaultOfStatement,
+  refuseUnstableFunctions,
+} from './rules.mjs';
+
+/** Small, because each replica holds the responses of a whole batch. */
+const MAX_RESPONSE_BYTES = 64 << 10;
+const MAX_QUERY_BYTES = 64 << 20;
+const MAX_ERROR_CHARACTERS = 1000;
 
 /** A `DurableMachine`. A command is one transaction: `[[sql, ...parameters], ...]`. */
 export class SQLiteMachine {
@@ -10,6 +22,7 @@ export class SQLiteMachine {
   #file;
   #staged;
   #db;
+  #statements;
 
   constructor(directory) {
     mkdirSync(directory, { recursive: true });
@@ -24,7 +37,7 @@ export class SQLiteMachine {
     checkQuery(sql);
     const reader = new Database(this.#file, { readonly: true });
     try {
-      return reader.prepare(sql).all(parameters);
+      return new Statements(reader, MAX_QUERY_BYTES).run(sql, parameters);
     } finally {
       reader.close();
     }
@@ -79,6 +92,8 @@ export class SQLiteMachine {
       PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA fullfsync = ON;
       CREATE TABLE IF NOT EXISTS _position (position TEXT)`);
     refuseUnstableFunctions(this.#db);
+    guardTables(this.#db);
+    this.#statements = new Statements(this.#db, MAX_RESPONSE_BYTES);
   }
 
   #store(position) {
@@ -88,15 +103,18 @@ export class SQLiteMachine {
   /** For each statement its rows, or how many it has changed. */
   #apply(statements) {
     const run = ([sql, ...parameters]) => {
-      const statement = this.#db.prepare(sql);
-      return statement.reader ? statement.all(parameters) : statement.run(parameters).changes;
+      const result = this.#statements.run(sql, parameters);
+      if (/^\s*(CREATE|ALTER)/i.test(sql)) guardTables(this.#db);
+      return result;
     };
+    this.#statements.resetCount();
     try {
       // Within the batch this is a savepoint, so a failure undoes only this command.
       return this.#db.transaction(() => statements.map(run))();
     } catch (error) {
-      if (isFaultOfStatement(error) && this.#db.inTransaction) return new Error(error.message);
-      throw error;
+      if (!isFaultOfStatement(error) || !this.#db.inTransaction) throw error;
+      // A message may quote a huge value, which a mere slice would keep in the heap.
+      return new Error(Buffer.from(error.message.slice(0, MAX_ERROR_CHARACTERS)).toString());
     }
   }
 }

@@ -10,6 +10,7 @@ import { durableMachineConformance } from 'quorate/testing';
 import { SQLiteMachine } from './sqlite-machine.mjs';
 
 const run = promisify(execFile);
+const cwd = fileURLToPath(new URL('.', import.meta.url));
 
 const SCHEMA = [
   'CREATE TABLE notes (value, size AS (length(value)))',
@@ -53,6 +54,13 @@ function newMachine(test) {
   return { machine, apply };
 }
 
+async function copy(source, target) {
+  const items = source.machine.snapshot();
+  await target.machine.stage(items);
+  items.release();
+  target.machine.swap('2');
+}
+
 it('a failing statement undoes its command, and not the others of the batch', (test) => {
   const { machine, apply } = newMachine(test);
   const add = (name) => ['INSERT OR FAIL INTO users (name) VALUES (?)', name];
@@ -75,7 +83,6 @@ it('a failing disk is thrown', async (test) => {
     const command = [['CREATE TABLE large AS SELECT zeroblob(30000000)']];
     new SQLiteMachine(process.argv[1]).applyBatch([{ command }], '1');`;
   const args = [process.execPath, '--input-type=module', '--eval', program, newDirectory(test)];
-  const cwd = fileURLToPath(new URL('.', import.meta.url));
   const limited = run('sh', ['-c', 'ulimit -f 1000 && exec "$@"', 'sh', ...args], { cwd });
   await assert.rejects(limited, /code: 'SQLITE_(IOERR|FULL)/);
 });
@@ -92,6 +99,144 @@ it('functions that may differ between replicas fail, also in defaults', (test) =
   assert.deepEqual(machine.query('SELECT date(0) AS day'), [{ day: '-4713-11-24' }]);
 });
 
+it('ALTER TABLE cannot call them on the old rows', (test) => {
+  const { machine, apply } = newMachine(test);
+  for (const call of [
+    "datetime('now')",
+    'RANDOM ()',
+    '"random"()',
+    '[random]/**/()',
+    '`random`--\n()',
+    'current_timestamp',
+  ]) {
+    const command = [[`ALTER TABLE notes ADD CONSTRAINT open CHECK (value > ${call})`]];
+    assert.throws(() => machine.parseCommand(command), /may differ between replicas/, call);
+  }
+  const allowed = [['ALTER TABLE notes ADD date'], ["ALTER TABLE notes ADD CHECK (date > '')"]];
+  assert.deepEqual(apply(allowed), [[0, 0]]);
+  apply([['CREATE TABLE t (x)'], ['INSERT INTO t VALUES (NULL)']]);
+  assert.match(String(apply([['ALTER TABLE t ADD CHECK (x NOT NULL)']])[0]), /constraint failed/);
+});
+
+it('no part of a schema can call them', (test) => {
+  const { apply } = newMachine(test);
+  const insert = 'INSERT INTO t (x) VALUES (1)';
+  for (const call of ['random()', "unixepoch('now')"]) {
+    for (const statements of [
+      [`CREATE TABLE t (x CHECK (${call}))`, insert],
+      [`CREATE TABLE t (x, y DEFAULT (${call}))`, insert],
+      [`CREATE TABLE t (x, y AS (${call}))`, insert],
+      ['CREATE TABLE t (x)', insert, `CREATE INDEX i ON t (x + ${call})`],
+      ['CREATE TABLE t (x)', insert, `CREATE INDEX i ON t (x) WHERE ${call}`],
+      [
+        'CREATE TABLE t (x)',
+        `CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT ${call}; END`,
+        insert,
+      ],
+      [`CREATE VIEW v AS SELECT ${call} AS x`, 'CREATE TABLE t AS SELECT * FROM v'],
+    ]) {
+      const [response] = apply(statements.map((sql) => [sql]));
+      assert.match(String(response), /may differ|non-deterministic/, statements.join('; '));
+    }
+  }
+});
+
+it('no row gets the largest ID, after which SQLite draws random ones', async (test) => {
+  const [source, target] = [newMachine(test), newMachine(test)];
+  const MAX = 2n ** 63n - 1n;
+  source.apply([
+    ['ALTER TABLE notes RENAME TO old'],
+    ['CREATE TABLE notes (value)'],
+    [
+      `CREATE TRIGGER hidden AFTER INSERT ON notes WHEN new.rowid = ${MAX} BEGIN
+      INSERT INTO notes VALUES (1); DELETE FROM notes WHERE rowid = ${MAX}; SELECT RAISE(IGNORE);
+    END`,
+    ],
+    ['INSERT INTO old (rowid) VALUES (?)', MAX - 1n],
+  ]);
+  await copy(source, target);
+  for (const { apply } of [source, target]) {
+    const responses = apply(
+      [['INSERT OR IGNORE INTO notes (rowid) VALUES (?)', MAX]],
+      [['INSERT INTO old DEFAULT VALUES']],
+      [['UPDATE old SET rowid = rowid + 1']],
+      [['CREATE TABLE t (id INTEGER PRIMARY KEY)'], ['INSERT INTO t VALUES (?), (NULL)', MAX]],
+    );
+    for (const response of responses) assert.match(String(response), /expected a row ID below/);
+  }
+});
+
+it('no column gets a name that SQLite has drawn', (test) => {
+  const select = `SELECT * FROM (SELECT ${Array(6).fill('1 AS a')})`;
+  const responses = newMachine(test).apply([[select]], [[`CREATE TABLE t AS ${select}`]]);
+  for (const response of responses) assert.match(String(response), /a name of its own/);
+});
+
+it('a result that is larger than the heap fails, and the process goes on', async (test) => {
+  const program = `import { SQLiteMachine } from './sqlite-machine.mjs';
+    const machine = new SQLiteMachine(process.argv[1]);
+    const apply = (...all) => machine.applyBatch([{ command: all.map((sql) => [sql]) }], '1')[0];
+    const text = (length) => "replace(hex(zeroblob(" + length / 1000 + ")), '00', printf('%.1000c', 'x'))";
+    const rows = (count) => "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT " + count + ")";
+    apply('CREATE TABLE t (a)', rows(40_000) + ' INSERT INTO t SELECT ' + text(1000) + ' FROM n');
+    apply('CREATE TABLE huge AS SELECT ' + text(40e6) + ' AS a');
+    console.log(String(apply('DELETE FROM t RETURNING *')));
+    console.log(String(apply('DELETE FROM huge RETURNING a, a')));
+    console.log(String(apply('SELECT a, a AS b FROM huge')));
+    console.log(String(apply(...Array(1000).fill('SELECT a FROM t LIMIT 50'))));
+    console.log(String(apply(rows(1e9) + ' SELECT NULL FROM n')));
+    try {
+      machine.query('SELECT a || a FROM huge');
+    } catch (error) {
+      console.log(String(error));
+    }
+    const command = [["SELECT json_extract('{}', " + text(2e6) + ")"]];
+    console.log(machine.applyBatch(Array(20).fill({ command }), '1')[19].message.length);
+    const items = machine.snapshot();
+    let count = 0;
+    for (const item of items) if (Array.isArray(item)) count += 1;
+    items.release();
+    console.log(count);`;
+  const args = ['--max-old-space-size=30', '--input-type=module', '--eval', program];
+  const { stdout } = await run(process.execPath, [...args, newDirectory(test)], { cwd });
+  assert.match(stdout, /^(Error: expected a result of at most .*\n){6}1000\n40001\n$/);
+});
+
+it('rows keep their order and their names, and RETURNING takes only columns', (test) => {
+  const { machine, apply } = newMachine(test);
+  const add = 'INSERT INTO users (name) VALUES (?) RETURNING';
+  assert.deepEqual(
+    apply([
+      [`${add} *;`, 'a'],
+      [`${add} "name", id`, 'b'],
+    ]),
+    [[[{ id: 1, name: 'a' }], [{ name: 'b', id: 2 }]]],
+  );
+  for (const end of ['id AS name', 'id + 1', 'hex(name) -- RETURNING id']) {
+    assert.match(String(apply([[`${add} ${end}`, 'c']])[0]), /expected one RETURNING/);
+  }
+  assert.deepEqual(machine.query('SELECT id + ? AS n FROM users ORDER BY name DESC;', 1), [
+    { n: 3 },
+    { n: 2 },
+  ]);
+});
+
+it('an integer is exact, or it is refused', (test) => {
+  const { machine, apply } = newMachine(test);
+  const large = 2n ** 53n + 1n;
+  const responses = apply(
+    [['INSERT INTO users (id) VALUES (?) RETURNING id', large]],
+    [['UPDATE users SET id = id + ? RETURNING id', 2]],
+    [['INSERT INTO users (id) VALUES (?)', Number(large)]],
+    [['INSERT INTO users (id) VALUES (?)', 2n ** 63n]],
+  );
+  assert.deepEqual(responses.slice(0, 2), [[[{ id: large }]], [[{ id: large + 2n }]]]);
+  assert.match(responses[2].message, /may have been rounded/);
+  assert.match(responses[3].message, /too big/);
+  assert.deepEqual(machine.query('SELECT id, 1 AS one FROM users'), [{ id: large + 2n, one: 1 }]);
+  assert.throws(() => machine.query('SELECT ?', Number(large)), /may have been rounded/);
+});
+
 it('statements that escape the transaction or the snapshot do not enter the log', (test) => {
   const { machine } = newMachine(test);
   for (const sql of [
@@ -103,6 +248,8 @@ it('statements that escape the transaction or the snapshot do not enter the log'
     'CREATE TABLE "temp".t (x)',
     'INSERT INTO notes SELECT rootpage FROM sqlite_schema',
     'DROP TABLE _position',
+    'DROP TRIGGER _machine_insert_0',
+    'SELECT * FROM pragma_database_list',
   ]) {
     assert.throws(() => machine.parseCommand([[sql]]), /is refused|expected SQL/, sql);
   }
@@ -122,10 +269,7 @@ it('a snapshot keeps the type and the bytes of each value', async (test) => {
   const values = `(1), (1.0), (0.1 + 0.2), (9e999), (9223372036854775807), (NULL), (''), (x''),
     ('12'), (x'12'), (CAST(x'ff0041' AS TEXT)), (char(65279))`;
   assert.deepEqual(source.apply([[`INSERT INTO notes VALUES ${values}`]]), [[12]]);
-  const items = source.machine.snapshot();
-  await target.machine.stage(items);
-  items.release();
-  target.machine.swap('2');
+  await copy(source, target);
   const all = 'SELECT value, typeof(value), hex(value) FROM notes ORDER BY rowid';
   assert.deepEqual(target.machine.query(all), source.machine.query(all));
 });
