@@ -11,8 +11,8 @@ export const firstValueOf = (key: string): string => `0 ${key}`.padEnd(VALUE_BYT
 
 /** What large-replica.ts does for its parent. */
 export interface LargeCalls {
-  /** Waits until it has all writes. `startMs` is how long `startReplica` took. */
-  ready(none: null): Promise<{ startMs: number; keys: number; installed: number }>;
+  /** Waits until it has all writes. `startReplica` took `startMs`, and both took `readyMs`. */
+  ready(none: null): Promise<{ startMs: number; readyMs: number; keys: number; installed: number }>;
   /** Adds keys until the map has so many. Leaves a short log until the next start. */
   fill(keys: number): Promise<void>;
   /** Answers with its milliseconds. */
@@ -21,6 +21,10 @@ export interface LargeCalls {
   beginWrites(writers: { count: number; pauseMs: number; reports: boolean }): Promise<void>;
   /** Answers with the number of writes. */
   endWrites(none: null): Promise<number>;
+  /** Begins a backup, and answers with the milliseconds until its first byte. */
+  beginBackup(none: null): Promise<number>;
+  /** Reads the rest of it. */
+  endBackup(none: null): Promise<void>;
   /** The bytes in use after a garbage collection. */
   heap(none: null): Promise<number>;
   stampsOf(keys: readonly string[]): Promise<number[]>;

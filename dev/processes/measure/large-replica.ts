@@ -1,4 +1,4 @@
-/** The replica of large-state.ts, in a process of its own. It answers the calls of its parent. */
+/** The replica of large-state.ts and moving-state.ts, in a process of its own. */
 import { createHash, randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
@@ -44,6 +44,7 @@ const startMs = performance.now() - beginMs;
 let stamp = Date.now() * 1000;
 let isWriting = false;
 let writers: Promise<number[]> = Promise.resolve([]);
+let backup: AsyncIterator<Uint8Array> | null = null;
 
 async function checkpoint(): Promise<number> {
   check(replica.raft !== null, 'the replica has not started');
@@ -71,7 +72,7 @@ const calls: LargeCalls = {
   checkpoint,
   async ready() {
     await replica.sync(NO_LIMIT_MS);
-    return { startMs, keys: map.size, installed };
+    return { startMs, readyMs: performance.now() - beginMs, keys: map.size, installed };
   },
   async fill(keys) {
     replica.raft?.reloadConfig({ ...replica.raft.reloadableConfig(), trailingLogs: 16 });
@@ -100,6 +101,15 @@ const calls: LargeCalls = {
   async endWrites() {
     isWriting = false;
     return (await writers).reduce((sum, writes) => sum + writes, 0);
+  },
+  async beginBackup() {
+    const fromMs = performance.now();
+    backup = (await replica.backup(NO_LIMIT_MS))[Symbol.asyncIterator]();
+    await backup.next();
+    return performance.now() - fromMs;
+  },
+  async endBackup() {
+    while ((await backup?.next())?.done === false);
   },
   async heap() {
     globalThis.gc?.();
