@@ -44,6 +44,7 @@ function newDatabaseFSM(fsm: DurableFSM): BatchingFSM & FSMWithDatabases {
     [DATABASES]: {
       all: [database],
       used: () => [database],
+      maxBytes: () => null,
       snapshot: () => fsm.snapshot(),
       async stage(reader) {
         throwIfError(await fsm.stage(reader));

@@ -122,8 +122,14 @@ export interface Databases {
    * any, the part in memory is a full snapshot, which code without these machines can restore.
    */
   used(): readonly Database[];
-  /** A snapshot of both parts. */
-  snapshot(): MaybePromise<FSMSnapshot>;
+  /** The most that the databases would add to an outline; `null` if only reading them tells. */
+  maxBytes(): number | null;
+  /**
+   * A snapshot of both parts.
+   *
+   * @param isOutline leaves out the data of the databases; only if {@link maxBytes} is known
+   */
+  snapshot(isOutline?: boolean): MaybePromise<FSMSnapshot>;
   /**
    * Stages the databases that a snapshot of both parts has, and changes nothing that is in use.
    * Returns the part in memory, for `FSM.restore`; after that, those databases are the used ones.

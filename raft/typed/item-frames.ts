@@ -146,7 +146,7 @@ export function readItems(
   codec: Codec,
 ): AsyncIterableIterator<unknown> {
   const frames = new FrameReader(reader, codec);
-  const items = frames.list(() => frames.expectEnd());
+  const items = frames.list(() => frames.expectEnd(false));
   items.return = async () => {
     await frames.close();
     return DONE;
@@ -195,10 +195,18 @@ export class FrameReader {
     return iterator;
   }
 
-  /** Rejects with `ERR_MALFORMED_SNAPSHOT` if bytes follow the list that was read last. */
-  async expectEnd(): Promise<void> {
-    if (this.#lacks(1)) await this.#load(1);
-    if (!this.#lacks(1)) throw malformed('bytes follow its end');
+  /**
+   * Rejects with `ERR_MALFORMED_SNAPSHOT` if bytes follow the list that was read last.
+   *
+   * @param mayBePadded allows zeros, as in the snapshot of a replica
+   */
+  async expectEnd(mayBePadded = true): Promise<void> {
+    do {
+      const rest = this.#bytes.subarray(this.#at);
+      if (rest.some((byte) => byte !== 0 || !mayBePadded)) throw malformed('bytes follow its end');
+      this.#at = this.#bytes.length;
+      await this.#load(1);
+    } while (!this.#lacks(1));
   }
 
   /** Releases the stream. */

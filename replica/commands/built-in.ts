@@ -20,6 +20,11 @@ export abstract class BuiltInMachine {
   /** True while there is something that will end. Otherwise the leader writes no ticks. */
   abstract readonly hasDeadlines: boolean;
 
+  /** The most that its items would take in a snapshot; `null` if only reading them tells. */
+  get maxSnapshotBytes(): number | null {
+    return null;
+  }
+
   /** False if the tick from `fromMs` to now ends nothing: a database then needs no transaction. */
   endsSomething(_fromMs: number): boolean {
     return true;

@@ -3,6 +3,7 @@ import type { ServerID } from '../../raft/configuration.ts';
 import type { Database, Databases } from '../../raft/durable/database.ts';
 import type { FSMSnapshot } from '../../raft/ports/fsm.ts';
 import type { ClusterClock } from '../time/cluster-clock.ts';
+import { BuiltInMachine } from './built-in.ts';
 import type { MachineAdapter, MachineSet } from './machine-set.ts';
 import type { SessionTable } from './session-table.ts';
 import {
@@ -47,7 +48,8 @@ export class ReplicaSnapshots {
     const databases: Databases = {
       all,
       used: () => this.#databasesOf(state.versions.activeVersions),
-      snapshot: () => captureSnapshot(this.#header(), state.machines),
+      maxBytes: () => this.#maxBytes(),
+      snapshot: (isOutline) => captureSnapshot(this.#header(), state.machines, isOutline),
       stage: (reader) => this.#stage(reader),
       swapped: state.replaced,
     };
@@ -121,6 +123,18 @@ export class ReplicaSnapshots {
       time: time.snapshot(),
       machines,
     };
+  }
+
+  #maxBytes(): number | null {
+    const { machines, versions } = this.#state;
+    let sum = 0;
+    for (const { name } of this.#databasesOf(versions.activeVersions)) {
+      const { machine } = machines.get(name);
+      const maxBytes = machine instanceof BuiltInMachine ? machine.maxSnapshotBytes : null;
+      if (maxBytes === null) return null;
+      sum += maxBytes;
+    }
+    return sum;
   }
 
   #databasesOf(active: VersionList): Database[] {

@@ -40,10 +40,13 @@ const format = framesOf(msgpackCodec);
 /**
  * Takes the snapshot of a replica: one list of items with the header, then one list for each state
  * machine that the header names.
+ *
+ * @param isOutline leaves the lists of databases empty
  */
 export async function captureSnapshot(
   header: SnapshotHeader,
   machines: MachineSet,
+  isOutline = false,
 ): Promise<FSMSnapshot> {
   const parts = [await captureItems([header], format, false)];
   const release = (): void => {
@@ -58,7 +61,7 @@ export async function captureSnapshot(
       const mayStayOpen = !hasDatabase || machine instanceof BuiltInMachine;
       const areImmutable =
         isDurableMachine(machine) || (machine.immutableItems === true && mayStayOpen);
-      const items = await machine.snapshot(version);
+      const items = isOutline && isDurableMachine(machine) ? [] : await machine.snapshot(version);
       parts.push(await captureItems(items, format, areImmutable));
     }
   } catch (error) {

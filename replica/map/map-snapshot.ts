@@ -5,13 +5,16 @@ import type { MaybePromise } from '../../raft/ports/log.ts';
 import { SHOWN_ITEM_LENGTH, type StateItem, stateItemOf } from '../../raft/typed/state-item.ts';
 import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { type MapKey, textOf } from './map-key.ts';
-import type { MapStore, Stored } from './map-store.ts';
-import { type PackedBytes, pack, unpackInto } from './packed-bytes.ts';
+import type { Stored } from './map-store.ts';
+import { type PackedBytes, type pack, unpackInto } from './packed-bytes.ts';
 
 /** A page ends when it has about this many bytes. */
 const PAGE_BYTES = 64 * 1024;
-/** About what an entry takes in a page beside its key and value. */
-const ENTRY_BYTES = 16;
+/** The most that msgpack needs for a number, and before the bytes of a key. */
+const NUMBER_BYTES = 9;
+const TEXT_BYTES = 3;
+/** The most that the header takes, or a page beside its entries, with the length before it. */
+const ITEM_BYTES = 256;
 /** A comparison decodes no larger value to show it. */
 const MAX_SHOWN_BYTES = 1024;
 
@@ -27,7 +30,7 @@ export interface MapHeader {
  * Every other item. It has many entries, because each item costs a start several promises. It has
  * a list for each field, because an array for each entry would have to be made and collected.
  */
-interface Page<Values = Uint8Array> {
+export interface Page<Values = Uint8Array> {
   readonly keys: MapKey[];
   readonly sizesBytes: number[];
   readonly revisions: number[];
@@ -40,6 +43,20 @@ const newPage = (): Page<PackedBytes[]> => {
   return { keys: [], sizesBytes: [], revisions: [], endsMs: [], values: [] };
 };
 
+/** An entry takes at most so many bytes in a snapshot. */
+export function maxBytesOf(key: MapKey, { bytes: { length }, endsMs }: Stored): number {
+  const text = textOf(key);
+  const textBytes = /[\x80-\uffff]/.test(text) ? 3 * text.length : text.length;
+  const keyBytes = typeof key === 'number' ? NUMBER_BYTES : TEXT_BYTES + textBytes;
+  const sizeBytes = length < 2 ** 16 ? 3 : NUMBER_BYTES;
+  return keyBytes + sizeBytes + NUMBER_BYTES + (endsMs === null ? 1 : NUMBER_BYTES) + length;
+}
+
+/** The most that the items of a snapshot take, for the sum of {@link maxBytesOf} its entries. */
+export function maxSnapshotBytes(entriesBytes: number): number {
+  return entriesBytes + ITEM_BYTES * (1 + Math.ceil(entriesBytes / PAGE_BYTES));
+}
+
 /** The items of a snapshot. Values are copied as bytes. */
 export function* itemsOf(
   header: MapHeader,
@@ -48,13 +65,14 @@ export function* itemsOf(
   yield header;
   let page = newPage();
   let sizeBytes = 0;
-  for (const [key, { bytes, revision, endsMs }] of all) {
+  for (const [key, stored] of all) {
+    const { bytes, revision, endsMs } = stored;
     page.keys.push(key);
     page.sizesBytes.push(bytes.length);
     page.revisions.push(revision);
     page.endsMs.push(endsMs);
     page.values.push(bytes);
-    sizeBytes += ENTRY_BYTES + textOf(key).length + bytes.length;
+    sizeBytes += maxBytesOf(key, stored);
     if (sizeBytes < PAGE_BYTES) continue;
     yield { ...page, values: join(page.values) };
     [page, sizeBytes] = [newPage(), 0];
@@ -85,31 +103,37 @@ export function parseItem(item: unknown): MapItem {
 }
 
 /**
- * Reads what {@link itemsOf} gave into an empty store, and decodes no value. No items are an empty
- * map. Returns the cursor of the last change.
+ * Reads what {@link itemsOf} gave, and returns its header. No items are an empty map.
  *
- * @param run calls `fill`, which puts one item into the store; the next item waits for its result
+ * @param take gets each page; the next one waits for its result
  */
 export async function readItems(
   items: AsyncIterable<MapItem>,
-  store: MapStore,
-  run = (fill: () => void): MaybePromise<void> => fill(),
-): Promise<string> {
+  take: (page: Page) => MaybePromise<void>,
+): Promise<MapHeader> {
   let header: MapHeader = { revision: 0, cursor: '' };
   for await (const item of items) {
-    if ('keys' in item) await run(() => readPage(store, item));
+    if ('keys' in item) await take(item);
     else header = item;
   }
-  store.revision = header.revision;
-  return header.cursor;
+  return header;
 }
 
-function readPage(store: MapStore, page: Page): void {
+/**
+ * Gives each entry of a page to `set`, and decodes no value.
+ *
+ * @param cut takes a value out of the page
+ */
+export function readPage(
+  page: Page,
+  cut: typeof pack,
+  set: (key: MapKey, stored: Stored) => void,
+): void {
   let start = 0;
   page.keys.forEach((key, at) => {
     const [sizeBytes, revision] = [page.sizesBytes[at] ?? 0, page.revisions[at] ?? 0];
-    const bytes = pack(page.values, start, sizeBytes);
-    store.set(key, { bytes, revision, endsMs: page.endsMs[at] ?? null });
+    const bytes = cut(page.values, start, sizeBytes);
+    set(key, { bytes, revision, endsMs: page.endsMs[at] ?? null });
     start += sizeBytes;
   });
 }

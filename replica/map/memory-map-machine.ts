@@ -3,8 +3,9 @@ import type { SnapshotItems } from '../../raft/typed/snapshot-items.ts';
 import type { TypedStateMachine } from '../../raft/typed/typed-fsm.ts';
 import type { Change } from './map-history.ts';
 import { MapMachine } from './map-machine.ts';
-import { itemsOf, type MapItem, readItems } from './map-snapshot.ts';
+import { itemsOf, type MapItem, readItems, readPage } from './map-snapshot.ts';
 import { MemoryStore } from './memory-store.ts';
+import { pack } from './packed-bytes.ts';
 import type { ParsedCommand } from './parse-command.ts';
 
 /** The state machine behind a `replicatedMap`. */
@@ -42,7 +43,10 @@ export class MemoryMapMachine
   /** Readers see the old state until all items are read. */
   async restore(items: AsyncIterable<MapItem>): Promise<void> {
     const store = new MemoryStore();
-    this.#replace(store, await readItems(items, store));
+    const set = store.set.bind(store);
+    const { revision, cursor } = await readItems(items, (page) => readPage(page, pack, set));
+    store.revision = revision;
+    this.#replace(store, cursor);
   }
 
   protected changed(change: Change): void {

@@ -1,6 +1,6 @@
 import { realpath } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Database, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
+import type { Database, Key, RootDatabase, RootDatabaseOptionsWithPath } from 'lmdb';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { refuseGoFiles } from '../../internal/files/go-stores.ts';
@@ -16,7 +16,7 @@ import { FailureFile, keepRefusal } from '../failure-file.ts';
 import { checkKeys, type KeyDatabase, type SegmentEnd } from '../stable-keys.ts';
 import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.ts';
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
-import type { LMDBFile } from './lmdb-file.ts';
+import { FILE_ENCODERS, type LMDBFile } from './lmdb-file.ts';
 
 const FORMAT_KEY = utf8('format');
 /** Address space reserved at the start; LMDB extends it, so this is no limit. */
@@ -31,7 +31,7 @@ const SETTINGS = {
   overlappingSync: false,
   eventTurnBatching: false,
   mapSize: RESERVED_MAP_BYTES,
-  ...BINARY,
+  encoding: 'binary',
 } as const;
 
 type Bytes = Database<Uint8Array, Uint8Array>;
@@ -41,14 +41,14 @@ type Root = RootDatabase<Uint8Array, Uint8Array>;
 type Opener = keyof typeof STORE_FORMATS;
 
 /** A number among the loosely typed statistics of lmdb-js. */
-function statistic(stats: object, name: string): number {
+export function statistic(stats: object, name: string): number {
   const value: unknown = Reflect.get(stats, name);
   if (typeof value !== 'number') throw new TypeError(`lmdb tells no ${name}`);
   return value;
 }
 
 /** Throws unless only this process has the environment open. */
-function checkAlone(root: Root): void {
+function checkAlone(root: Pick<Root, 'getStats'>): void {
   // When LMDB opens an environment that no running process uses (which it knows by a lock of the
   // kernel), it clears the table of readers. The read for these statistics takes the first place,
   // so a second reader is another process.
@@ -58,27 +58,33 @@ function checkAlone(root: Root): void {
 }
 
 /** How many bytes the pages of an environment take. */
-function pagesBytes(root: Root): number {
+function pagesBytes(root: Pick<Root, 'getStats'>): number {
   const stats = root.getStats();
   return (statistic(stats, 'lastPageNumber') + 1) * statistic(stats, 'pageSize');
 }
 
 /** Loads lmdb on first use, so that no import of this package loads native code. */
-async function openRoot(options: RootDatabaseOptionsWithPath): Promise<Root> {
+async function openRoot<V, K extends Key>(
+  options: RootDatabaseOptionsWithPath,
+): Promise<RootDatabase<V, K>> {
   const { open } = await import('lmdb').catch((thrown: unknown) => {
     const text =
       'lmdb cannot be loaded: install it on this system with its optional dependencies, ' +
       'and set outputFileTracingIncludes in Next.js (see docs/where-it-runs.md)';
     throw new RaftError('ERR_PLATFORM', text, { cause: thrown });
   });
-  return open<Uint8Array, Uint8Array>(options);
+  return open<V, K>(options);
 }
 
-/** Opens or makes a file with one database. The caller has checked that LMDB will accept it. */
-export async function openLMDBFile(path: string): Promise<LMDBFile> {
+/**
+ * Opens or makes a file with one database. The caller has checked that LMDB will accept it.
+ *
+ * @param noSync for a file that is not opened again
+ */
+export async function openLMDBFile(path: string, noSync = false): Promise<LMDBFile> {
   // Keys are read at random. For one page that is not cached, the system would read up to 512 kB.
-  const options = { path, noSubdir: true, noReadAhead: true, ...SETTINGS };
-  const root = await openRoot(options);
+  const options = { path, noSubdir: true, noReadAhead: true, noSync, ...SETTINGS };
+  const root = await openRoot<Buffer, string>({ ...options, ...FILE_ENCODERS });
   try {
     checkAlone(root);
     await growTo(path, pagesBytes(root));
@@ -180,7 +186,7 @@ export class LMDBEnvironment implements KeyDatabase {
     found: Watermark,
   ): Promise<LMDBEnvironment> {
     const { path } = lock;
-    const root = await openRoot({ path, noSubdir: false, ...SETTINGS });
+    const root: Root = await openRoot({ path, noSubdir: false, ...SETTINGS, ...BINARY });
     let watermark: WatermarkWriter | null = null;
     let failure: FailureFile | null = null;
     try {

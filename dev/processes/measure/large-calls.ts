@@ -3,7 +3,6 @@ import { type Line, PeerProcess } from '../cluster/peer-process.ts';
 
 /** The size of each value with which the map is filled. */
 export const VALUE_BYTES = 1000;
-export const HEAP_LIMIT_MB = 256;
 const CALL_LIMIT_MS = 86_400_000;
 
 export const keyOf = (number: number): string => `key/${String(number).padStart(10, '0')}`;
@@ -39,10 +38,12 @@ export class LargeReplica extends PeerProcess {
   readonly acknowledged = new Map<string, number>();
   onFilled: (keys: number) => void = () => {};
 
-  /** @param args its id, address and directory; to join, also the address of a member */
-  constructor(args: readonly string[]) {
+  /**
+   * @param args its id, address and directory; to join, also the address of a member
+   * @param flags those of Node.js
+   */
+  constructor(args: readonly string[], flags: readonly string[] = []) {
     const program = fileURLToPath(new URL('./large-replica.js', import.meta.url));
-    const flags = [`--max-old-space-size=${HEAP_LIMIT_MB}`, '--expose-gc'];
     super([process.execPath, ...flags, program, ...args]);
     this.child.stderr.pipe(process.stderr);
   }

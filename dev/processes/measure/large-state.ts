@@ -14,9 +14,10 @@ import { DurableMapMachine } from '../../../replica/map/disk/durable-map-machine
 import { packValue } from '../../../replica/map/packed-bytes.ts';
 import { freeAddress } from '../cluster/ports.ts';
 import { check, runCheck, UsageError } from '../command-line.ts';
-import { firstValueOf, HEAP_LIMIT_MB, keyOf, LargeReplica, VALUE_BYTES } from './large-calls.ts';
+import { firstValueOf, keyOf, LargeReplica, VALUE_BYTES } from './large-calls.ts';
 
 const GB = 1e9;
+const HEAP_LIMIT_MB = 256;
 /** Two databases, whose pages are half full, and the snapshot that the new replica stores. */
 const DISK_PER_GB = 5.2;
 const DISK_FOR_LOGS_GB = 1;
@@ -44,7 +45,7 @@ function say(text: string): void {
 }
 
 function start(args: readonly string[]): LargeReplica {
-  const child = new LargeReplica(args);
+  const child = new LargeReplica(args, [`--max-old-space-size=${HEAP_LIMIT_MB}`, '--expose-gc']);
   children.push(child);
   return child;
 }

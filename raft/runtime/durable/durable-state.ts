@@ -71,6 +71,11 @@ export class DurableState {
     return this.#databases.used();
   }
 
+  /** See `Databases.maxBytes`. */
+  get maxBytes(): number | null {
+    return this.#databases.maxBytes();
+  }
+
   /** True while a start would fill databases from the newest snapshot in the store. */
   get needsCheckpoint(): boolean {
     return this.#swapped !== null;
@@ -118,8 +123,8 @@ export class DurableState {
   }
 
   /** Takes a full snapshot between two batches. A swap or the shutdown ends it. */
-  async snapshot(): Promise<SnapshotStream> {
-    const snapshot = checkSnapshot(await this.#databases.snapshot());
+  async snapshot(isOutline = false): Promise<SnapshotStream> {
+    const snapshot = checkSnapshot(await this.#databases.snapshot(isOutline));
     const stream = new SnapshotStream(snapshot);
     this.#streams.add(stream);
     stream.whenEnded(() => this.#streams.delete(stream));

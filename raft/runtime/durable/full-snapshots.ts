@@ -7,10 +7,10 @@ import { type OpenSnapshot, SnapshotVersionMax, snapshotName } from '../../ports
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
 import { configurationAt } from '../fsm/snapshot-configuration.ts';
-import { inSlices, type SnapshotStream } from '../fsm/snapshot-stream.ts';
+import { inSlices, PIECE_BYTES, type SnapshotStream } from '../fsm/snapshot-stream.ts';
 import type { DurableState } from './durable-state.ts';
 
-/** A snapshot that nobody reads for this long is released: its database reuses no space meanwhile. */
+/** A snapshot that nobody reads for this long is released: it takes more space with each write. */
 export const IDLE_LIMIT_MS = 30_000;
 
 type Chunks = AsyncIterable<Uint8Array>;
@@ -40,14 +40,15 @@ export class FullSnapshots {
 
   /**
    * Opens a snapshot of the present state. The protocol sends the size first, so this takes two
-   * snapshots between the same batches, and resolves when it has counted one of them.
+   * snapshots between the same batches, and resolves when it has counted one of them. That is only
+   * an outline if the databases know a limit for their size.
    */
   async open(options: FullSnapshotOptions = {}): Promise<OpenSnapshot> {
     const { convert = (chunks) => chunks, isWanted = () => true } = options;
     const { node, clock } = this.#context;
     const streams: SnapshotStream[] = [];
-    const take = async (): Promise<SnapshotStream> => {
-      const stream = await this.#durable.snapshot();
+    const take = async (isOutline: boolean): Promise<SnapshotStream> => {
+      const stream = await this.#durable.snapshot(isOutline);
       streams.push(stream);
       return stream;
     };
@@ -57,10 +58,10 @@ export class FullSnapshots {
     };
     try {
       expectWanted();
-      const { index, term, snapshot } = await this.#fsm.capture(async () => ({
-        counted: await take(),
-        read: await take(),
-      }));
+      const { index, term, snapshot } = await this.#fsm.capture(async () => {
+        const { maxBytes } = this.#durable;
+        return { maxBytes, counted: await take(maxBytes !== null), read: await take(false) };
+      });
       const { clusterID, ...members } = await configurationAt(this.#context, index);
       node.log.info({ index }, 'counting the bytes of a full snapshot');
       const tally = new Tally();
@@ -74,13 +75,14 @@ export class FullSnapshots {
         id: snapshotName(term, index, clock.wallTime().getTime()),
         index,
         term,
-        size: tally.size,
+        size: tally.size + (snapshot.maxBytes ?? 0),
         ...(clusterID !== '' && { clusterID }),
         configuration: members.configuration.clone(),
         configurationIndex: members.configurationIndex,
         peers: encodePeers(members.configuration, node.self),
       };
-      const chunks = verified(chunksOf(snapshot.read), tally);
+      const read = chunksOf(snapshot.read);
+      const chunks = snapshot.maxBytes === null ? verified(read, tally) : padded(read, meta.size);
       return { meta, reader: readerOf(chunks, snapshot.read, this.#context) };
     } catch (error) {
       await Promise.all(streams.map((stream) => release(stream, this.#context)));
@@ -106,6 +108,17 @@ async function* verified(chunks: Chunks, counted: Tally): AsyncGenerator<Uint8Ar
     throw new RaftError('ERR_FSM_ANSWER', text);
   }
   if (last !== null) yield last;
+}
+
+/** Adds zeros up to the size that was announced. */
+async function* padded(chunks: Chunks, size: number): AsyncGenerator<Uint8Array, void> {
+  let left = size;
+  for await (const chunk of chunks) {
+    left -= chunk.length;
+    if (left < 0) throw new RaftError('ERR_FSM_ANSWER', `expected at most ${size} bytes, got more`);
+    yield chunk;
+  }
+  for (; left > 0; left -= PIECE_BYTES) yield new Uint8Array(Math.min(left, PIECE_BYTES));
 }
 
 /** Ends `stream`. A failure is logged: the database may reuse no space from then on. */

@@ -1,12 +1,15 @@
 import { copyBytes } from '../../../internal/bytes.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
+import { fillYoungHeap } from '../../../internal/young-heap.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import { persistInto } from './persist.ts';
 
 /** A reader of a whole state yields to the event loop after this time. */
 const SLICE_MS = 5;
-const PIECE_BYTES = 64 * 1024;
+export const PIECE_BYTES = 64 * 1024;
+/** About how often a byte is copied into a new buffer, from the database to the network. */
+const BUFFERS_PER_BYTE = 4;
 
 /** The bytes of an FSM's snapshot, which it writes as fast as they are read. */
 export class SnapshotStream {
@@ -67,6 +70,7 @@ export class SnapshotStream {
     const sink: SnapshotSink = {
       id: () => 'stream',
       async write(bytes) {
+        fillYoungHeap(BUFFERS_PER_BYTE * bytes.length);
         await writer.write(copyBytes(bytes));
         return bytes.length;
       },

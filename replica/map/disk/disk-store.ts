@@ -1,10 +1,12 @@
 import { RaftError } from '../../../internal/raft-error.ts';
+import { fillYoungHeap } from '../../../internal/young-heap.ts';
 import type { Position } from '../../../raft/ports/durable-fsm.ts';
 import type { SnapshotItems } from '../../../raft/typed/snapshot-items.ts';
 import { slotsIn } from '../deadlines.ts';
 import { compareKeys, type MapKey, textOf } from '../map-key.ts';
-import { itemsOf, type MapItem } from '../map-snapshot.ts';
+import { itemsOf, type MapItem, maxBytesOf, readItems, readPage } from '../map-snapshot.ts';
 import { MapStore, type Stored } from '../map-store.ts';
+import { Filling } from './filling.ts';
 import {
   deadlineKey,
   ENTRIES,
@@ -17,9 +19,15 @@ import {
   slotKey,
   storedIn,
 } from './map-records.ts';
-import { CHECKSUM_BYTES, type RecordKey, type Records, type RecordsSnapshot } from './records.ts';
+import type { Pair, RecordKey } from './record-ranges.ts';
+import { CHECKSUM_BYTES, type Records } from './records.ts';
 
 const FORMAT = 'quorate map 1';
+/** About how often the bytes of a page were copied into a new buffer before they get here. */
+const BUFFERS_PER_PAGE = 3;
+
+const viewOf = (bytes: Uint8Array, start: number, length: number): Uint8Array =>
+  bytes.subarray(start, start + length);
 
 /** What a map keeps beside its entries. Every transaction stores it. */
 interface Header {
@@ -32,6 +40,8 @@ interface Header {
   size: number;
   /** How many entries end. */
   deadlines: number;
+  /** The sum of `maxBytesOf` for all entries. */
+  maxBytes: number;
 }
 
 /** The entries of a map in a file. Only its header stays in memory. */
@@ -44,6 +54,7 @@ export class DiskStore extends MapStore {
     revision: 0,
     size: 0,
     deadlines: 0,
+    maxBytes: 0,
   };
 
   /** An empty store, until {@link DiskStore.load}. */
@@ -114,17 +125,34 @@ export class DiskStore extends MapStore {
 
   set(key: MapKey, stored: Stored): void {
     const entry = entryKey(key);
-    this.#uncount(entry);
-    this.records.put(entry, entryRecord(key, stored));
-    this.header.size += 1;
-    if (stored.endsMs === null) return;
-    this.records.put(deadlineKey(entry, stored.endsMs), Buffer.alloc(CHECKSUM_BYTES));
-    this.header.deadlines += 1;
+    this.#uncount(key, entry);
+    this.#add(key, entry, stored);
+  }
+
+  /**
+   * Fills a new store from a snapshot, and syncs it. Rejects with `ERR_MALFORMED_SNAPSHOT` if a key
+   * comes twice.
+   */
+  async fill(items: AsyncIterable<MapItem>): Promise<void> {
+    const filling = new Filling(this.records);
+    const { revision, cursor: lastChange } = await readItems(items, (page) => {
+      readPage(page, viewOf, (key, stored) => this.#add(key, entryKey(key), stored, filling));
+      fillYoungHeap(BUFFERS_PER_PAGE * page.values.length);
+      return filling.whenRoom();
+    });
+    await filling.end();
+    const [expected, got] = [this.size + this.header.deadlines, this.records.count];
+    if (got !== expected) {
+      const text = `expected each key of a map once, got ${expected - got} records twice`;
+      throw new RaftError('ERR_MALFORMED_SNAPSHOT', text);
+    }
+    this.transact(() => Object.assign(this.header, { revision, lastChange }));
+    await this.records.sync();
   }
 
   delete(key: MapKey): boolean {
     const entry = entryKey(key);
-    if (!this.#uncount(entry)) return false;
+    if (!this.#uncount(key, entry)) return false;
     this.records.remove(entry);
     return true;
   }
@@ -148,16 +176,13 @@ export class DiskStore extends MapStore {
 
   snapshot(): SnapshotItems<MapItem> {
     const { revision, lastChange: cursor, size } = this.header;
-    const snapshot = this.records.snapshot();
-    return {
-      [Symbol.iterator]: () => itemsOf({ revision, cursor }, this.#entriesIn(snapshot, size)),
-      release: snapshot.release,
-    };
+    const { pairs, release } = this.records.snapshot(ENTRIES);
+    return Object.assign(itemsOf({ revision, cursor }, this.#entriesIn(pairs, size)), { release });
   }
 
-  *#entriesIn(snapshot: RecordsSnapshot, size: number): Generator<[MapKey, Stored], void> {
+  *#entriesIn(pairs: Iterable<Pair>, size: number): Generator<[MapKey, Stored], void> {
     let found = 0;
-    for (const [entry, record] of snapshot.range(ENTRIES)) {
+    for (const [entry, record] of pairs) {
       found += 1;
       yield [keyIn(entry, record), storedIn(record)];
     }
@@ -165,14 +190,26 @@ export class DiskStore extends MapStore {
     if (found !== size) throw this.records.damaged(`expected ${size} entries, found ${found}`);
   }
 
-  /** Takes an entry out of the size and the deadlines. False if there is none. */
-  #uncount(entry: RecordKey): boolean {
+  /** Puts the records of an entry that the store does not have. */
+  #add(key: MapKey, entry: RecordKey, stored: Stored, filling?: Filling): void {
+    const records = filling ?? this.records;
+    records.put(entry, entryRecord(key, stored, filling?.allocate));
+    this.header.size += 1;
+    this.header.maxBytes += maxBytesOf(key, stored);
+    if (stored.endsMs === null) return;
+    records.put(deadlineKey(entry, stored.endsMs), Buffer.alloc(CHECKSUM_BYTES));
+    this.header.deadlines += 1;
+  }
+
+  /** Takes an entry out of the header and the deadlines. False if there is none. */
+  #uncount(key: MapKey, entry: RecordKey): boolean {
     const record = this.records.get(entry);
     if (record === undefined) return false;
     this.header.size -= 1;
-    const { endsMs } = storedIn(record);
-    if (endsMs === null) return true;
-    this.records.remove(deadlineKey(entry, endsMs));
+    const stored = storedIn(record);
+    this.header.maxBytes -= maxBytesOf(key, stored);
+    if (stored.endsMs === null) return true;
+    this.records.remove(deadlineKey(entry, stored.endsMs));
     this.header.deadlines -= 1;
     return true;
   }

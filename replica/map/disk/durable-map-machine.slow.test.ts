@@ -3,10 +3,16 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
 import { MapOnLog } from '../../../dev/fixtures/replica/map-on-log.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
+import { checkRoom } from '../../../store/data-files.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
+import { SnapshotCopy } from '../../commands/snapshot-format.ts';
 import { durableMap } from './durable-map.ts';
 import { DurableMapMachine } from './durable-map-machine.ts';
+
+vi.mock('../../../store/data-files.ts', { spy: true });
 
 afterEach(() => MapOnLog.closeAll());
 
@@ -113,12 +119,71 @@ describe('a reader of a map on disk', () => {
       await copy.machine.swap('1');
       expect(copy.map.list()).toEqual(list);
     }
-    await expect(
-      log
-        .items(first)
-        .next()
-        .then(() => Array.from(Object(first))),
-    ).rejects.toEqual(withCode('ERR_STORE_CLOSED'));
+  });
+
+  it('gets the state of the call while entries on both sides of it change', async () => {
+    const { log, machine } = await opened(400);
+    const before = log.map.list();
+    async function* slowly() {
+      let step = 0;
+      for await (const item of log.items()) {
+        step += 1;
+        for (let key = step; key < 400; key += 7) await log.apply({ delete: key });
+        for (let key = 0; key < 400; key += 3)
+          await log.apply({ set: [key + (key % 2) / 2, step] });
+        await machine.sync();
+        yield item;
+      }
+    }
+    const copy = await opened();
+    await copy.machine.stage(slowly());
+    await copy.machine.swap('1');
+    expect(copy.map.list()).toEqual(before);
+  });
+
+  it('gets nothing of a snapshot after its release', async () => {
+    const { log, machine } = await opened(1);
+    const snapshot = machine.snapshot();
+    snapshot.release?.();
+    await expect(machine.stage(log.items(snapshot))).rejects.toEqual(withCode('ERR_STORE_CLOSED'));
+  });
+
+  it('costs no room that does not come back, however slow it is', async () => {
+    const { machine, directory, file, fill } = await opened(200);
+    for (let round = 0; round < 4; round += 1) await fill('b');
+    const [before, snapshot] = [await stat(file), machine.snapshot()];
+    for (let round = 0; round < 10; round += 1) await fill('c');
+    expect((await stat(file)).size).toBeLessThan(1.5 * before.size);
+    expect((await stat(join(directory, 'snapshot-1.mdb'))).size).toBeLessThan(before.size);
+    snapshot.release?.();
+    await expect.poll(() => readdir(directory), { timeout: GENEROUS_MS }).toEqual(FILES);
+  });
+
+  it('fails alone if the old records cannot be saved', async () => {
+    const { log, machine, map, fill } = await opened(2);
+    machine.onFailure = vi.fn();
+    const snapshot = machine.snapshot();
+    vi.mocked(checkRoom).mockRejectedValueOnce(new RaftError('ERR_STORE_FULL', 'no room'));
+    await fill('b');
+    await expect(machine.stage(log.items(snapshot))).rejects.toEqual(withCode('ERR_STORE_FULL'));
+    expect(map.get(1)).toBe('b'.repeat(1000));
+    expect(machine.onFailure).not.toHaveBeenCalled();
+  });
+
+  it('knows a close limit for the size of a snapshot without reading it', async () => {
+    const { log, machine } = await opened(300);
+    log.apply({ set: ['€'.repeat(16_000), 'x'.repeat(70_000)], ttl: 5000 });
+    for (let key = 0; key < 100; key += 1) {
+      log.apply({ delete: key });
+      log.apply({ set: [key + 100, 'x'] });
+    }
+    for (const one of [machine, (await log.copy()).machine]) {
+      const [copy, snapshot] = [new SnapshotCopy(), one.snapshot()];
+      await copy.add(snapshot);
+      const spare = Number(one.maxSnapshotBytes) - Buffer.concat(copy.chunks).length;
+      expect(spare).toBeGreaterThan(0);
+      expect(spare).toBeLessThan(5000);
+    }
   });
 
   it('lets the file reuse its pages after a release, and beside a dropped iterator', async () => {
@@ -190,9 +255,27 @@ describe('the directory of a map', () => {
     await machine.close();
     await staging;
     expect(await readdir(directory)).toEqual(FILES);
-    await writeFile(join(directory, 'staged.mdb'), 'left by a crash');
+    for (const name of ['staged.mdb', 'snapshot-7.mdb', 'snapshot-7.mdb-lock']) {
+      await writeFile(join(directory, name), 'left by a crash');
+    }
     await machine.open();
     expect([map.size, await readdir(directory)]).toEqual([200, FILES]);
+  });
+
+  it('takes no snapshot that has a key twice', async () => {
+    const { log, machine } = await opened(2);
+    async function* twice() {
+      for (const items of [log.items(), log.items()]) yield* items;
+    }
+    await expect(machine.stage(twice())).rejects.toEqual(withCode('ERR_MALFORMED_SNAPSHOT'));
+  });
+
+  it('is filled with more than one write holds, in any order', async () => {
+    const source = new MapOnLog();
+    for (let n = 0; n < 90; n += 1) source.apply({ set: [(n * 7) % 90, `${n}`.padEnd(300_000)] });
+    const { log, map } = await opened();
+    await log.restore(source);
+    expect([...source.map].every(([key, value]) => map.get(key) === value)).toBe(true);
   });
 
   it('takes the newest file after a crash in a swap, and deletes the others', async () => {
@@ -238,7 +321,7 @@ describe('the directory of a map', () => {
     log.set('a', 'b');
     await machine.close();
     const raw = await openLMDBFile(file);
-    await raw.batch(() => raw.remove(Buffer.from('sa')));
+    await raw.batch(() => raw.remove('sa'));
     await raw.close();
     await machine.open();
     await expect(new MapOnLog().restore(log)).rejects.toThrow(/expected 2 entries, found 1/);

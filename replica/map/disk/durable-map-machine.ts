@@ -7,7 +7,7 @@ import type { TypedLog } from '../../../raft/typed/typed-values.ts';
 import { openError } from '../../../store/lmdb/lmdb-errors.ts';
 import { type Change, cursorOf } from '../map-history.ts';
 import { MapMachine } from '../map-machine.ts';
-import { type MapItem, readItems } from '../map-snapshot.ts';
+import { type MapItem, maxSnapshotBytes } from '../map-snapshot.ts';
 import type { ParsedCommand } from '../parse-command.ts';
 import type { DiskStore } from './disk-store.ts';
 import { MapDirectory } from './map-directory.ts';
@@ -44,6 +44,10 @@ export class DurableMapMachine
 
   override get hasDeadlines(): boolean {
     return this.#opened?.store.hasDeadlines ?? false;
+  }
+
+  override get maxSnapshotBytes(): number {
+    return maxSnapshotBytes(this.store.header.maxBytes);
   }
 
   override toString(): string {
@@ -110,14 +114,7 @@ export class DurableMapMachine
     opened.staged = null;
     const staged = await this.#changeFiles(({ directory }) => directory.stage());
     try {
-      const lastChange = await readItems(items, staged, async (fill) => {
-        staged.transact(fill);
-        if (staged.records.isFull) await staged.records.sync();
-        // Items may all be in memory, and then nothing else would give timers their turn.
-        else await new Promise(setImmediate);
-      });
-      staged.transact(() => Object.assign(staged.header, { lastChange }));
-      await staged.records.sync();
+      await staged.fill(items);
       opened.staged = staged;
     } catch (error) {
       if (this.#opened !== opened) throw error;

@@ -1,13 +1,16 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { buffer } from 'node:stream/consumers';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory, until } from '../../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../../dev/processes/cluster/ports.ts';
 import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { flipBit, recordsOf } from '../../../dev/processes/faults/damage.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { seededRandom } from '../../../internal/random.ts';
+import { decodeSnapshot } from '../../events/snapshot-stream.ts';
 import { durableMap, replicatedMap, resetReplica, startReplica } from '../../index.ts';
+import { DurableMapMachine } from './durable-map-machine.ts';
 
 async function cluster(...ids: string[]) {
   const directory = await temporaryDirectory(onTestFinished);
@@ -57,6 +60,17 @@ describe('a replica with a durableMap', () => {
     const { replica, map } = await start('a');
     expect(() => map.get('key')).toThrow(/is damaged on disk/);
     expect(await replica.stopped).toMatchObject({ code: 'ERR_STORE_CORRUPT' });
+  });
+
+  it('begins a snapshot without reading its entries, and sends the size that it names', async () => {
+    const { replica } = await (await cluster('a')).start('a');
+    await replica.apply({ set: ['key', 'the value'] }, GENEROUS_MS);
+    const snapshots = vi.spyOn(DurableMapMachine.prototype, 'snapshot');
+    onTestFinished(() => snapshots.mockRestore());
+    const { meta, reader } = await decodeSnapshot(await replica.snapshot());
+    const bytes = await buffer(reader);
+    expect([bytes.length, bytes.includes('the value')]).toEqual([meta.size, true]);
+    expect(snapshots).toHaveBeenCalledTimes(1);
   });
 
   it('is filled by replicas with either map after a reset', async () => {

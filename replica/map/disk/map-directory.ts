@@ -1,4 +1,4 @@
-import { realpath } from 'node:fs/promises';
+import { readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   nodeFileSystem,
@@ -12,9 +12,11 @@ import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
 import { LOCK_ENDING, mapFileName, mapFilesIn, newestMapFile } from '../../../store/map-files.ts';
 import { DiskStore } from './disk-store.ts';
+import type { ScratchFile } from './file-snapshot.ts';
 import { Records } from './records.ts';
 
 const STAGED = 'staged.mdb';
+const SCRATCH_FILE = /^snapshot-\d+\.mdb(-lock)?$/;
 
 interface OpenFile {
   readonly store: DiskStore;
@@ -22,9 +24,9 @@ interface OpenFile {
 }
 
 /**
- * The locked directory of a `durableMap`: the file in use, and at times a staged one. Each file in
- * use gets a new name: reads need the old one until the new one is open, and Windows replaces no
- * open file.
+ * The locked directory of a `durableMap`: the file in use, and at times a staged one and those of
+ * snapshots. Each file in use gets a new name: reads need the old one until the new one is open,
+ * and Windows replaces no open file.
  */
 export class MapDirectory {
   readonly #lock: DirectoryLock;
@@ -33,6 +35,7 @@ export class MapDirectory {
   /** That of the file in use. */
   #number = 0;
   #staged: OpenFile | null = null;
+  #scratchFiles = 0;
 
   private constructor(lock: DirectoryLock, failed: (error: Error) => void) {
     this.#lock = lock;
@@ -54,6 +57,9 @@ export class MapDirectory {
   async open(): Promise<DiskStore> {
     await this.#lock.claim();
     await this.unstage();
+    for (const name of await readdir(this.#lock.path)) {
+      if (SCRATCH_FILE.test(name)) await remove(join(this.#lock.path, name));
+    }
     this.#number = await newestMapFile(this.#lock.path);
     if (this.#number === 0) {
       const empty = await this.stage();
@@ -80,8 +86,7 @@ export class MapDirectory {
     if (staged !== this.#staged?.store) return;
     this.#staged = null;
     await staged?.records.close();
-    if (!this.#lock.isOurs()) return;
-    for (const ending of ['', LOCK_ENDING]) await remove(this.#stagedPath + ending);
+    await this.#remove(this.#stagedPath);
   }
 
   /**
@@ -141,6 +146,20 @@ export class MapDirectory {
     }
   }
 
+  async #remove(path: string): Promise<void> {
+    if (!this.#lock.isOurs()) return;
+    for (const ending of ['', LOCK_ENDING]) await remove(path + ending);
+  }
+
+  async #openScratch(): Promise<ScratchFile> {
+    this.#scratchFiles += 1;
+    const path = join(this.#lock.path, `snapshot-${this.#scratchFiles}.mdb`);
+    this.#lock.check();
+    await checkRoom(this.#lock.path);
+    const file = await openLMDBFile(path, true);
+    return { file, remove: () => file.close().then(() => this.#remove(path)) };
+  }
+
   async #openFile(path: string, failed: (error: Error) => void): Promise<OpenFile> {
     const file = await openLMDBFile(path);
     const watched = new WatchedFile(path);
@@ -148,6 +167,7 @@ export class MapDirectory {
       path: this.#lock.path,
       checkOwner: () => this.#lock.check(),
       checkFile: () => watched.check(),
+      openScratch: () => this.#openScratch(),
       failed,
     });
     return { store: new DiskStore(records), watched };

@@ -4,7 +4,8 @@ import { slotOf } from '../deadlines.ts';
 import type { MapKey } from '../map-key.ts';
 import type { Stored } from '../map-store.ts';
 import { unpackInto } from '../packed-bytes.ts';
-import { CHECKSUM_BYTES, type KeyRange, type RecordKey } from './records.ts';
+import type { KeyRange, RecordKey } from './record-ranges.ts';
+import { CHECKSUM_BYTES } from './records.ts';
 
 const DEADLINE = 'd';
 export const HEADER = 'h';
@@ -72,10 +73,14 @@ export function entriesWith(prefix: string): KeyRange {
 }
 
 /** The record of an entry, with room for its checksum. */
-export function entryRecord(key: MapKey, { bytes, revision, endsMs }: Stored): Buffer {
+export function entryRecord(
+  key: MapKey,
+  { bytes, revision, endsMs }: Stored,
+  allocate: (length: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
   const rest = typeof key === 'string' ? key.slice(KEPT_LENGTH) : '';
   const valueAt = REST_AT + 2 * rest.length;
-  const record = Buffer.allocUnsafe(valueAt + bytes.length);
+  const record = allocate(valueAt + bytes.length);
   record.writeDoubleBE(revision, REVISION_AT);
   record.writeDoubleBE(endsMs ?? NEVER, ENDS_AT);
   record.writeUInt16BE(valueAt - REST_AT, REST_BYTES_AT);

@@ -2,16 +2,20 @@ import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { onDisk } from '../../../internal/thread-pool.ts';
 import { asError } from '../../../raft/errors.ts';
+import { statistic } from '../../../store/lmdb/lmdb-environment.ts';
 import { readError, writeError } from '../../../store/lmdb/lmdb-errors.ts';
-import type { LMDBFile, ReadTransaction } from '../../../store/lmdb/lmdb-file.ts';
-
-/** A key in LMDB, with a character for each byte: strings compare as LMDB compares the bytes. */
-export type RecordKey = string;
-/** From the first key to before the second. */
-export type KeyRange = readonly [RecordKey, RecordKey];
-type Pair = readonly [RecordKey, Buffer];
-/** Records that LMDB may not have yet; `null` for one that is deleted. */
-type Changes = Map<RecordKey, Buffer | null>;
+import type { LMDBFile } from '../../../store/lmdb/lmdb-file.ts';
+import { FileSnapshot, type ScratchFile } from './file-snapshot.ts';
+import {
+  type Changes,
+  inParts,
+  type KeyRange,
+  merge,
+  type Pair,
+  type Part,
+  type RecordKey,
+  readPart,
+} from './record-ranges.ts';
 
 /** A record begins with the CRC-32 of its key and its other bytes. */
 export const CHECKSUM_BYTES = 4;
@@ -21,20 +25,18 @@ const WRITE_BYTES = 2 ** 20;
 const MAX_UNWRITTEN_BYTES = 8 * 2 ** 20;
 /** What a change counts beside its key and record. */
 const CHANGE_BYTES = 64;
-/** About how much a range reads at once. */
-const READ_BYTES = 64 * 1024;
 
-const bytesOf = (key: RecordKey): Buffer => Buffer.from(key, 'latin1');
-const asBuffer = (bytes: Uint8Array): Buffer =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+/** Longer than any key of LMDB. */
+const keyBytes = Buffer.alloc(2048);
 
-function checksumOf(key: Uint8Array, record: Uint8Array): number {
-  return crc32(record, CHECKSUM_BYTES, record.length, crc32(key));
+export function checksumOf(key: RecordKey, record: Uint8Array): number {
+  const ofKey = crc32(keyBytes, 0, keyBytes.write(key, 'latin1'));
+  return crc32(record, CHECKSUM_BYTES, record.length, ofKey);
 }
 
-/** The records as they were at one moment. */
+/** The records as they were at one moment. They can be read once. */
 export interface RecordsSnapshot {
-  range(range: KeyRange): Iterable<Pair>;
+  readonly pairs: Iterable<Pair>;
   release(): void;
 }
 
@@ -46,6 +48,8 @@ export interface RecordsOptions {
   readonly checkOwner: () => void;
   /** Throws if the file has not been at its path for a second. */
   readonly checkFile: () => void;
+  /** Makes a file for a snapshot. */
+  readonly openScratch: () => Promise<ScratchFile>;
   /** Is told of damage, and of a read or write that failed. */
   readonly failed: (error: Error) => void;
 }
@@ -68,7 +72,7 @@ export class Records {
   #lastWrite: Promise<void> = Promise.resolve();
   /** True while that write waits for the one before it. */
   #isWriteQueued = false;
-  readonly #snapshots = new Set<ReadTransaction>();
+  readonly #snapshots = new Set<FileSnapshot>();
 
   constructor(file: LMDBFile, options: RecordsOptions) {
     this.#file = file;
@@ -80,11 +84,8 @@ export class Records {
     if (changed === undefined) changed = this.#committed.get(key);
     if (changed === undefined) changed = this.#inWrite.get(key);
     if (changed !== undefined) return changed ?? undefined;
-    return this.#read((file) => {
-      const bytes = bytesOf(key);
-      const record = file.getBinary(bytes);
-      return record && this.#checked(bytes, record);
-    });
+    const record = this.#read((file) => file.getBinary(key));
+    return record && this.#checked(key, record);
   }
 
   /**
@@ -92,29 +93,30 @@ export class Records {
    * that changes meanwhile may be given in either state.
    */
   range(range: KeyRange): Iterable<Pair> {
-    return merge(this.#stored(range), [this.#inWrite, this.#committed], range);
+    const stored = inParts(range, (rest) => this.#part(rest));
+    return merge(stored, [this.#inWrite, this.#committed], range);
   }
 
-  /** Holds a read transaction until `release`. */
-  snapshot(): RecordsSnapshot {
-    // The transaction may or may not have the write that runs; its changes cover both cases.
-    const changes = [this.#inWrite, new Map(this.#committed)];
-    const shared = this.#read((file) => file.useReadTransaction());
-    const own = { done: () => shared.done() };
-    this.#snapshots.add(own);
-    const transaction = (): ReadTransaction => {
-      if (this.#snapshots.has(own)) return shared;
-      throw new RaftError('ERR_STORE_CLOSED', 'the snapshot of the map was released');
-    };
+  /** The committed records in a range, as they are now. */
+  snapshot(range: KeyRange): RecordsSnapshot {
+    const snapshot = new FileSnapshot(range, {
+      path: this.#options.path,
+      openScratch: this.#options.openScratch,
+      get: (key) => this.#read((file) => file.getBinary(key)),
+      part: (rest) => this.#part(rest),
+      check: this.#checked,
+    });
+    this.#snapshots.add(snapshot);
     return {
-      range: (range) => merge(this.#stored(range, transaction), changes, range),
-      release: () => void (this.#snapshots.delete(own) && own.done()),
+      // The file may or may not have the write that runs; its changes cover both cases.
+      pairs: merge(snapshot.pairs(), [this.#inWrite, this.#committed], range),
+      release: () => void snapshot.release().then(() => this.#snapshots.delete(snapshot)),
     };
   }
 
   /** Inside {@link Records.transact}. Fills in the checksum, and keeps `record`. */
   put(key: RecordKey, record: Buffer): void {
-    record.writeUInt32BE(checksumOf(bytesOf(key), record));
+    record.writeUInt32BE(checksumOf(key, record));
     this.#uncommitted.set(key, record);
   }
 
@@ -137,6 +139,18 @@ export class Records {
     } finally {
       this.#uncommitted.clear();
     }
+  }
+
+  /** Lets `queue` write into a new file, before its first transaction. Resolves when that is on disk. */
+  writeDirectly(sizeBytes: number, queue: (file: LMDBFile) => void): Promise<void> {
+    this.#lastWrite = this.#lastWrite.then(() => this.#batch(sizeBytes, queue));
+    this.#lastWrite.catch(this.#options.failed);
+    return this.#lastWrite;
+  }
+
+  /** How many records the file has. */
+  get count(): number {
+    return this.#read((file) => statistic(file.getStats(), 'entryCount'));
   }
 
   /** True if the next transaction should wait for {@link Records.sync}. */
@@ -195,10 +209,9 @@ export class Records {
   }
 
   async #closeFile(): Promise<void> {
-    for (const transaction of this.#snapshots) transaction.done();
-    this.#snapshots.clear();
     const file = this.#file;
     this.#file = null;
+    await Promise.all(Array.from(this.#snapshots, (snapshot) => snapshot.release()));
     await file?.close();
   }
 
@@ -207,51 +220,38 @@ export class Records {
     const [changes, sizeBytes] = [this.#committed, this.#committedBytes];
     if (changes.size === 0) return;
     [this.#inWrite, this.#committed, this.#committedBytes] = [changes, new Map(), 0];
-    const file = this.#openFile();
-    const queue = (): void => {
+    for (const snapshot of [...this.#snapshots]) await snapshot.save(changes.keys());
+    await this.#batch(sizeBytes, (file) => {
       for (const [key, record] of changes) {
-        if (record === null) file.remove(bytesOf(key));
-        else file.put(bytesOf(key), record);
+        if (record === null) file.remove(key);
+        else file.put(key, record);
       }
-    };
+    });
+    this.#inWrite = new Map();
+  }
+
+  async #batch(sizeBytes: number, queue: (file: LMDBFile) => void): Promise<void> {
+    const file = this.#openFile();
     try {
       this.#options.checkOwner();
-      await onDisk(() => file.batch(queue));
+      await onDisk(() => file.batch(() => queue(file)));
       this.#options.checkOwner();
       this.#options.checkFile();
     } catch (thrown) {
       throw await writeError(thrown, this.#options.path, sizeBytes);
     }
     file.resetReadTxn();
-    this.#inWrite = new Map();
   }
 
-  /** What LMDB has. No cursor is open while the caller has a record. */
-  *#stored([first, end]: KeyRange, transaction?: () => ReadTransaction): Generator<Pair, void> {
-    for (let start: RecordKey | null = first; start !== null; ) {
-      const range = { start: bytesOf(start), end: bytesOf(end) };
-      const pairs: Pair[] = [];
-      start = this.#read((file) => {
-        let sizeBytes = 0;
-        const found = file.getRange(transaction ? { ...range, transaction: transaction() } : range);
-        for (const { key, value } of found) {
-          const text = asBuffer(key).toString('latin1');
-          if (sizeBytes >= READ_BYTES) return text;
-          pairs.push([text, this.#checked(key, value)]);
-          sizeBytes += key.length + value.length;
-        }
-        return null;
-      });
-      yield* pairs;
-    }
+  #part(range: KeyRange): Part {
+    return this.#read((file) => readPart(file, range, this.#checked));
   }
 
-  #checked(key: Uint8Array, bytes: Uint8Array): Buffer {
-    const record = asBuffer(bytes);
+  readonly #checked = (key: RecordKey, record: Buffer): Buffer => {
     const isWhole = record.length >= CHECKSUM_BYTES;
     if (isWhole && record.readUInt32BE() === checksumOf(key, record)) return record;
     throw this.damaged('a record has a wrong checksum');
-  }
+  };
 
   #read<T>(read: (file: LMDBFile) => T): T {
     try {
@@ -274,24 +274,4 @@ export class Records {
 export function notOpen(path: string): RaftError {
   const advice = 'use it after startReplica() has resolved, and until the replica stops';
   return new RaftError('ERR_STORE_CLOSED', `the map at ${path} is not open: ${advice}`);
-}
-
-/** Lays changes over sorted records, the later over the earlier. Copies them during the call. */
-function merge(stored: Iterable<Pair>, layers: Changes[], [first, end]: KeyRange): Iterable<Pair> {
-  const changes: Changes = new Map();
-  for (const layer of layers) {
-    for (const [key, record] of layer) if (key >= first && key < end) changes.set(key, record);
-  }
-  const added = [...changes].filter((pair): pair is [RecordKey, Buffer] => pair[1] !== null);
-  added.sort(([a], [b]) => (a < b ? 1 : -1));
-  return (function* () {
-    for (const pair of stored) {
-      for (let next = added.at(-1); next !== undefined && next[0] <= pair[0]; next = added.at(-1)) {
-        added.pop();
-        yield next;
-      }
-      if (!changes.has(pair[0])) yield pair;
-    }
-    yield* added.reverse();
-  })();
 }
