@@ -260,7 +260,7 @@ export class NodeRunner implements NodeContext {
     this.post({ kind: 'start' });
     this.snapshots.start();
     if (this.durable === null) return;
-    this.durable.onSwapped = () => this.snapshots.take();
+    this.durable.onCheckpointDue = () => this.snapshots.take();
     if (this.durable.needsCheckpoint) this.snapshots.take();
   }
 

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { startServers } from '../../../dev/fixtures/durable/servers.ts';
 import { Gate } from '../../../dev/fixtures/runtime.ts';
 import { isCheckpoint } from '../../durable/checkpoint-format.ts';
+import type { SnapshotMeta } from '../../ports/snapshot.ts';
 
 describe('installing is: stage, store, swap, checkpoint', () => {
   it.each([true, false])('the next start stages nothing; readable: %s', async (isReadable) => {
@@ -36,6 +37,50 @@ describe('installing is: stage, store, swap, checkpoint', () => {
     await expect(servers.restore(leader, ['x'])).rejects.toThrow('ENOSPC');
     expect(await leader.snaps.list()).toEqual([]);
     await servers.expectEachOnce();
+  });
+
+  it.each(['chunk', 'after stage'])(
+    'a disk that is full at %s stops the follower',
+    async (step) => {
+      const { servers, leader, follower } = await startServers(3);
+      await servers.leaveBehind(leader, follower);
+      follower.at(step, () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' })));
+      servers.cluster.connect();
+      await servers.time.until(() => follower.raft.fatal !== null);
+      expect(follower.raft.fatal).toMatchObject({ code: 'ERR_STORE_FULL' });
+      expect(follower.raft.fatal?.message).toMatch(/no room to install a snapshot of \d+ bytes/);
+      await servers.time.pass(200);
+      const taken = leader.count('snapshot');
+      await servers.time.pass(3000);
+      expect([leader.count('snapshot'), await follower.snaps.list()]).toEqual([taken, []]);
+      follower.onStep = () => {};
+      await follower.restart();
+      await servers.expectEachOnce();
+    },
+  );
+
+  it('a full disk of the leader does not stop the follower', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    await servers.leaveBehind(leader, follower);
+    leader.at('before read', () => {
+      if (leader.database.openSnapshots > 1) return;
+      leader.onStep = () => {};
+      throw Object.assign(new Error('full'), { code: 'ENOSPC' });
+    });
+    servers.cluster.connect();
+    await servers.time.until(() => follower.count('swap') > 0);
+    await servers.expectEachOnce();
+  });
+
+  it('checkpoints end although the store keeps every snapshot', async () => {
+    const { servers, leader } = await startServers(1);
+    const { list } = leader.snaps;
+    const all: SnapshotMeta[] = [];
+    leader.at('after close', async () => void all.unshift(...(await list())));
+    leader.snaps.list = async () => all;
+    await servers.restore(leader, ['x']);
+    await servers.time.pass(1000);
+    expect(all).toHaveLength(1 + 8);
   });
 
   it('a failed swap stops the node, and the next start swaps', async () => {

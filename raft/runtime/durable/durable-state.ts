@@ -15,12 +15,13 @@ import {
 } from '../../durable/database.ts';
 import { asError, ErrRaftShutdown } from '../../errors.ts';
 import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
-import type { SnapshotIdentity } from '../../ports/snapshot.ts';
-import type { SnapshotEnd } from '../../ports/stable.ts';
+import type { SnapshotIdentity, SnapshotStore } from '../../ports/snapshot.ts';
 import { SnapshotStream } from '../fsm/snapshot-stream.ts';
 
 /** A method of a machine that takes longer is named in the log. */
 const SLOW_MS = 5000;
+/** A store may keep all its snapshots, so no more checkpoints than these follow a swap. */
+const MAX_CHECKPOINTS = 8;
 
 /**
  * Makes the checkpoints of an FSM with databases, and replaces its state by a full snapshot.
@@ -29,8 +30,8 @@ const SLOW_MS = 5000;
  * are at least as far. If it is a full one, their state is unknown, and the start replaces it.
  */
 export class DurableState {
-  /** Called after a swap: until the next checkpoint, each start would stage the snapshot again. */
-  onSwapped: () => void = () => {};
+  /** Called after a swap, and after each checkpoint that leaves {@link needsCheckpoint} true. */
+  onCheckpointDue: () => void = () => {};
   readonly #fsm: FSM;
   readonly #databases: Databases;
   readonly #streams = new Set<SnapshotStream>();
@@ -40,8 +41,8 @@ export class DurableState {
   #staging: Promise<unknown> = Promise.resolve();
   /** Syncs and swaps run one after the other: a swap closes the files that a sync uses. */
   #tail: Promise<unknown> = Promise.resolve();
-  /** The snapshot of the last swap, until a checkpoint follows it. */
-  #swapped: SnapshotEnd | null = null;
+  /** The snapshot of the last swap, until checkpoints have taken its place in the store. */
+  #swapped: { readonly id: string; checkpoints: number } | null = null;
   #isStopped = false;
 
   private constructor(fsm: FSM, databases: Databases) {
@@ -76,7 +77,10 @@ export class DurableState {
     return this.#databases.maxBytes();
   }
 
-  /** True while a start would fill databases from the newest snapshot in the store. */
+  /**
+   * True while the store has the snapshot of the last swap. It is as large as the databases, and
+   * while it is the newest, a start fills them from it.
+   */
   get needsCheckpoint(): boolean {
     return this.#swapped !== null;
   }
@@ -116,10 +120,15 @@ export class DurableState {
     };
   }
 
-  /** A checkpoint is in the store. It may have been taken before the last swap. */
-  checkpointStored({ index, term }: SnapshotEnd): void {
+  /** A checkpoint is in the store, which drops a snapshot only when it has enough newer ones. */
+  async checkpointStored(snaps: Pick<SnapshotStore, 'list'>): Promise<void> {
     const swapped = this.#swapped;
-    if (swapped && (term - swapped.term || index - swapped.index) >= 0) this.#swapped = null;
+    if (swapped === null) return;
+    swapped.checkpoints += 1;
+    const isKept = (await snaps.list()).some(({ id }) => id === swapped.id);
+    if (this.#swapped !== swapped) return;
+    if (isKept && swapped.checkpoints < MAX_CHECKPOINTS) this.onCheckpointDue();
+    else this.#swapped = null;
   }
 
   /** Takes a full snapshot between two batches. A swap or the shutdown ends it. */
@@ -167,9 +176,9 @@ export class DurableState {
     await this.#endSnapshots(new RaftError('ERR_SNAPSHOT', 'a newer snapshot replaced the state'));
     const { used } = this;
     await this.#inTurn(used, (database) => database.swap(snapshot));
-    this.#swapped = used.length > 0 ? snapshot : null;
+    this.#swapped = used.length > 0 ? { id: snapshot.id, checkpoints: 0 } : null;
     this.#databases.swapped();
-    if (this.needsCheckpoint) this.onSwapped();
+    if (this.needsCheckpoint) this.onCheckpointDue();
   }
 
   /** Fails a `stage` that is under way, and begins no other and no sync. */

@@ -48,7 +48,7 @@ export class ChunkPump {
    */
   async copy(
     reader: HeldReader,
-    sink: SnapshotSink,
+    sink: Pick<SnapshotSink, 'write'>,
     size: number,
     count: (bytes: number) => void = () => {},
   ): Promise<void> {

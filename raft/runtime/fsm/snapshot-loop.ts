@@ -152,7 +152,7 @@ export class SnapshotLoop {
   }
 
   async #persist({ index, term, snapshot }: CapturedState): Promise<string> {
-    const { node, telemetry, durable } = this.#context;
+    const { node, parts, telemetry, durable } = this.#context;
     const members = await configurationAt(this.#context, index);
     node.log.info({ index }, 'starting snapshot up to');
     const startMs = telemetry.nowMs();
@@ -161,9 +161,9 @@ export class SnapshotLoop {
     );
     telemetry.took('raft.snapshot.create', startMs);
     await this.#write(sink, () => persistInto(sink, snapshot));
-    durable?.checkpointStored({ index, term });
     this.#onTaken(index, term);
     node.log.info({ index }, 'snapshot complete up to');
+    if (durable !== null) await durable.checkpointStored(parts.snaps);
     return sink.id();
   }
 

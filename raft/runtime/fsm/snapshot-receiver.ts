@@ -3,6 +3,7 @@ import { RaftError } from '../../../internal/raft-error.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/request-id.ts';
 import { asError, hasCode, wrapError } from '../../errors.ts';
+import { reasonOf } from '../../failure.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
@@ -69,6 +70,7 @@ export class SnapshotReceiver {
       return asError(error);
     }
     const error = await this.restore(sink, effect);
+    if (error !== null) this.#stopIfFull(error, effect);
     // A shutdown ends the staging of a database, which says nothing about the snapshot.
     if (error === null || this.#context.isStopped) return error;
     const { log, self, leaderID, leaderAddress } = this.#context.node;
@@ -138,8 +140,16 @@ export class SnapshotReceiver {
     const { size } = effect;
     const message = 'snapshot network transfer progress';
     const progress = new SnapshotProgress(log, clock, message, size, {});
+    const write = async (chunk: Uint8Array): Promise<number> => {
+      try {
+        return await sink.write(chunk);
+      } catch (thrown) {
+        this.#stopIfFull(asError(thrown), effect);
+        throw thrown;
+      }
+    };
     try {
-      await this.#pump.copy(reader, sink, size, (bytes) => progress.count(bytes));
+      await this.#pump.copy(reader, { write }, size, (bytes) => progress.count(bytes));
       log.info({ bytes: size }, 'copied to local snapshot');
       return sink;
     } catch (thrown) {
@@ -155,6 +165,14 @@ export class SnapshotReceiver {
     }
   }
 
+  /** The leader would send the whole state again and again, and fill this disk each time. */
+  #stopIfFull(cause: Error, { size }: EffectOf<'receiveSnapshot'>): void {
+    if (reasonOf(cause).code !== 'ERR_STORE_FULL') return;
+    const text = `the disk has no room to install a snapshot of ${size} bytes: ${cause.message}`;
+    const advice = 'Give this server more room, and start it again';
+    this.#context.fail(new RaftError('ERR_STORE_FULL', `${text}. ${advice}`, { cause }));
+  }
+
   #cancel(sink: SnapshotSink): Promise<void> {
     const cancelling = cancelSink(sink, this.#context.node.log);
     return this.#context.watchdog.whileSnapshot('cancel of a snapshot', cancelling);
@@ -167,6 +185,7 @@ export class SnapshotReceiver {
     } catch (thrown) {
       const { log } = this.#context.node;
       log.error({ error: asError(thrown) }, 'failed to create snapshot to install');
+      this.#stopIfFull(asError(thrown), effect);
       throw wrapError('ERR_SNAPSHOT', 'failed to create snapshot', thrown);
     }
   }

@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -8,6 +8,7 @@ import { waitFor } from '../../../dev/processes/cluster/wait.ts';
 import { flipBit, recordsOf } from '../../../dev/processes/faults/damage.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { seededRandom } from '../../../internal/random.ts';
+import { isCheckpoint } from '../../../raft/durable/checkpoint-format.ts';
 import { decodeSnapshot } from '../../events/snapshot-stream.ts';
 import { durableMap, replicatedMap, resetReplica, startReplica } from '../../index.ts';
 import { DurableMapMachine } from './durable-map-machine.ts';
@@ -90,5 +91,14 @@ describe('a replica with a durableMap', () => {
     await until(() => replica.ready || !replica.live);
     expect(map.list()).toEqual(b.map.list());
     expect(map.size).toBe(1);
+    const stored = join(dataOf('c'), 'snapshots');
+    await replica.sync(GENEROUS_MS);
+    const states = async () => {
+      const names = await readdir(stored);
+      return Promise.all(names.map((name) => readFile(join(stored, name, 'state.bin'))));
+    };
+    await expect
+      .poll(async () => (await states()).every(isCheckpoint), { timeout: GENEROUS_MS })
+      .toBe(true);
   });
 });
