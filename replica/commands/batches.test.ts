@@ -248,7 +248,9 @@ describe('durable machines', () => {
   it('are not staged with success if the rest of the snapshot is wrong', async () => {
     const bytes = await snapshotInMemory();
     const { databases } = await mixed();
-    await expect(databases?.stage(streamOf([bytes, Uint8Array.of(0)]))).rejects.toThrow('its end');
+    await expect(databases?.stage(streamOf([bytes, Uint8Array.of(0, 1)]))).rejects.toThrow(
+      'its end',
+    );
     const y = { ...list(), parseItem: fail };
     const picky = await start({ '': new SimulatedDatabase().machine(), x: list(), y });
     await expect(picky.databases?.stage(streamOf([bytes]))).rejects.toThrow(/^no$/);

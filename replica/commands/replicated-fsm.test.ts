@@ -237,7 +237,7 @@ it('checks all items of a snapshot and its end, and restores none', async () => 
     [1, 1],
     [2, 1],
   ]);
-  await expect(fsm.checkRestore(chunkOf(Uint8Array.of(...bytes, 0)))).rejects.toThrow('its end');
+  await expect(fsm.checkRestore(chunkOf(Uint8Array.of(...bytes, 1)))).rejects.toThrow('its end');
   parseItem.mockReturnValue(new Error('no item'));
   await expect(fsm.checkRestore(chunkOf(bytes))).rejects.toThrow('no item');
   expect(restore).not.toHaveBeenCalled();
