@@ -21,8 +21,8 @@ export abstract class MapStore {
   /** Each key is in the store at the moment when it is given. */
   abstract keys(): IterableIterator<MapKey>;
 
-  /** The keys with this prefix, in any order. */
-  abstract startingWith(prefix: string): MapKey[];
+  /** The first `limit` keys that have the prefix and come after `after`, sorted. */
+  abstract list(prefix: string, after: MapKey, limit: number): MapKey[];
 
   /** The keys that end in a span of time, sorted: see `slotsIn`. */
   abstract endingIn(fromMs: number, toMs: number): MapKey[];

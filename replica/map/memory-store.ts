@@ -9,7 +9,7 @@ export class MemoryStore extends MapStore {
   revision = 0;
   readonly #entries = newCowMap<MapKey, Stored>();
   readonly #deadlines = new Deadlines();
-  /** Made by the first search for a prefix: without one, starts and writes sort nothing. */
+  /** Made by the first `list`: without one, starts and writes sort nothing. */
   #sorted: SortedKeys | null = null;
 
   get size(): number {
@@ -29,11 +29,9 @@ export class MemoryStore extends MapStore {
     return this.#entries.keys();
   }
 
-  /** The keys with this prefix: sorted, but for the empty prefix in the order of insertion. */
-  startingWith(prefix: string): MapKey[] {
-    if (prefix === '') return [...this.keys()];
+  list(prefix: string, after: MapKey, limit: number): MapKey[] {
     this.#sorted ??= new SortedKeys(this.keys());
-    return this.#sorted.startingWith(prefix);
+    return this.#sorted.list(prefix, after, limit);
   }
 
   endingIn(fromMs: number, toMs: number): MapKey[] {

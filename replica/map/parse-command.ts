@@ -1,6 +1,5 @@
 import { describe, invalidArgument, readOptions, throwInvalid } from '../../internal/checks.ts';
-import { MAX_KEY_LENGTH } from '../../snapshot/value/value-format.ts';
-import type { MapKey } from './map-key.ts';
+import { type MapKey, parseKey } from './map-key.ts';
 
 /** The most checks of a transaction, and the most changes: no other command runs meanwhile. */
 const MAX_PARTS = 1000;
@@ -105,17 +104,6 @@ function parseCheck(name: string, value: unknown): Check {
   if (revision !== null || comparesValue)
     return { key, revision, comparesValue, value: fields.value };
   throw invalidArgument(`${name} must have revision or value, got neither`);
-}
-
-function parseKey(name: string, key: unknown): MapKey {
-  if (typeof key === 'string' && key.length <= MAX_KEY_LENGTH) return key;
-  // A `Map` turns the key -0 into 0, and watches must report the same key.
-  if (typeof key === 'number' && Number.isFinite(key)) return key === 0 ? 0 : key;
-  return throwInvalid(
-    name,
-    `a finite number or a string of at most ${MAX_KEY_LENGTH} characters`,
-    key,
-  );
 }
 
 function parseTTL(name: string, ttl: unknown): number | null {

@@ -1,9 +1,9 @@
 import { readOptions, throwInvalid } from '../../internal/checks.ts';
-import { readString } from '../../internal/readers.ts';
+import { readCount, readString } from '../../internal/readers.ts';
 import { isAbortSignal } from '../../raft/timeout.ts';
 import type { DurableMachine } from '../../raft/typed/durable-machine.ts';
 import type { AnyMachine, StateMachine } from '../commands/state-machine.ts';
-import { compareKeys, type MapKey } from './map-key.ts';
+import { BEFORE_ALL_KEYS, type MapKey, parseKey } from './map-key.ts';
 import type { MapMachine } from './map-machine.ts';
 import { MemoryMapMachine } from './memory-map-machine.ts';
 import { type MapChange, type WatchOptions, watchMap } from './watch.ts';
@@ -22,6 +22,10 @@ export interface MapEntry<K, V> {
 export interface ListOptions {
   /** The beginning of the keys. A key that is a number has none. Default: all keys. */
   readonly prefix?: string | undefined;
+  /** Only keys that come after this one, which need not be in the map. Default: from the first. */
+  readonly after?: MapKey | undefined;
+  /** At most this many entries, a whole number from 1. Default: all. */
+  readonly limit?: number | undefined;
 }
 
 /** What `startReplica` takes as a machine: your own, in memory or on disk, or a map. */
@@ -108,13 +112,16 @@ export class ReplicatedMap<K extends MapKey, V> {
 
   /**
    * The entries whose keys begin with a prefix, ordered by key: numbers first, then strings as `<`
-   * compares them. The first call with a prefix sorts the keys; later ones cost what they return.
-   * Throws `ERR_INVALID_ARGUMENT` for wrong options.
+   * compares them. To read in pages, give a `limit`, and as `after` the last key of the page before.
+   * In memory, the first call sorts the keys; later ones cost what they return. Throws
+   * `ERR_INVALID_ARGUMENT` for wrong options.
    */
   list(options: ListOptions = {}): MapEntry<K, V>[] {
-    const { prefix = '' } = readOptions('options', options, ['prefix']);
-    if (typeof prefix !== 'string') return throwInvalid('prefix', 'a string', prefix);
-    const keys = this.#machine.store.startingWith(prefix).sort(compareKeys) as K[];
+    const given = readOptions('options', options, ['prefix', 'after', 'limit']);
+    const prefix = given.prefix === undefined ? '' : readString('prefix', given.prefix);
+    const after = given.after === undefined ? BEFORE_ALL_KEYS : parseKey('after', given.after);
+    const limit = given.limit === undefined ? Infinity : readCount('limit', given.limit);
+    const keys = this.#machine.store.list(prefix, after, limit) as K[];
     return keys.map((key) => ({ key, value: this.get(key) as V, revision: this.revision(key) }));
   }
 

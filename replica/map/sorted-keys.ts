@@ -1,4 +1,4 @@
-import { compareKeys, type MapKey } from './map-key.ts';
+import { compareKeys, type MapKey, textOf } from './map-key.ts';
 
 /** A run that grows beyond twice this length is split, so an insertion moves few keys. */
 const RUN_LENGTH = 256;
@@ -15,14 +15,16 @@ function search(length: number, isBefore: (place: number) => boolean): number {
   return low;
 }
 
-/** A set of strings in order, which finds those with a prefix by binary search. */
+/** A set of keys in order, which finds the start of a list by binary search. */
 export class SortedKeys {
   /** Each run is sorted, is not empty, and comes before the next one. */
-  readonly #runs: string[][] = [];
+  readonly #runs: MapKey[][] = [];
 
-  /** @param keys numbers among them are left out, here and in all methods: they have no prefix */
   constructor(keys: Iterable<MapKey>) {
-    const sorted = [...keys].filter((key) => typeof key === 'string').sort();
+    const all = [...keys];
+    const numbers = all.filter((key) => typeof key === 'number').sort(compareKeys);
+    // Without a function to compare them, strings are sorted twice as fast.
+    const sorted = [...numbers, ...all.filter((key) => typeof key === 'string').sort()];
     for (let start = 0; start < sorted.length; start += RUN_LENGTH) {
       this.#runs.push(sorted.slice(start, start + RUN_LENGTH));
     }
@@ -30,7 +32,6 @@ export class SortedKeys {
 
   /** Adds a key that is not in the set. */
   add(key: MapKey): void {
-    if (typeof key !== 'string') return;
     const { number, run, place } = this.#find(key);
     if (run.length === 0) this.#runs.push(run);
     run.splice(place, 0, key);
@@ -39,19 +40,19 @@ export class SortedKeys {
 
   /** Removes a key that is in the set. */
   delete(key: MapKey): void {
-    if (typeof key !== 'string') return;
     const { number, run, place } = this.#find(key);
     run.splice(place, 1);
     if (run.length === 0) this.#runs.splice(number, 1);
   }
 
-  /** The keys that begin with `prefix`, in order. */
-  startingWith(prefix: string): string[] {
-    const found: string[] = [];
-    for (let { number, place } = this.#find(prefix); number < this.#runs.length; number += 1) {
+  /** See `MapStore.list`. */
+  list(prefix: string, after: MapKey, limit: number): MapKey[] {
+    const found: MapKey[] = [];
+    const first = prefix !== '' && compareKeys(after, prefix) < 0 ? prefix : after;
+    for (let { number, place } = this.#find(first); number < this.#runs.length; number += 1) {
       for (const key of this.#runs[number]?.slice(place) ?? []) {
-        if (!key.startsWith(prefix)) return found;
-        found.push(key);
+        if (found.length === limit || !textOf(key).startsWith(prefix)) return found;
+        if (key !== after) found.push(key);
       }
       place = 0;
     }
@@ -59,9 +60,9 @@ export class SortedKeys {
   }
 
   /** Where a key is, or would be inserted. */
-  #find(key: string): { number: number; run: string[]; place: number } {
+  #find(key: MapKey): { number: number; run: MapKey[]; place: number } {
     const runs = this.#runs;
-    const isBefore = (other = ''): boolean => compareKeys(other, key) < 0;
+    const isBefore = (other: MapKey = ''): boolean => compareKeys(other, key) < 0;
     const number = search(Math.max(runs.length - 1, 0), (at) => isBefore(runs[at]?.at(-1)));
     const run = runs[number] ?? [];
     return { number, run, place: search(run.length, (at) => isBefore(run[at])) };

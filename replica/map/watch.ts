@@ -1,7 +1,7 @@
 import { onAbort } from '../../internal/abort.ts';
 import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { type Change, cursorOf, type MapHistory, type Subscriber } from './map-history.ts';
-import type { MapKey } from './map-key.ts';
+import { BEFORE_ALL_KEYS, type MapKey } from './map-key.ts';
 import type { MapStore } from './map-store.ts';
 import { unpackValue } from './packed-bytes.ts';
 
@@ -121,7 +121,9 @@ class Watch implements Subscriber {
   #reset(): AnyChange {
     const { store, history } = this.#map;
     const entries = new Map<MapKey, unknown>();
-    for (const key of store.startingWith(this.prefix)) entries.set(key, store.read(key));
+    const keys =
+      this.prefix === '' ? store.keys() : store.list(this.prefix, BEFORE_ALL_KEYS, Infinity);
+    for (const key of keys) entries.set(key, store.read(key));
     this.#unread = new RingBuffer(1);
     return { kind: 'reset', entries, cursor: history.cursor };
   }

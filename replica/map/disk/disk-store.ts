@@ -15,6 +15,7 @@ import {
   entryOfDeadline,
   entryRecord,
   HEADER,
+  keptPartOf,
   keyIn,
   slotKey,
   storedIn,
@@ -106,9 +107,18 @@ export class DiskStore extends MapStore {
     }
   }
 
-  startingWith(prefix: string): MapKey[] {
-    const keys = Array.from(this.records.range(entriesWith(prefix)), (pair) => keyIn(...pair));
-    return keys.filter((key) => textOf(key).startsWith(prefix));
+  list(prefix: string, after: MapKey, limit: number): MapKey[] {
+    const keys: MapKey[] = [];
+    let lastPart: MapKey | null = null;
+    for (const [entry, record] of this.records.range(entriesWith(prefix, after))) {
+      const key = keyIn(entry, record);
+      // Long keys with the same kept part are in the order of their hashes, so all are looked at.
+      if (keys.length >= limit && keptPartOf(key) !== lastPart) break;
+      lastPart = keptPartOf(key);
+      if (compareKeys(key, after) > 0 && textOf(key).startsWith(prefix)) keys.push(key);
+      if (keys.length > 2 * limit) keys.sort(compareKeys).splice(limit);
+    }
+    return keys.sort(compareKeys).slice(0, limit);
   }
 
   endingIn(fromMs: number, toMs: number): MapKey[] {

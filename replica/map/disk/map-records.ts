@@ -1,7 +1,7 @@
 /** The records in the file of a `durableMap`; `docs/formats.md` describes them. */
 import { createHash } from 'node:crypto';
 import { slotOf } from '../deadlines.ts';
-import type { MapKey } from '../map-key.ts';
+import { compareKeys, type MapKey } from '../map-key.ts';
 import type { Stored } from '../map-store.ts';
 import { unpackInto } from '../packed-bytes.ts';
 import type { KeyRange, RecordKey } from './record-ranges.ts';
@@ -64,12 +64,17 @@ export function entryKey(key: MapKey): RecordKey {
   return entryKey(key.slice(0, KEPT_LENGTH)) + hash;
 }
 
-/** The entries that may have a prefix. For a long prefix, some of them do not have it. */
-export function entriesWith(prefix: string): KeyRange {
-  if (prefix === '') return ENTRIES;
-  const first = entryKey(prefix.slice(0, KEPT_LENGTH));
+/** The part of a key by which its record is sorted. */
+export function keptPartOf(key: MapKey): MapKey {
+  return typeof key === 'string' ? key.slice(0, KEPT_LENGTH) : key;
+}
+
+/** The entries that may have a prefix and come after a key. Some of them do not. */
+export function entriesWith(prefix: string, after: MapKey): KeyRange {
+  if (prefix === '') return [entryKey(keptPartOf(after)), ENTRIES[1]];
+  const first = compareKeys(after, prefix) < 0 ? prefix : after;
   // Longer than a hash, which may begin with any bytes.
-  return [first, first + BEYOND.repeat(33)];
+  return [entryKey(keptPartOf(first)), entryKey(keptPartOf(prefix)) + BEYOND.repeat(33)];
 }
 
 /** The record of an entry, with room for its checksum. */
