@@ -159,6 +159,13 @@ export class Decoder {
     this.#at += scanner.position;
   }
 
+  /** The next value as it is encoded. Unlike other results, it is a part of the input. */
+  encoded(): Uint8Array {
+    const start = this.#at;
+    this.skip();
+    return this.#bytes.subarray(start, this.#at);
+  }
+
   /** Bytes of the string or byte slice that starts here; -1 for nil. */
   #rawHeader(): number {
     const head = this.#take();

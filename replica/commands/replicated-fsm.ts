@@ -113,7 +113,9 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     // The version in force may still rise to that of this code: until then the leader decides.
     if (machine.parseCommand === undefined || (own > 1 && this.versionOf(name) < own)) return data;
     try {
-      commandOf(machine, data, own);
+      // Built-in machines change no command, so they need no copy. The leader checks the bytes.
+      if (machine instanceof BuiltInMachine) machine.parseCommand(command, own);
+      else commandOf(machine, data, own);
     } catch (thrown) {
       throw wrapError('ERR_INVALID_ARGUMENT', 'the state machine refuses the command', thrown);
     }

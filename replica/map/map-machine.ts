@@ -5,13 +5,14 @@ import type { Log, MaybePromise } from '../../raft/ports/log.ts';
 import type { StateItem } from '../../raft/typed/state-item.ts';
 import { type BuiltInLog, BuiltInMachine } from '../commands/built-in.ts';
 import { nextNumber } from '../time/rising-number.ts';
+import { type EncodedValue, encodedValuesOf } from './encoded-values.ts';
 import { isEqual } from './equal-values.ts';
 import type { TransactionResult } from './map-command.ts';
 import { type Change, MapHistory } from './map-history.ts';
 import type { MapKey } from './map-key.ts';
 import { type MapItem, parseItem, stateItemsOfMap } from './map-snapshot.ts';
 import type { MapStore } from './map-store.ts';
-import { packValue } from './packed-bytes.ts';
+import { pack } from './packed-bytes.ts';
 import { type Check, type ParsedCommand, parseCommand, type Write } from './parse-command.ts';
 
 /**
@@ -58,33 +59,28 @@ export abstract class MapMachine extends BuiltInMachine {
   expire(fromMs: number, log: Log, _position?: Position): boolean {
     const keys = this.store.endingIn(fromMs, this.time.timeMs);
     if (keys.length === 0) return false;
-    const deletions = keys.map((key) => ({ key, value: undefined, ttlMs: null }));
-    this.#commit(deletions, log);
+    const deletions = keys.map((key) => ({ key, ttlMs: null }));
+    this.#commit(deletions, [], log);
     return true;
   }
 
   /** Applies a command, and returns its response. */
   protected execute(command: ParsedCommand, log: BuiltInLog): unknown {
-    if (command.kind === 'transaction') return this.#transact(command.checks, command.writes, log);
+    const values = encodedValuesOf(command, log.data ?? new Uint8Array());
+    if (command.kind === 'transaction') {
+      const failed = command.checks.filter((check) => !this.#holds(check)).map(({ key }) => key);
+      if (failed.length > 0) return { ok: false, failed } satisfies TransactionResult<MapKey>;
+      this.#commit(command.writes, values, log);
+      return { ok: true, revision: this.store.revision } satisfies TransactionResult<MapKey>;
+    }
     const { check, write } = command;
     if (check !== null && !this.#holds(check)) {
       const text = `expected another value of ${describe(check.key)}: read it again`;
       return new RaftError('ERR_OTHER_VALUE', text);
     }
     const before = log.isRemote === true ? undefined : this.store.read(write.key);
-    this.#commit([write], log);
+    this.#commit([write], values, log);
     return before;
-  }
-
-  #transact(
-    checks: readonly Check[],
-    writes: readonly Write[],
-    log: Log,
-  ): TransactionResult<MapKey> {
-    const failed = checks.filter((check) => !this.#holds(check)).map(({ key }) => key);
-    if (failed.length > 0) return { ok: false, failed };
-    this.#commit(writes, log);
-    return { ok: true, revision: this.store.revision };
   }
 
   #holds({ key, revision, comparesValue, value }: Check): boolean {
@@ -92,14 +88,14 @@ export abstract class MapMachine extends BuiltInMachine {
     return !comparesValue || isEqual(value, this.store.read(key));
   }
 
-  /** Makes the writes of one entry, all with one new revision. */
-  #commit(writes: readonly Write[], log: Log): void {
+  /** Makes the writes of one entry, all with one new revision. One without a value deletes. */
+  #commit(writes: readonly Write[], values: readonly EncodedValue[], log: Log): void {
     const revision = nextNumber(this.store.revision, log);
     this.store.revision = revision;
     let place = 0;
-    for (const { key, value, ttlMs } of writes) {
-      // The codec has decoded the value within the same limits, so it can encode it.
-      const bytes = value === undefined ? undefined : packValue(value);
+    for (const [at, { key, ttlMs }] of writes.entries()) {
+      const value = values[at];
+      const bytes = value && pack(value, 0, value.length);
       const endsMs = ttlMs === null ? null : this.time.endOf(ttlMs);
       if (bytes !== undefined) this.store.set(key, { bytes, revision, endsMs });
       else if (!this.store.delete(key)) continue;

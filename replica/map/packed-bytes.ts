@@ -27,12 +27,6 @@ export function unpackInto(target: Uint8Array, start: number, bytes: PackedBytes
   else for (let at = 0; at < bytes.length; at += 1) target[start + at] = bytes.charCodeAt(at);
 }
 
-/** Encodes a value. */
-export function packValue(value: unknown): PackedBytes {
-  const bytes = msgpackCodec.encode(value);
-  return bytes.length > MAX_SHORT_BYTES ? bytes : pack(bytes, 0, bytes.length);
-}
-
 /** Decodes a value, which shares nothing with `bytes`. */
 export function unpackValue(bytes: PackedBytes): unknown {
   if (typeof bytes !== 'string') return msgpackCodec.decode(bytes);

@@ -14,11 +14,9 @@ export interface Check {
   readonly value: unknown;
 }
 
-/** A change of a key. */
+/** A change of a key. Its value stays in the bytes of the command: see `encodedValuesOf`. */
 export interface Write {
   readonly key: MapKey;
-  /** `undefined` deletes the key. */
-  readonly value: unknown;
   /** `null` if the key stays for ever. */
   readonly ttlMs: number | null;
 }
@@ -86,14 +84,14 @@ function parseWrite(name: string, fields: Fields<typeof WRITE_FIELDS>): Write {
   }
   if (set === undefined) {
     if (ttl !== undefined) throwInvalid(`${name}.ttl`, 'left out with delete', ttl);
-    return { key: parseKey(`${name}.delete`, deleted), value: undefined, ttlMs: null };
+    return { key: parseKey(`${name}.delete`, deleted), ttlMs: null };
   }
   if (!Array.isArray(set) || set.length !== 2) {
     return throwInvalid(`${name}.set`, 'a pair [key, value]', set);
   }
   const key = parseKey(`${name}.set[0]`, set[0]);
   if (set[1] === undefined) throwInvalid(`${name}.set[1]`, 'a value', undefined);
-  return { key, value: set[1], ttlMs: parseTTL(`${name}.ttl`, ttl) };
+  return { key, ttlMs: parseTTL(`${name}.ttl`, ttl) };
 }
 
 function parseCheck(name: string, value: unknown): Check {

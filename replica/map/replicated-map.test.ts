@@ -40,6 +40,18 @@ describe('the map of a replica', () => {
     expect(map.get('account')).toEqual({ balance: 100 });
   });
 
+  it('refuses a command that is invalid in its bytes, whatever a getter says later', async () => {
+    const replica = await start(replicatedMap(), {});
+    const pairs = [['a'], ['a', 1]];
+    const command = Object.defineProperty({}, 'set', {
+      enumerable: true,
+      get: () => pairs.shift(),
+    });
+    const refused = { code: 'ERR_NOT_APPLIED', cause: { code: 'ERR_INVALID_COMMAND' } };
+    await expect(replica.apply(Object(command))).rejects.toMatchObject(refused);
+    expect(await replica.apply({ set: ['a', 2] })).toBeUndefined();
+  });
+
   it('shows listeners the commands as they were given', async () => {
     const replica = await start(replicatedMap(), {});
     const seen: unknown[] = [];

@@ -11,7 +11,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { DurableMapMachine } from '../../../replica/map/disk/durable-map-machine.ts';
-import { packValue } from '../../../replica/map/packed-bytes.ts';
+import { pack } from '../../../replica/map/packed-bytes.ts';
+import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { freeAddress } from '../cluster/ports.ts';
 import { check, runCheck, UsageError } from '../command-line.ts';
 import { firstValueOf, keyOf, LargeReplica, VALUE_BYTES } from './large-calls.ts';
@@ -74,7 +75,8 @@ async function fillDirectly(directory: string, gb: number): Promise<void> {
       store.transact(() => {
         while (store.size < end) {
           const key = keyOf(store.size);
-          store.set(key, { bytes: packValue(firstValueOf(key)), revision: 1, endsMs: null });
+          const value = msgpackCodec.encode(firstValueOf(key));
+          store.set(key, { bytes: pack(value, 0, value.length), revision: 1, endsMs: null });
         }
       });
       await (store.records.isFull ? machine.sync() : turn());

@@ -6,6 +6,7 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
 import { MapOnLog } from '../../../dev/fixtures/replica/map-on-log.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { checkRoom } from '../../../store/data-files.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
 import { SnapshotCopy } from '../../commands/snapshot-format.ts';
@@ -68,10 +69,12 @@ describe('a transaction of a map on disk', () => {
   it('changes nothing and tells no watch if it fails', async () => {
     const { log, machine, map } = await opened(1);
     const watch = map.watch('', { after: machine.history.cursor });
-    const good = machine.parseCommand({ set: ['a', 1], ttl: 5 });
-    const write = { key: 'b', value: Symbol('cannot be encoded'), ttlMs: null };
-    const batch = [good, { kind: 'write', check: null, write } as const];
-    const commands = batch.map((command) => ({ command, log: log.nextEntry() }));
+    const given = { set: ['a', 1], ttl: 5 };
+    const [command, whole] = [machine.parseCommand(given), msgpackCodec.encode(given)];
+    const commands = [whole, whole.slice(0, 3)].map((data) => ({
+      command,
+      log: { ...log.nextEntry(), data },
+    }));
     expect(() => machine.applyBatch(commands, '3')).toThrow();
     expect([map.size, map.has('a'), machine.position()]).toEqual([1, false, '1']);
     expect(machine.hasDeadlines).toBe(false);
