@@ -22,16 +22,18 @@ const READ_BYTES = 64 * 1024;
  * Reads the beginning of a range. No cursor and no transaction stays open.
  *
  * @param check throws for a damaged record
+ * @param wantedBytes reads about this much, if it is less than usual
  */
 export function readPart(
   file: LMDBFile,
   [start, end]: KeyRange,
   check: (key: RecordKey, record: Buffer) => Buffer,
+  wantedBytes = READ_BYTES,
 ): Part {
   const pairs: Pair[] = [];
   let sizeBytes = 0;
   for (const { key, value } of file.getRange({ start, end })) {
-    if (sizeBytes >= READ_BYTES) return { pairs, end: key };
+    if (sizeBytes >= Math.min(wantedBytes, READ_BYTES)) return { pairs, end: key };
     pairs.push([key, check(key, value)]);
     sizeBytes += key.length + value.length;
   }

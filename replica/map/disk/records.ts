@@ -93,7 +93,12 @@ export class Records {
    * that changes meanwhile may be given in either state.
    */
   range(range: KeyRange): Iterable<Pair> {
-    const stored = inParts(range, (rest) => this.#part(rest));
+    // The parts begin small, as a short page of a list needs no more.
+    let wantedBytes = 256;
+    const stored = inParts(range, (rest) => {
+      wantedBytes *= 2;
+      return this.#part(rest, wantedBytes);
+    });
     return merge(stored, [this.#inWrite, this.#committed], range);
   }
 
@@ -243,8 +248,8 @@ export class Records {
     file.resetReadTxn();
   }
 
-  #part(range: KeyRange): Part {
-    return this.#read((file) => readPart(file, range, this.#checked));
+  #part(range: KeyRange, wantedBytes?: number): Part {
+    return this.#read((file) => readPart(file, range, this.#checked, wantedBytes));
   }
 
   readonly #checked = (key: RecordKey, record: Buffer): Buffer => {
