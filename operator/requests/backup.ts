@@ -80,6 +80,8 @@ class Download implements Stream {
 async function takeSnapshot(target: AdminTarget, index: number | null): Promise<void> {
   const raft = nodeOf(target);
   if (index !== null) await raft.untilApplied(index, CATCH_UP_MS);
+  // A state on disk is read in place, so a checkpoint would only delay the first byte.
+  if (raft.access.fullSnapshots !== null) return;
   const error = await raft.snapshot().error();
   // No new snapshot is possible now, but the newest one in the store may be new enough.
   if (error === ErrNothingNewToSnapshot || hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) {

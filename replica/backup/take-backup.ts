@@ -38,6 +38,8 @@ export async function takeBackup(
     }
   };
   const { access } = await afterSync(async (raft) => {
+    // A state on disk is read in place, so a checkpoint would only delay the first byte.
+    if (raft.access.fullSnapshots !== null) return raft;
     const error = await raft.snapshot().error();
     // With nothing new, the snapshot from which this process has started has all writes.
     if (error !== null && error !== ErrNothingNewToSnapshot) throw error;

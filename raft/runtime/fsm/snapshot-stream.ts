@@ -7,7 +7,7 @@ import { persistInto } from './persist.ts';
 
 /** A reader of a whole state yields to the event loop after this time. */
 const SLICE_MS = 5;
-export const PIECE_BYTES = 64 * 1024;
+export const PIECE_BYTES = 256 * 1024;
 /** About how often a byte is copied into a new buffer, from the database to the network. */
 const BUFFERS_PER_BYTE = 4;
 
