@@ -13,8 +13,8 @@ export interface LMDBFile {
   resetReadTxn(): void;
   /** Another thread writes what `queue` puts and removes, in one transaction, and syncs it. */
   batch(queue: () => void): Promise<unknown>;
-  /** With `append`, the key must be higher than all others. */
-  put(key: string, value: Buffer, options: { readonly append?: boolean }): unknown;
+  /** With `append`, the key must be higher than all others, and the result rejects with the batch. */
+  put(key: string, value: Buffer, options: { readonly append?: boolean }): Promise<unknown>;
   put(key: string, value: Buffer): unknown;
   remove(key: string): unknown;
   close(): Promise<void>;

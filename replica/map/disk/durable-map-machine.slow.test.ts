@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { GENEROUS_MS } from '../../../dev/fixtures/real-world.ts';
+import { GENEROUS_MS, temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { MapOnLog } from '../../../dev/fixtures/replica/map-on-log.ts';
+import { SmallDisk } from '../../../dev/processes/faults/small-disk.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { checkRoom } from '../../../store/data-files.ts';
@@ -263,6 +264,18 @@ describe('the directory of a map', () => {
     }
     await machine.open();
     expect([map.size, await readdir(directory)]).toEqual([200, FILES]);
+  });
+
+  it('keeps nothing of a stage for which the disk is too small', async ({ skip }) => {
+    const path = join(await temporaryDirectory(onTestFinished), 'disk');
+    const disk = (await SmallDisk.mount(path, 2 ** 21)) ?? skip('this process may not mount');
+    onTestFinished(() => disk.unmount());
+    const [source, machine] = [new MapOnLog(), new DurableMapMachine(path)];
+    for (let key = 0; key < 30; key += 1) source.apply({ set: [key, 'x'.repeat(100_000)] });
+    await machine.open();
+    onTestFinished(() => machine.close());
+    await expect(machine.stage(source.items())).rejects.toEqual(withCode('ERR_STORE_FULL'));
+    expect((await readdir(path)).sort()).toEqual(FILES);
   });
 
   it('takes no snapshot that has a key twice', async () => {

@@ -5,6 +5,8 @@ import { checksumOf, type Records } from './records.ts';
 const WRITE_BYTES = 8 * 2 ** 20;
 const WRITE_RECORDS = 20_000;
 
+function reportedByBatch(): void {}
+
 /** Puts records into a new file, which nobody reads yet. It is fastest in the order of the keys. */
 export class Filling {
   readonly #records: Records;
@@ -57,7 +59,7 @@ export class Filling {
         // LMDB then searches nothing, and leaves no page half empty.
         const append = key > this.#highest;
         if (append) this.#highest = key;
-        file.put(key, record, { append });
+        file.put(key, record, { append }).catch(reportedByBatch);
       }
     });
     [this.#pairs, this.#sizeBytes] = [[], 0];
