@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { sliceOf } from './slab.ts';
+import { copyForUser, sliceOf } from './slab.ts';
 
 /** Sizes on both sides of each way in which a copy gets its memory. */
 const sizes = [0, 1, 64, 65, 256, 1024, 1025, 8192];
@@ -23,5 +23,22 @@ describe('a copy', () => {
     copies.forEach((copy, i) => {
       expect(copy.every((byte) => byte === i)).toBe(true);
     });
+  });
+});
+
+describe('a copy for a user', () => {
+  it.each(sizes)('of %i bytes is plain, aligned, and keeps its bytes', (size) => {
+    const bytes = Buffer.alloc(size, 7);
+    const [kept, changed] = [copyForUser(bytes), copyForUser(bytes)];
+    changed.fill(8);
+    bytes.fill(9);
+    expect(kept).toStrictEqual(new Uint8Array(size).fill(7));
+    expect([kept.byteOffset % 8, changed.byteOffset % 8]).toEqual([0, 0]);
+  });
+
+  it('is in no block that has entries of a node', () => {
+    const entries = Array.from({ length: 100 }, () => sliceOf(new Uint8Array(256)));
+    const blocks = new Set(entries.map(({ buffer }) => buffer));
+    expect(entries.filter((entry) => blocks.has(copyForUser(entry).buffer))).toEqual([]);
   });
 });

@@ -46,3 +46,18 @@ export function allocate(size: number): Uint8Array {
   used += size;
   return new Uint8Array(slab, used - size, size);
 }
+
+/**
+ * A copy that a user may keep and change. Those of medium size come from the pool of `Buffer`,
+ * where there is one: no mistake with their `.buffer` reaches the entries of a node, they are
+ * aligned for any typed array, and Node does not let that pool be transferred to a thread.
+ */
+export function copyForUser(bytes: Uint8Array): Uint8Array {
+  const { length } = bytes;
+  const isPooled = length > LARGEST_INLINE_BYTES && length <= LARGEST_SHARED_BYTES;
+  if (!isPooled || globalThis.Buffer === undefined) return new Uint8Array(bytes);
+  const { buffer, byteOffset } = globalThis.Buffer.allocUnsafe(length);
+  const copy = new Uint8Array(buffer, byteOffset, length);
+  copy.set(bytes);
+  return copy;
+}

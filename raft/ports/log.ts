@@ -1,4 +1,5 @@
 import { hasMethod } from '../../internal/shapes.ts';
+import { copyForUser } from '../../internal/slab.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import type { NodeFailure } from '../node-status.ts';
 
@@ -54,7 +55,8 @@ export interface Log {
   readonly type: LogType;
   /**
    * The command; meaningful to the FSM only. `null` is Go's nil slice. An FSM never gets `null` or
-   * a `Buffer`: for Go's `string(l.Data)`, use a `TextDecoder` and not `toString()`.
+   * a `Buffer`: for Go's `string(l.Data)`, use a `TextDecoder` and not `toString()`. As with a
+   * `Buffer`, its `.buffer` may be larger: use that only with `byteOffset` and `byteLength`.
    */
   readonly data: Uint8Array | null;
   /** Opaque bytes beside the command, for middleware. An FSM gets `null` if there are none. */
@@ -63,15 +65,15 @@ export interface Log {
   readonly appendedAt: Timestamp;
 }
 
-/** A command as an FSM gets it: a plain `Uint8Array` that has its whole buffer to itself. */
+/** A command as an FSM gets it: a plain `Uint8Array`, whose bytes nothing else uses. */
 export function copyCommand(data: Uint8Array | null): Uint8Array {
-  return data === null ? new Uint8Array() : new Uint8Array(data);
+  return data === null ? new Uint8Array() : copyForUser(data);
 }
 
 /**
  * An entry as an FSM gets it, the same on every server. The copy has nothing that depends on the
- * caller, the transport or the store: the class of the bytes, their place in a larger buffer,
- * `null` or no bytes, the time zone, further fields.
+ * caller, the transport or the store: the class of the bytes, `null` or no bytes, the time zone,
+ * further fields.
  */
 export function copyLog({ index, term, type, data, extensions, appendedAt }: Log): Log {
   const { unixSeconds, nanoseconds } = Timestamp.from(appendedAt);

@@ -124,10 +124,10 @@ it('an answer can be anything, as it is in no snapshot and leaves no process', a
 });
 
 it('a state machine gets a command and an entry that share nothing with the log', () => {
-  const buffers: number[] = [];
+  const buffers: unknown[] = [];
   const { fsm } = newFSM({
     apply(command: Uint8Array, { data, appendedAt }) {
-      for (const bytes of [command, data]) buffers.push(bytes?.fill(0).buffer.byteLength ?? 0);
+      for (const bytes of [command, data]) buffers.push(bytes?.fill(0).buffer);
       appendedAt.setTime(5);
     },
     snapshot: () => [],
@@ -139,7 +139,7 @@ it('a state machine gets a command and an entry that share nothing with the log'
   const newLog = () => ({ ...logOf(encodeEntry(entry), 2), appendedAt: new Timestamp(1, 0) });
   const log = newLog();
   fsm.apply(log);
-  expect(buffers).toEqual([100, data.length]);
+  expect(buffers.map((buffer) => buffer === log.data?.buffer)).toEqual([false, false]);
   expect(log).toEqual(newLog());
 });
 

@@ -16,10 +16,10 @@ import type { CheckingFSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type Log, LogType } from '../../ports/log.ts';
 import { recoverCluster } from '../../recover-cluster.ts';
 
-/** All that code can find out about bytes. */
+/** All that code can find out about bytes, but their place in the pool of `Buffer`. */
 function formOf(bytes: Uint8Array | null): string {
   if (bytes === null) return 'null';
-  return `${bytes.constructor.name} [${bytes}] at ${bytes.byteOffset} of ${bytes.buffer.byteLength}`;
+  return `${bytes.constructor.name} [${bytes}] aligned to ${bytes.byteOffset % 8}`;
 }
 
 const plain = (...bytes: number[]): string => formOf(new Uint8Array(bytes));
