@@ -138,7 +138,7 @@ describe('memory', () => {
     expect(entries.bytes).toBeGreaterThan(30 * megabyte);
   });
 
-  it('drops most of those that nobody needs any more, and none that somebody does', () => {
+  it('drops those that nobody needs any more, and none that somebody does', () => {
     const entries = new Entries(new HookedStore());
     const megabyte = 1024 * 1024;
     for (let index = 1; index <= 24; index += 1) {
@@ -147,8 +147,7 @@ describe('memory', () => {
     const kept = 18 * sizeOf(logOf(1, 1, megabyte));
     expect(entries.bytes).toBe(kept);
     entries.append([logOf(25, 1, megabyte)], 25, 25);
-    expect(entries.bytes).toBeLessThanOrEqual(4 * megabyte);
-    expect(entries.bytes).toBeGreaterThan(2 * megabyte);
+    expect([entries.isInMemory(24), entries.isInMemory(25)]).toEqual([false, true]);
   });
 
   it('never drops entries that are not durable: the store cannot return them', async () => {

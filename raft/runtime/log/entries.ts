@@ -8,12 +8,6 @@ import type { Watchdog } from './watchdog.ts';
 /** Approximate memory of an entry in addition to its data. */
 const ENTRY_OVERHEAD_BYTES = 128;
 
-/**
- * The share of the cache for entries that neither followers nor the FSM need. It is small, because
- * data that is dropped soon costs much less garbage collection.
- */
-const UNNEEDED_SHARE = 1 / 8;
-
 /** The bytes that an entry holds in memory. */
 export function sizeOf(entry: Log): number {
   return (entry.data?.length ?? 0) + (entry.extensions?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
@@ -82,8 +76,9 @@ export class Entries {
   }
 
   /**
-   * Adds entries that were just appended, and drops those they replace. Older ones leave the memory
-   * when it is full and they are durable.
+   * Adds entries that were just appended, and drops those they replace. A durable entry leaves the
+   * memory when that is full, or when nothing needs it: an entry that survives collections of the
+   * young heap is freed only by a collection of the whole heap.
    *
    * @param neededFrom followers or the FSM still need the entries from here on; default: all
    */
@@ -143,16 +138,15 @@ export class Entries {
     return Promise.resolve(logs).finally(() => this.#watchdog?.end(watched));
   }
 
-  #isOverLimit(neededFrom: number): boolean {
+  #isOverLimit(): boolean {
     const { recentEntries, recentBytes } = this.#limits;
     if (this.#recent.length > recentEntries) return true; // Limit: entries in memory
-    const share = this.#firstIndex < neededFrom ? UNNEEDED_SHARE : 1;
-    if (this.#bytes > share * recentBytes) return true; // Limit: bytes of entries in memory
+    if (this.#bytes > recentBytes) return true; // Limit: bytes of entries in memory
     return false;
   }
 
   #evict(durableIndex: number, neededFrom: number): void {
-    while (this.#recent.length > 1 && this.#isOverLimit(neededFrom)) {
+    while (this.#recent.length > 1 && (this.#firstIndex < neededFrom || this.#isOverLimit())) {
       if (this.#firstIndex > durableIndex) return; // Limit: the oldest entry is not durable yet
       const dropped = this.#recent.shift();
       this.#firstIndex += 1;
