@@ -62,8 +62,9 @@ describe.each([remove, replace])('after $name', (harm) => {
   });
 });
 
-it('refuses the next write at once if a copy has replaced the directory', async () => {
+it('refuses a write a second later if a copy has replaced the directory', async () => {
   const store = await opened(newWALStore);
   await replace(path);
+  vi.advanceTimersByTime(1000);
   await expect(append(store)).rejects.toMatchObject({ code: 'ERR_STORE_LOCKED' });
 });

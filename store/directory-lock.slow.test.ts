@@ -3,10 +3,12 @@ import { once } from 'node:events';
 import { readFile, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { needs } from '../dev/fixtures/needs.ts';
 import { temporaryDirectory } from '../dev/fixtures/real-world.ts';
+import { LOOK_INTERVAL_MS } from '../internal/files/watched-file.ts';
 import { OWNER_FILE } from './directory-lock.ts';
 
 /** Does what it is told, line by line, and says how each ended. */
@@ -158,13 +160,15 @@ describe.each(['newWALStore', 'newLMDBStore'])('a directory of %s whose lock is 
   });
 
   it.each([
-    ['its lock files', [OWNER_FILE, 'lock.mdb'], '111333'],
-    ['all of it', ['.'], '333'],
-  ])('goes to the next one who opens it after somebody removed %s', async (_, names, terms) => {
+    // The next one reads the same log, so it waits by itself until the old one must look.
+    ['its lock files', [OWNER_FILE, 'lock.mdb'], '111333', 0],
+    ['all of it', ['.'], '333', LOOK_INTERVAL_MS],
+  ])('goes to the next one who opens it after somebody removed %s', async (_, names, terms, ms) => {
     const [old, young] = [start(), start()];
     for (const act of ['open', 'append 1']) expect(await old(act)).toBe('done');
     const removed = names.map((file) => join(directory, 'store', file));
     for (const path of removed) await rm(path, { recursive: true });
+    await sleep(ms);
     expect(await young('open')).toBe('done');
     const stops = /^ERR_STORE_LOCKED .*owner was removed or moved, .*: this one stops/;
     expect(await old('append 2')).toMatch(stops);
@@ -176,6 +180,7 @@ describe.each(['newWALStore', 'newLMDBStore'])('a directory of %s whose lock is 
     const [old, young] = [start(), start()];
     for (const act of ['open', 'append 1']) expect(await old(act)).toBe('done');
     await rename(join(directory, 'store'), join(directory, 'moved'));
+    await sleep(LOOK_INTERVAL_MS);
     expect(await young('open')).toBe('done');
     expect(await old('append 2')).toMatch(/^ERR_STORE_LOCKED .*owner was removed or moved, /);
     expect([await young('append 3'), await young('terms')]).toEqual(['done', '333']);

@@ -2,11 +2,12 @@ import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readSync } from 'node:fs';
-import { type FileHandle, open, readFile, stat } from 'node:fs/promises';
+import { type FileHandle, open, readdir, readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pid } from 'node:process';
-import { WatchedFile } from '../internal/files/watched-file.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { LOOK_INTERVAL_MS, WatchedFile } from '../internal/files/watched-file.ts';
 import { LockedByOther, RaftError } from '../internal/raft-error.ts';
 
 /** The lock file, which also identifies the owner. */
@@ -50,6 +51,16 @@ async function lockOwnerFile(directory: string): Promise<FileHandle> {
   );
 }
 
+/**
+ * A database whose owner file has no number may still be in use: that file was removed, and its
+ * process acknowledges writes until it looks again. So the next owner reads nothing before that.
+ */
+async function awaitEarlierOwner(directory: string): Promise<void> {
+  if ((await stat(join(directory, OWNER_FILE))).size > 0) return;
+  const hasDatabase = (await readdir(directory)).some((name) => name.endsWith('.mdb'));
+  if (hasDatabase) await sleep(1.1 * LOOK_INTERVAL_MS);
+}
+
 /** Directories that this thread has open: LMDB would share one environment between two stores. */
 const openDirectories = new Set<string>();
 
@@ -68,7 +79,7 @@ export class DirectoryLock {
   readonly path: string;
   readonly #identity: string;
   readonly #file: FileHandle;
-  /** Looked at with each write: once it is gone, the next process locks a new file at once. */
+  /** Once it is gone, the next process locks a new file. */
   readonly #owner: WatchedFile;
   readonly #number = Buffer.from(randomBytes(NUMBER_BYTES / 2).toString('hex'));
   readonly #found = Buffer.alloc(NUMBER_BYTES);
@@ -87,10 +98,15 @@ export class DirectoryLock {
       throw new RaftError('ERR_STORE_LOCKED', 'it is already open in this process');
     }
     openDirectories.add(identity);
+    let file: FileHandle | undefined;
     try {
-      return new DirectoryLock(directory, identity, await lockOwnerFile(directory));
+      file = await lockOwnerFile(directory);
+      const lock = new DirectoryLock(directory, identity, file);
+      await awaitEarlierOwner(directory);
+      return lock;
     } catch (thrown) {
       openDirectories.delete(identity);
+      await file?.close();
       throw thrown;
     }
   }
@@ -112,7 +128,10 @@ export class DirectoryLock {
    * only what the system has in memory.
    */
   isOurs(): boolean {
-    if (this.#owner.isGone()) return false;
+    return !this.#owner.isGone() && this.#hasOurNumber();
+  }
+
+  #hasOurNumber(): boolean {
     const length = readSync(this.#file.fd, this.#found, 0, NUMBER_BYTES, 0);
     return length === NUMBER_BYTES && this.#found.equals(this.#number);
   }
@@ -130,6 +149,11 @@ export class DirectoryLock {
       : `another process has opened the store at ${this.path} and writes to it: this one stops; ` +
         `see ${owner}`;
     throw new RaftError('ERR_STORE_LOCKED', reason);
+  }
+
+  /** The same for a write that overwrites nothing. It looks for the file only once a second. */
+  checkAppend(): void {
+    if (this.#owner.isDue() || !this.#hasOurNumber()) this.check();
   }
 
   /** Releases the directory. */

@@ -44,8 +44,11 @@ export interface SegmentEnd {
 export interface KeyDatabase extends KeyRecords {
   /** An entry that was acknowledged: the last one that was noted, or an earlier one. */
   readonly acknowledged: SegmentEnd;
-  /** Notes an entry that is durable and about to be acknowledged. Does not wait for the disk. */
-  noteAcknowledged(end: SegmentEnd): void;
+  /**
+   * Notes an entry that is durable and about to be acknowledged, and does not wait for the disk.
+   * Throws like `checkOwner`, but notices a missing file up to a second later.
+   */
+  acknowledge(end: SegmentEnd): void;
   /** Throws when another process has opened the directory, or the database is no longer in it. */
   checkOwner(): void;
   /** The error for a write of `sizeBytes` to a file in the directory that failed. */

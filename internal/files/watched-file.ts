@@ -2,7 +2,7 @@ import { type BigIntStats, type Stats, statSync } from 'node:fs';
 import { RaftError } from '../raft-error.ts';
 
 /** How long {@link WatchedFile.check} trusts its last look. */
-const LOOK_INTERVAL_MS = 1000;
+export const LOOK_INTERVAL_MS = 1000;
 
 /** What is at a path, if anything. */
 type Found = Stats | BigIntStats | undefined;
@@ -33,26 +33,31 @@ export class WatchedFile {
 
   /** True if the file, or a directory above it, was deleted, moved or replaced. Looks each time. */
   isGone(): boolean {
+    const nowMs = performance.now();
     const found = this.#look();
-    return found === undefined || (this.#opened !== null && !isSame(found, this.#opened));
+    const isGone = found === undefined || (this.#opened !== null && !isSame(found, this.#opened));
+    this.#nextLookMs = isGone ? 0 : nowMs + LOOK_INTERVAL_MS;
+    return isGone;
+  }
+
+  /** True if no look of the last second has found the file. */
+  isDue(): boolean {
+    return performance.now() >= this.#nextLookMs;
   }
 
   /**
    * Throws `ERR_STORE_WRITE` if the file is gone. Call it after a write, before that is
-   * acknowledged. It looks only if its last look is a second old, so it needs no timer.
+   * acknowledged. It looks only if that is due, so it needs no timer.
    */
   check(): void {
-    if (performance.now() >= this.#nextLookMs) this.checkNow();
+    if (this.isDue()) this.checkNow();
   }
 
   /** The same, however new the last look is. */
   checkNow(): void {
-    const nowMs = performance.now();
-    if (this.isGone()) {
-      const text = `${this.path} was deleted, moved or replaced while it was open`;
-      throw new RaftError('ERR_STORE_WRITE', `${text}, so what is written to it would be lost`);
-    }
-    this.#nextLookMs = nowMs + LOOK_INTERVAL_MS;
+    if (!this.isGone()) return;
+    const text = `${this.path} was deleted, moved or replaced while it was open`;
+    throw new RaftError('ERR_STORE_WRITE', `${text}, so what is written to it would be lost`);
   }
 
   #look(): Found {

@@ -224,7 +224,9 @@ export class LMDBEnvironment implements KeyDatabase {
     return this.#watermark.mark;
   }
 
-  noteAcknowledged(end: SegmentEnd): void {
+  acknowledge(end: SegmentEnd): void {
+    this.#lock.checkAppend();
+    this.#file.check();
     this.#watermark.raise(end);
   }
 

@@ -151,8 +151,7 @@ export class WALStore
       this.#database.checkOwner();
       throw await this.#database.writeError(thrown, dataBytes(logs));
     }
-    this.#database.checkOwner();
-    this.#database.noteAcknowledged(this.#log.end);
+    this.#database.acknowledge(this.#log.end);
   }
 }
 

@@ -145,6 +145,8 @@ export class RecordedDisk {
     for (const [name, node] of names) {
       const path = join(target, name);
       if (node.kind === 'directory') await this.#leave(node, path, loss, random);
+      // If it were empty, each of many starts would wait for a second.
+      else if (name === 'owner') await writeFile(path, contentOf(node, 'kept', random));
       else if (name !== 'lock.mdb') await writeFile(path, contentOf(node, loss, random));
     }
   }

@@ -34,7 +34,7 @@ class SimDatabase implements KeyDatabase {
   }
 
   /** At once and durable: no store can notice a loss that the real watermark has not reached. */
-  noteAcknowledged(end: SegmentEnd): void {
+  acknowledge(end: SegmentEnd): void {
     this.#disk.watermark = end;
   }
 
