@@ -16,8 +16,12 @@ export function quorumSize(configuration: Configuration): number {
  * @param reached one number for each voter
  */
 export function reachedByQuorum(reached: readonly number[]): number {
-  const rising = new Float64Array(reached).sort();
-  return rising[rising.length - majorityOf(rising.length)] ?? 0;
+  const majority = majorityOf(reached.length);
+  let highest = 0;
+  for (const one of reached) {
+    if (one > highest && reached.filter((other) => other >= one).length >= majority) highest = one;
+  }
+  return highest;
 }
 
 /** Counts the answers of one round of an election. Each server is asked once and counted once. */

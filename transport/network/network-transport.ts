@@ -30,7 +30,7 @@ import type {
   TimeoutNowResponse,
   WithRPCHeader,
 } from '../../raft/ports/messages.ts';
-import type { Meter, WithMeter } from '../../raft/ports/metrics.ts';
+import { type Meter, silentMeter, type WithMeter } from '../../raft/ports/metrics.ts';
 import type {
   AppendPipeline,
   PeerName,
@@ -193,7 +193,7 @@ export class NetworkTransport
 
   /** Records metrics with `meter` from now on. A node calls this when it starts. */
   useMeter(meter: Meter): void {
-    this.#instruments = netInstruments(meter);
+    this.#instruments = meter === silentMeter ? silentNetInstruments : netInstruments(meter);
   }
 
   /** Logs to `logger`, unless the config had one. A node calls this when it starts. */

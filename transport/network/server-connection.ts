@@ -16,7 +16,7 @@ import type {
   ConnectionUsage,
   LimitedConnection,
 } from './connection-limiter.ts';
-import { labelsOf, type NetInstruments } from './net-telemetry.ts';
+import { labelsOf, type NetInstruments, silentNetInstruments } from './net-telemetry.ts';
 import { ReceiveBuffer } from './receive-buffer.ts';
 import { IncomingSnapshot } from './snapshot-stream.ts';
 import { checkRequestType, checkStructHead, decodeRequest, writeAnswer } from './wire.ts';
@@ -233,11 +233,11 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
     // A heartbeat handler replies before it returns, so there is no time in a queue to measure.
     let enqueuedMs = Number.POSITIVE_INFINITY;
     const enqueued = (): void => {
-      enqueuedMs = this.#context.clock.monotonicMs();
+      enqueuedMs = this.#measuredMs();
       instruments['raft.net.rpcEnqueue'].record(enqueuedMs - decodedMs, labels);
     };
     const rpc = new RPC(command, this.#snapshot, (answer) => {
-      const waitedMs = Math.max(0, this.#context.clock.monotonicMs() - enqueuedMs);
+      const waitedMs = Math.max(0, this.#measuredMs() - enqueuedMs);
       instruments['raft.net.rpcRespond'].record(waitedMs, labels);
       slot.answer = answer;
       limits.queue(-sizeBytes);
@@ -266,8 +266,14 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
   /** Milliseconds since the last call. */
   #waited(): number {
     const sinceMs = this.#waitingSinceMs;
-    this.#waitingSinceMs = this.#context.clock.monotonicMs();
+    this.#waitingSinceMs = this.#measuredMs();
     return this.#waitingSinceMs - sinceMs;
+  }
+
+  /** The time for metrics. Reads the clock only if they are recorded. */
+  #measuredMs(): number {
+    const { instruments, clock } = this.#context;
+    return instruments() === silentNetInstruments ? this.#waitingSinceMs : clock.monotonicMs();
   }
 
   #deliver(rpc: RPC, enqueued: () => void): void {
