@@ -5,6 +5,7 @@ import { moreRows, usualRows } from './plan/rows.ts';
 const COMMANDS = new Map<string, () => Promise<{ run(args: string[]): void | Promise<void> }>>([
   ['publish', () => import('./report/publish.ts')],
   ['profile', () => import('./profile/main.ts')],
+  ['instructions', () => import('./instructions/count.ts')],
   ['discovery', () => import('./micro/discovery.ts')],
   ['micro', () => import('./micro/write-parts.ts')],
   ['crc64', () => import('./micro/crc64.ts')],
@@ -17,6 +18,7 @@ const ROWS = [...usualRows(1), ...moreRows(1)].map(
 const USAGE = `npm run bench -- [OPTIONS]          compares quorate with hashicorp/raft and etcd
 npm run bench -- publish [FILE]     puts the last whole run, or that of FILE, into the pages
 npm run bench -- profile [OPTIONS]  what the processors do during each row; needs perf and root
+npm run bench -- instructions       counts those of a write with Valgrind; --record keeps the counts
 npm run bench -- discovery          what gossip costs with 10, 100 and 500 members
 npm run bench -- micro              what the parts of a write cost
 npm run bench -- crc64              how fast the checksum of a snapshot is

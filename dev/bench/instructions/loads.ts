@@ -1,0 +1,16 @@
+/** Writes whose instructions are counted. */
+export interface CountedLoad {
+  readonly name: string;
+  readonly isReplica: boolean;
+  readonly writers: number;
+  /** V8 optimizes the code meanwhile. */
+  readonly warmUpWrites: number;
+  readonly writes: number;
+}
+
+/** One writer and many of a plain node, and the writers of a `replicatedMap`. */
+export const LOADS: readonly CountedLoad[] = [
+  { name: 'one', isReplica: false, writers: 1, warmUpWrites: 4000, writes: 2000 },
+  { name: 'many', isReplica: false, writers: 256, warmUpWrites: 25_600, writes: 25_600 },
+  { name: 'replica', isReplica: true, writers: 64, warmUpWrites: 19_200, writes: 12_800 },
+];
