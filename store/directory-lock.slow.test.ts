@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFile, rename, rm, symlink } from 'node:fs/promises';
+import { cp, readFile, rename, rm, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -174,6 +174,18 @@ describe.each(['newWALStore', 'newLMDBStore'])('a directory of %s whose lock is 
     expect(await old('append 2')).toMatch(stops);
     expect(await old('vote')).toMatch(/^ERR_STORE_FAILED/);
     expect([await young('append 3'), await young('terms')]).toEqual(['done', terms]);
+  });
+
+  it('goes to the next one who opens it after copies have replaced its lock files', async () => {
+    const [old, young] = [start(), start()];
+    for (const act of ['open', 'append 1']) expect(await old(act)).toBe('done');
+    expect(await young('terms')).toMatch(/^undefined/); // It has started.
+    for (const path of [OWNER_FILE, 'lock.mdb'].map((file) => join(directory, 'store', file))) {
+      await cp(path, `${path}.copy`);
+      await rename(`${path}.copy`, path);
+    }
+    expect(await young('open')).toBe('done');
+    expect(await old('append 2')).toMatch(/^ERR_STORE_LOCKED/);
   });
 
   it('is refused to its owner after the directory was moved', async () => {

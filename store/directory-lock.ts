@@ -51,12 +51,18 @@ async function lockOwnerFile(directory: string): Promise<FileHandle> {
   );
 }
 
+/** How the text of an owner file ends. A copy of the file has another inode. */
+async function signatureOf(file: FileHandle): Promise<string> {
+  return ` (inode ${(await file.stat({ bigint: true })).ino})\n`;
+}
+
 /**
- * A database whose owner file has no number may still be in use: that file was removed, and its
- * process acknowledges writes until it looks again. So the next owner reads nothing before that.
+ * A database whose owner file is new may still be in use: the old file was removed or replaced, and
+ * its process acknowledges writes until it looks again. So the next owner reads nothing before that.
  */
-async function awaitEarlierOwner(directory: string): Promise<void> {
-  if ((await stat(join(directory, OWNER_FILE))).size > 0) return;
+async function awaitEarlierOwner(directory: string, file: FileHandle): Promise<void> {
+  const text = await readFile(join(directory, OWNER_FILE), 'utf8');
+  if (text.endsWith(await signatureOf(file))) return;
   const hasDatabase = (await readdir(directory)).some((name) => name.endsWith('.mdb'));
   if (hasDatabase) await sleep(1.1 * LOOK_INTERVAL_MS);
 }
@@ -102,7 +108,7 @@ export class DirectoryLock {
     try {
       file = await lockOwnerFile(directory);
       const lock = new DirectoryLock(directory, identity, file);
-      await awaitEarlierOwner(directory);
+      await awaitEarlierOwner(directory, file);
       return lock;
     } catch (thrown) {
       openDirectories.delete(identity);
@@ -118,7 +124,8 @@ export class DirectoryLock {
 
   /** Makes this process the owner. Call it before the directory is read or written. */
   async claim(): Promise<void> {
-    const text = ` opened by process ${pid} on ${hostname()} at ${new Date().toISOString()}\n`;
+    const opened = ` opened by process ${pid} on ${hostname()} at ${new Date().toISOString()}`;
+    const text = opened + (await signatureOf(this.#file));
     await this.#file.truncate(0);
     await this.#file.write(Buffer.concat([this.#number, Buffer.from(text)]), 0, null, 0);
   }

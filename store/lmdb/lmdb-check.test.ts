@@ -1,14 +1,14 @@
 import { spawnSync } from 'node:child_process';
-import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../../dev/fixtures/bundled-program.ts';
+import { makeClaimedDirectory } from '../../dev/fixtures/claimed-directory.ts';
 import { pageBytesOf } from '../../dev/fixtures/real-world.ts';
 import { randomInteger, seededRandom } from '../../internal/random.ts';
 import { ZERO_TIME } from '../../internal/time/timestamp.ts';
 import { LogType } from '../../raft/ports/log.ts';
-import { OWNER_FILE } from '../directory-lock.ts';
 import { type LMDBStore, newLMDBStore } from './index.ts';
 import { checkPages } from './lmdb-check.ts';
 import { PageReader } from './page-reader.ts';
@@ -97,9 +97,8 @@ it('answers for each file that was copied while it changed, and does not crash',
   const paths: string[] = [];
   for (let copy = 0; copy < 60; copy += 1) {
     const path = join(directory, String(copy));
-    await mkdir(path);
+    await makeClaimedDirectory(path);
     await writeFile(join(path, 'data.mdb'), tornCopy());
-    await cp(join(directory, 'source', OWNER_FILE), join(path, OWNER_FILE));
     paths.push(path);
   }
   const { signal, stdout } = spawnSync(process.execPath, [program, ...paths]);

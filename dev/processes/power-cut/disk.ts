@@ -1,6 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Random } from '../../../internal/random.ts';
+import { makeClaimedDirectory } from '../../fixtures/claimed-directory.ts';
 import { descriptorOf, lastNumberOf, type SystemCall, stringsOf } from './system-calls.ts';
 
 /** What a power cut does to data that was not synced. */
@@ -142,12 +143,12 @@ export class RecordedDisk {
     // A file system keeps the order of its names, as its journal has them.
     const kept = { dropped: 0, kept: 1, torn: random.next() }[loss] * directory.changes.length;
     for (const change of directory.changes.slice(0, Math.round(kept))) change(names);
+    if (names.has('owner')) await makeClaimedDirectory(target);
     for (const [name, node] of names) {
       const path = join(target, name);
       if (node.kind === 'directory') await this.#leave(node, path, loss, random);
-      // If it were empty, each of many starts would wait for a second.
-      else if (name === 'owner') await writeFile(path, contentOf(node, 'kept', random));
-      else if (name !== 'lock.mdb') await writeFile(path, contentOf(node, loss, random));
+      else if (name !== 'lock.mdb' && name !== 'owner')
+        await writeFile(path, contentOf(node, loss, random));
     }
   }
 
