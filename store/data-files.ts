@@ -21,6 +21,8 @@ export const STORE_FORMATS = {
 } as const;
 
 const MIN_FREE_BYTES = 1 << 20;
+/** A record of a third of a page may get a whole one. */
+const PAGE_BYTES_PER_BYTE = 3;
 
 function foreign(file: string, detail: string): RaftError {
   return new RaftError('ERR_STORE_FORMAT', `${file} is no LMDB data file: ${detail}`);
@@ -93,13 +95,16 @@ export async function checkDirectory(path: string): Promise<Watermark> {
   return watermark;
 }
 
-/** Throws unless LMDB can create its files in the directory. */
-export async function checkRoom(path: string): Promise<void> {
+/**
+ * Throws unless LMDB can create its files in the directory, and add records of `sizeBytes`. A write
+ * that fills the disk can crash lmdb-js: its error text overflows a buffer.
+ */
+export async function checkRoom(path: string, sizeBytes = 0): Promise<void> {
   await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
-  const free = await freeBytes(path);
-  if (free >= MIN_FREE_BYTES) return;
-  const text = `a new store needs ${MIN_FREE_BYTES} bytes, the disk has ${free}`;
-  throw new RaftError('ERR_STORE_FULL', text);
+  const [free, needed] = [await freeBytes(path), MIN_FREE_BYTES + PAGE_BYTES_PER_BYTE * sizeBytes];
+  if (free >= needed) return;
+  const what = sizeBytes === 0 ? 'a new store' : `a write in ${path}`;
+  throw new RaftError('ERR_STORE_FULL', `${what} needs ${needed} bytes, the disk has ${free}`);
 }
 
 /** Throws unless LMDB will accept a data file that exists, and its lock file. Reads two pages. */

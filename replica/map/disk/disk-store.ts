@@ -23,7 +23,7 @@ import {
 import type { Pair, RecordKey } from './record-ranges.ts';
 import { CHECKSUM_BYTES, type Records } from './records.ts';
 
-const FORMAT = 'quorate map 1';
+const FORMAT = 'quorate map 2';
 /** About how often the bytes of a page were copied into a new buffer before they get here. */
 const BUFFERS_PER_PAGE = 3;
 

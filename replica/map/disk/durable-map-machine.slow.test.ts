@@ -174,6 +174,30 @@ describe('a reader of a map on disk', () => {
     expect(machine.onFailure).not.toHaveBeenCalled();
   });
 
+  it('saves no old records for which the disk has no room', async () => {
+    const { log, machine, fill } = await opened(200);
+    const snapshot = machine.snapshot();
+    await log.apply({ set: [0, 'opens the second file'] });
+    await machine.sync();
+    vi.mocked(checkRoom).mockClear();
+    await fill('b');
+    expect(vi.mocked(checkRoom).mock.calls.some(([, bytes = 0]) => bytes > 100_000)).toBe(true);
+    snapshot.release?.();
+  });
+
+  it('saves nothing of keys that come and go between two writes', async () => {
+    const { log, machine, directory } = await opened(1);
+    const snapshot = machine.snapshot();
+    for (let key = 1; key < 500; key += 1) {
+      log.apply({ set: [`${key}`.padEnd(400), 1] });
+      log.apply({ delete: `${key}`.padEnd(400) });
+    }
+    await machine.sync();
+    const { size } = await stat(join(directory, 'snapshot-1.mdb'));
+    expect(size).toBeLessThan(500 * 400);
+    snapshot.release?.();
+  });
+
   it('knows a close limit for the size of a snapshot without reading it', async () => {
     const { log, machine } = await opened(300);
     log.apply({ set: ['€'.repeat(16_000), 'x'.repeat(70_000)], ttl: 5000 });

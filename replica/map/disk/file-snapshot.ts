@@ -1,5 +1,6 @@
 import { RaftError } from '../../../internal/raft-error.ts';
 import { onDisk } from '../../../internal/thread-pool.ts';
+import { checkRoom } from '../../../store/data-files.ts';
 import { writeError } from '../../../store/lmdb/lmdb-errors.ts';
 import type { LMDBFile } from '../../../store/lmdb/lmdb-file.ts';
 import {
@@ -15,6 +16,9 @@ import {
 
 /** Is saved for a key that had no record. */
 const ABSENT = Buffer.alloc(0);
+
+/** With the factor of `checkRoom`, more than a page of 4 KiB. */
+const LEAF_BYTES = 1500;
 
 /** A file that no start needs. */
 export interface ScratchFile {
@@ -43,6 +47,7 @@ export class FileSnapshot {
   readonly #source: Source;
   #unread: KeyRange;
   #scratch: ScratchFile | null = null;
+  #savedBytes = 0;
   /** The last step that changes the scratch file. Never rejects. */
   #idle: Promise<void> = Promise.resolve();
   /** What reads throw after the release. */
@@ -62,10 +67,10 @@ export class FileSnapshot {
     });
   }
 
-  /** Must resolve before the file gets a write of these keys. A failure ends only the snapshot. */
-  save(keys: Iterable<RecordKey>): Promise<void> {
+  /** Must resolve before the file gets these changes. A failure ends only the snapshot. */
+  save(changes: Changes): Promise<void> {
     const [first, end] = this.#unread;
-    const unread = [...keys].filter((key) => key >= first && key < end);
+    const unread = [...changes].filter(([key]) => key >= first && key < end);
     if (unread.length > 0) this.#idle = this.#idle.then(() => this.#save(unread));
     return this.#idle;
   }
@@ -93,16 +98,24 @@ export class FileSnapshot {
     return { pairs: [...merge(before, [saved], [first, end])], end };
   }
 
-  async #save(keys: readonly RecordKey[]): Promise<void> {
+  async #save(changes: readonly (readonly [RecordKey, Buffer | null])[]): Promise<void> {
     if (this.#ended !== null) return;
     let sizeBytes = 0;
     try {
       this.#scratch ??= await this.#source.openScratch();
       const { file } = this.#scratch;
-      const unsaved = keys.filter((key) => file.getBinary(key) === undefined);
-      const records = unsaved.map((key) => [key, this.#source.get(key) ?? ABSENT] as const);
+      const records = changes.flatMap(([key, record]): Pair[] => {
+        if (file.getBinary(key) !== undefined) return [];
+        const old = this.#source.get(key);
+        // A key that was set and deleted since the last write changes nothing in the file.
+        return old === undefined && record === null ? [] : [[key, old ?? ABSENT]];
+      });
       if (records.length === 0) return;
-      sizeBytes = records.reduce((sum, [, { length }]) => sum + length, 0);
+      sizeBytes = records.reduce((sum, [key, { length }]) => sum + key.length + length, 0);
+      // A write also copies the page of each key, at most all that the file has.
+      const copiedBytes = Math.min(records.length * LEAF_BYTES, this.#savedBytes);
+      await checkRoom(this.#source.path, sizeBytes + copiedBytes);
+      this.#savedBytes += sizeBytes;
       await onDisk(() =>
         file.batch(() => {
           for (const [key, record] of records) file.put(key, record);

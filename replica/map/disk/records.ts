@@ -2,6 +2,7 @@ import { crc32 } from '../../../internal/checksum/crc32.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { onDisk } from '../../../internal/thread-pool.ts';
 import { asError } from '../../../raft/errors.ts';
+import { checkRoom } from '../../../store/data-files.ts';
 import { statistic } from '../../../store/lmdb/lmdb-environment.ts';
 import { readError, writeError } from '../../../store/lmdb/lmdb-errors.ts';
 import type { LMDBFile } from '../../../store/lmdb/lmdb-file.ts';
@@ -148,7 +149,9 @@ export class Records {
 
   /** Lets `queue` write into a new file, before its first transaction. Resolves when that is on disk. */
   writeDirectly(sizeBytes: number, queue: (file: LMDBFile) => void): Promise<void> {
-    this.#lastWrite = this.#lastWrite.then(() => this.#batch(sizeBytes, queue));
+    this.#lastWrite = this.#lastWrite
+      .then(() => checkRoom(this.#options.path, sizeBytes))
+      .then(() => this.#batch(sizeBytes, queue));
     this.#lastWrite.catch(this.#options.failed);
     return this.#lastWrite;
   }
@@ -225,7 +228,7 @@ export class Records {
     const [changes, sizeBytes] = [this.#committed, this.#committedBytes];
     if (changes.size === 0) return;
     [this.#inWrite, this.#committed, this.#committedBytes] = [changes, new Map(), 0];
-    for (const snapshot of [...this.#snapshots]) await snapshot.save(changes.keys());
+    for (const snapshot of [...this.#snapshots]) await snapshot.save(changes);
     await this.#batch(sizeBytes, (file) => {
       for (const [key, record] of changes) {
         if (record === null) file.remove(key);
