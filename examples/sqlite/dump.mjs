@@ -57,6 +57,9 @@ export async function load(file, items) {
       else db.exec(item);
     }
     db.exec('COMMIT');
+  } catch (error) {
+    // With this code the replica stops, and is not sent the state again.
+    throw error.code === 'SQLITE_FULL' ? Object.assign(error, { code: 'ENOSPC' }) : error;
   } finally {
     db.close();
   }

@@ -138,6 +138,17 @@ describe('a state machine', () => {
     },
   );
 
+  it('that has no room for its snapshot at a start is not called damaged', async () => {
+    const { time, cluster, node, raft } = await one(withFault({}));
+    await time.result(raft.apply(utf8('x')));
+    await time.result(raft.snapshot());
+    await node.stop();
+    const full = Object.assign(new Error('full'), { code: 'ENOSPC' });
+    node.renew(withFault({ restore: () => Promise.reject(full) }));
+    await expect(time.result(node.start())).rejects.toMatchObject({ code: 'ERR_STORE_FULL' });
+    await cluster.close();
+  });
+
   it('that never answers is named when the node is shut down (S143, S161)', async () => {
     const { time, raft } = await one(withFault({ apply: silence['never answers'] }));
     const future = raft.apply(utf8('x'));

@@ -82,7 +82,8 @@ export class SnapshotReceiver {
       'ERR_FSM_RESTORE',
       `the state machine of server "${self.id}" cannot restore the snapshot of server ` +
         `"${leaderID}" at ${leaderAddress}: ${error.message}. It keeps the state that it had, and ` +
-        'gets no new entries until it can. Run the same version of the service on both servers',
+        'gets no new entries until it can. Run the same version of the service on both servers, ' +
+        'and see that the database has room',
       { cause: error },
     );
     log.error({ error: refusal }, 'failed to restore snapshot');

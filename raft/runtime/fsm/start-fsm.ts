@@ -1,4 +1,6 @@
 import { RaftError } from '../../../internal/raft-error.ts';
+import { wrapError } from '../../errors.ts';
+import { reasonOf } from '../../failure.ts';
 import { newestSnapshot, type SnapshotMeta } from '../../ports/snapshot.ts';
 import { RESTORING, readRecord, type StableStore, writeRecord } from '../../ports/stable.ts';
 import { type RestoreSources, restoreNewestSnapshot } from './restore-fsm.ts';
@@ -27,6 +29,9 @@ export async function startFsm(
   const [cause] = failures;
   // An older snapshot does not do for such an FSM: the next start would take it for the newest.
   if (snapshots === null || (keepsOwnState && cause !== undefined)) {
+    if (cause !== undefined && reasonOf(cause).code === 'ERR_STORE_FULL') {
+      throw wrapError('ERR_STORE_FULL', 'the disk has no room to restore a snapshot', cause);
+    }
     throw new RaftError('ERR_STARTUP', 'failed to load any existing snapshots', { cause });
   }
   if (keepsOwnState && snapshots.length === 0) {
