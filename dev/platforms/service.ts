@@ -46,7 +46,8 @@ async function countInSnapshot(data: string): Promise<number> {
     const servers = new Configuration([{ suffrage: ServerSuffrage.Voter, id: 'a', address }]);
     await bootstrapCluster(config, store, store, snapshots, transport, servers);
   }
-  const fsm = typedFSM(machine, undefined, workerFormat());
+  // On a busy machine, Bun 1.3.11 crashes in most runs after the thread has ended.
+  const fsm = typedFSM(machine, undefined, 'Bun' in globalThis ? undefined : workerFormat());
   const raft = await newRaft(config, fsm, store, store, snapshots, transport);
   for await (const leads of raft.leaderCh()) if (leads) break;
   await raft.barrier(TIMEOUT_MS);

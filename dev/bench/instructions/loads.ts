@@ -6,11 +6,27 @@ export interface CountedLoad {
   /** V8 optimizes the code meanwhile. */
   readonly warmUpWrites: number;
   readonly writes: number;
+  /** The young heap. With a map, collections differ too much between runs, so none is due. */
+  readonly youngMiB: number;
 }
 
 /** One writer and many of a plain node, and the writers of a `replicatedMap`. */
 export const LOADS: readonly CountedLoad[] = [
-  { name: 'one', isReplica: false, writers: 1, warmUpWrites: 4000, writes: 2000 },
-  { name: 'many', isReplica: false, writers: 256, warmUpWrites: 25_600, writes: 25_600 },
-  { name: 'replica', isReplica: true, writers: 64, warmUpWrites: 19_200, writes: 12_800 },
+  { name: 'one', isReplica: false, writers: 1, warmUpWrites: 4000, writes: 2000, youngMiB: 8 },
+  {
+    name: 'many',
+    isReplica: false,
+    writers: 256,
+    warmUpWrites: 25_600,
+    writes: 25_600,
+    youngMiB: 8,
+  },
+  {
+    name: 'replica',
+    isReplica: true,
+    writers: 64,
+    warmUpWrites: 12_800,
+    writes: 6400,
+    youngMiB: 1024,
+  },
 ];
