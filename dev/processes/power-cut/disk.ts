@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Random } from '../../../internal/random.ts';
-import { makeClaimedDirectory } from '../../fixtures/claimed-directory.ts';
+import { makeClaimedDirectory } from '../../fixtures/real-world.ts';
 import { descriptorOf, lastNumberOf, type SystemCall, stringsOf } from './system-calls.ts';
 
 /** What a power cut does to data that was not synced. */
