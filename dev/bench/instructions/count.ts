@@ -13,7 +13,6 @@ const V8_FLAGS = [
   '--single-threaded',
   '--no-maglev',
   '--invocation-count-for-turbofan=200',
-  '--no-incremental-marking',
 ];
 
 interface Recorded {
@@ -24,12 +23,11 @@ interface Recorded {
 }
 
 /** The instructions of one write in all three servers, without those of the kernel. */
-async function countInstructions({ name, writes, youngMiB }: CountedLoad): Promise<number> {
+async function countInstructions({ name, writes, heap }: CountedLoad): Promise<number> {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-instructions-'));
   try {
     const file = join(directory, 'callgrind.out');
     const callgrind = ['--tool=callgrind', '--instr-atstart=no', `--callgrind-out-file=${file}`];
-    const heap = ['min', 'max'].map((end) => `--${end}-semi-space-size=${youngMiB}`);
     const node = [process.execPath, ...V8_FLAGS, ...heap, 'dist/dev/bench/instructions/writes.js'];
     const program = new Program(['valgrind', '-q', ...callgrind, ...node, name, directory]);
     if ((await program.ended) !== 0) throw new Error(`${name} has failed:\n${program.log}`);
