@@ -1,4 +1,5 @@
 // Three servers in one process, with sockets and files. Callgrind counts their writes.
+import './steady.ts';
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import process from 'node:process';
@@ -12,24 +13,17 @@ import {
   ServerSuffrage,
 } from '../../../index.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { systemClock } from '../../../internal/time/clock.ts';
 import { replicatedMap, startReplica } from '../../../replica/index.ts';
 import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { newTCPTransport } from '../../../transport/index.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
 import { LOADS } from './loads.ts';
+import { stopTime } from './steady.ts';
 
 const NAMES = ['a', 'b', 'c'];
 const KEYS = 1000;
 const VALUE = new Uint8Array(256);
-
-/** Time stops once there is a leader: else a slower machine would count more heartbeats. */
-let stoppedAtMs = Number.POSITIVE_INFINITY;
-const { monotonicMs, setTimer } = systemClock;
-systemClock.monotonicMs = () => Math.min(monotonicMs(), stoppedAtMs);
-systemClock.setTimer = (delayMs, fire) =>
-  setTimer(delayMs, () => Number.isFinite(stoppedAtMs) || fire());
 
 /** Valgrind makes the process a hundred times slower while it starts. */
 const timing = { heartbeatTimeout: 3000, electionTimeout: 3000, leaderLeaseTimeout: 3000 };
@@ -38,7 +32,7 @@ async function stopTimeAtLeader<T>(servers: T[], leads: (server: T) => boolean):
   for (; ; await sleep(100)) {
     const leader = servers.find(leads);
     if (leader === undefined) continue;
-    stoppedAtMs = systemClock.monotonicMs();
+    stopTime();
     return leader;
   }
 }
