@@ -13,6 +13,11 @@ const V8_FLAGS = [
   '--single-threaded',
   '--no-maglev',
   '--invocation-count-for-turbofan=200',
+  // No garbage collection is due: one more or less would change a count by a quarter.
+  '--min-semi-space-size=1024',
+  '--max-semi-space-size=1024',
+  '--no-incremental-marking',
+  '--expose-gc',
 ];
 
 interface Recorded {
@@ -23,12 +28,12 @@ interface Recorded {
 }
 
 /** The instructions of one write in all three servers, without those of the kernel. */
-async function countInstructions({ name, writes, heap }: CountedLoad): Promise<number> {
+async function countInstructions({ name, writes }: CountedLoad): Promise<number> {
   const directory = await mkdtemp(join(tmpdir(), 'quorate-instructions-'));
   try {
     const file = join(directory, 'callgrind.out');
     const callgrind = ['--tool=callgrind', '--instr-atstart=no', `--callgrind-out-file=${file}`];
-    const node = [process.execPath, ...V8_FLAGS, ...heap, 'dist/dev/bench/instructions/writes.js'];
+    const node = [process.execPath, ...V8_FLAGS, 'dist/dev/bench/instructions/writes.js'];
     const program = new Program(['valgrind', '-q', ...callgrind, ...node, name, directory]);
     if ((await program.ended) !== 0) throw new Error(`${name} has failed:\n${program.log}`);
     const total = Number(/^totals: (\d+)$/m.exec(await readFile(file, 'utf8'))?.[1]);

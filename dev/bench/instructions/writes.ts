@@ -96,6 +96,9 @@ async function beginCount(): Promise<void> {
 }
 
 await writeAll(load.warmUpWrites, load.writers);
+// V8 collects after 64 MB of new buffers. Some code is optimized again afterwards.
+globalThis.gc?.();
+await writeAll(load.writes / 2, load.writers);
 // The work of the compiler is no part of a write.
 setFlagsFromString('--no-turbofan');
 await beginCount();
