@@ -218,7 +218,8 @@ export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
  *   `ERR_STARTUP`, `ERR_STORE_READ` or what the store threw for one that cannot be read;
  *   `ERR_STORE_ANSWER` for one that answers nonsense; `ERR_STORE_TIMEOUT` for one that does not
  *   answer within `diskTimeout`; `ERR_STATE_DAMAGED` for state that contradicts itself;
- *   `ERR_WRONG_DATABASE` for a database with data that the log does not know
+ *   `ERR_WRONG_DATABASE` for a database with data that the log does not know; `ERR_STORE_FULL` if
+ *   the state machine has no room for its snapshot
  */
 export async function newRaft(
   conf: Config,

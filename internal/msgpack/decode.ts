@@ -14,8 +14,8 @@ const TIMESTAMP_EXTENSION = 0xff;
 
 /**
  * Decodes values from bytes that a {@link Scanner} found complete. Accepts all forms that Go's
- * decoder accepts: any width of number, any form of string. Results never share memory with the
- * input.
+ * decoder accepts: any width of number, any form of string. Only the result of `encoded` shares
+ * memory with the input.
  */
 export class Decoder {
   readonly #bytes: Uint8Array;

@@ -302,6 +302,15 @@ describe('the directory of a map', () => {
     expect((await readdir(path)).sort()).toEqual(FILES);
   });
 
+  it('is filled by no write for which the disk has no room', async () => {
+    const { log, machine, directory } = await opened(2);
+    const full = new RaftError('ERR_STORE_FULL', 'no room');
+    // The first call is that for the empty file.
+    vi.mocked(checkRoom).mockResolvedValueOnce().mockRejectedValueOnce(full);
+    await expect(machine.stage(log.items())).rejects.toEqual(withCode('ERR_STORE_FULL'));
+    expect(await readdir(directory)).toEqual(FILES);
+  });
+
   it('takes no snapshot that has a key twice', async () => {
     const { log, machine } = await opened(2);
     async function* twice() {
