@@ -28,7 +28,7 @@ function recordOf(log: Log): Uint8Array {
 
 /** The two worked examples of the document, as pairs of key and record. */
 function documentedExamples(): string[][] {
-  const text = readFileSync(new URL('../docs/formats.md', import.meta.url), 'utf8');
+  const text = readFileSync(new URL('../docs/maintainers/formats.md', import.meta.url), 'utf8');
   return [...text.matchAll(/^ {4}key +(.*)\n {4}record +(.*(?:\n {12}.*)*)/gm)].map((found) =>
     found.slice(1).map((hex) => hex.replace(/\s+/g, '')),
   );
@@ -53,7 +53,7 @@ const anyLog: fc.Arbitrary<Log> = fc.record({
 });
 
 describe('encodeLog and decodeRecord', () => {
-  it('write the examples of docs/formats.md', () => {
+  it('write the examples of docs/maintainers/formats.md', () => {
     const pair = encodeLog(SAMPLE);
     const value = encodeValue(utf8('CurrentTerm'), encodeUint64(3));
     expect([pair, value].map((p) => [hex(p.key), hex(p.record)])).toEqual(documentedExamples());

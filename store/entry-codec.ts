@@ -7,7 +7,7 @@ import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
 import { DAMAGE_ADVICE } from '../raft/errors.ts';
 import { isLogType, type Log, logTypeToString } from '../raft/ports/log.ts';
 
-/** Version of the layout below; `docs/formats.md` has the table. */
+/** Version of the layout below; `docs/maintainers/formats.md` has the table. */
 export const RECORD_VERSION = 1;
 
 /** An index, big-endian: keys in this form sort as the numbers do. */

@@ -12,7 +12,7 @@ export const GUIDES: Groups = {
   'Build on replicas': 'replicas map state-on-disk locks workers changing-code browser',
   'Run a cluster': `deploy operating ../SECURITY metrics backup event-loop when-things-go-wrong
     damaged-data`,
-  'Look up': 'where-it-runs guarantees limits formats performance ../CHANGELOG',
+  'Look up': 'where-it-runs guarantees limits performance ../CHANGELOG',
 };
 
 /** Pages that follow the modules. */

@@ -1,4 +1,4 @@
-/** The archive in which Consul and Nomad keep a snapshot; see `docs/formats.md`. */
+/** The archive in which Consul and Nomad keep a snapshot; see `docs/maintainers/formats.md`. */
 
 import { createHash, type Hash } from 'node:crypto';
 import { pipeline, Readable, type Transform } from 'node:stream';

@@ -5,7 +5,7 @@ import type { ValueLimits } from '../../snapshot/value/value-format.ts';
 import { writeValue } from '../../snapshot/value/write-value.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
-/** The first byte of a connection for requests; see `docs/formats.md`. */
+/** The first byte of a connection for requests; see `docs/maintainers/formats.md`. */
 export const PROTOCOL_HEADER = 0x71;
 /** The kinds of an operator's requests begin here. Lower kinds are those between replicas. */
 export const FIRST_ADMIN_KIND = 32;

@@ -197,7 +197,7 @@ describe('the snapshot of a typed state machine', () => {
     await expect(fsm.restore(inPieces(cut, 9))).rejects.toMatchObject({ code });
   });
 
-  it('of an empty state is five bytes, as docs/formats.md says', async () => {
+  it('of an empty state is five bytes, as docs/maintainers/formats.md says', async () => {
     expect([...(await snapshotOf(typedFSM(nothing)))]).toEqual([1, 0, 0, 0, 0]);
     const example = typedFSM<number, void, unknown>({
       apply: () => {},

@@ -35,7 +35,7 @@ export interface WebStream {
  */
 export type SnapshotStream = AsyncIterable<Uint8Array> | WebStream;
 
-/** The format of the first part; see `docs/formats.md`. */
+/** The format of the first part; see `docs/maintainers/formats.md`. */
 const VERSION = 1;
 const LENGTH_BYTES = 4;
 const MAX_HEAD_BYTES = 1024 * 1024;

@@ -7,7 +7,7 @@ import { MAX_RAW_BYTES } from '../../internal/msgpack/scan.ts';
  */
 export const RAFT_HEADER = 0x72;
 
-/** What one replica asks another; the numbers are in `docs/formats.md`. */
+/** What one replica asks another; the numbers are in `docs/maintainers/formats.md`. */
 export const RequestKind = Object.freeze({
   /** Who are you, and what do you have? */
   Hello: 1,

@@ -7,8 +7,11 @@ const hello = { address: 'a', maxPayloadBytes: 65_536 };
 const header = { kind: Kind.Hello, from: 1, to: 0, sequence: 0, stream: 0 };
 
 describe('a message', () => {
-  it('has the format of docs/formats.md', () => {
-    const text = readFileSync(new URL('../../docs/formats.md', import.meta.url), 'utf8');
+  it('has the format of docs/maintainers/formats.md', () => {
+    const text = readFileSync(
+      new URL('../../docs/maintainers/formats.md', import.meta.url),
+      'utf8',
+    );
     const example = text.split('accepts messages of 65,536 bytes.').at(-1) ?? '';
     const message = Buffer.from(encodeMessage(header, encodeHello(hello)));
     expect(message.toString('hex')).toBe(example.replace(/\s/g, ''));

@@ -5,7 +5,7 @@ import { isArrayBuffer, isBytes } from '../../internal/shapes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 
 /*
- * The messages between two stream layers; docs/formats.md describes them. All integers are
+ * The messages between two stream layers; docs/maintainers/formats.md describes them. All integers are
  * big-endian.
  */
 

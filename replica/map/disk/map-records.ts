@@ -1,4 +1,4 @@
-/** The records in the file of a `durableMap`; `docs/formats.md` describes them. */
+/** The records in the file of a `durableMap`; `docs/maintainers/formats.md` describes them. */
 import { createHash } from 'node:crypto';
 import { slotOf } from '../deadlines.ts';
 import { compareKeys, type MapKey } from '../map-key.ts';
