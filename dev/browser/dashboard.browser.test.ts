@@ -12,7 +12,7 @@ import { freeAddress } from '../processes/cluster/ports.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { BROWSER, newProfile } from './profile.ts';
 
-/** With this variable the test takes the pictures for docs/operating.md, with plain names. */
+/** With this variable the test takes the pictures for docs/command.md, with plain names. */
 const keepsPictures = process.env['KEEP_PICTURES'] !== undefined;
 const HTML = keepsPictures ? '' : '<img/src=x>';
 const LOCK = `nightly-report${HTML}`;
