@@ -202,7 +202,7 @@ export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
 
 /**
  * Starts a node on its stores; it continues where it stopped. A node that was neither bootstrapped
- * nor added to a cluster waits quietly. After `npx quorate recover`, it first makes itself the
+ * nor added to a cluster waits quietly. After `quorate recover`, it first makes itself the
  * only voter of a new cluster. Go: `NewRaft`.
  *
  * @param conf see {@link defaultConfig}; checked and copied. Without a `logger` the node writes

@@ -1,4 +1,5 @@
 import { describe } from '../internal/checks.ts';
+import { QUORATE } from '../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 import { isError } from '../internal/shapes.ts';
 
@@ -127,7 +128,7 @@ export function isDamage(error: unknown): error is RaftError {
 }
 
 /** Advice to operators after {@link isDamage}, appended to the error message. */
-export const DAMAGE_ADVICE = 'stop this node and run "npx quorate verify" on its data directory';
+export const DAMAGE_ADVICE = `stop this node and run "${QUORATE} verify" on its data directory`;
 
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {

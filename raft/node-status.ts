@@ -34,7 +34,7 @@ export interface SnapshotFailure extends Omit<NodeFailure, 'timeMs'> {
   readonly count: number;
 }
 
-/** What a server says of itself, in `raft.status()` and to `npx quorate status`. Beyond Go. */
+/** What a server says of itself, in `raft.status()` and to `quorate status`. Beyond Go. */
 export interface NodeStatus {
   /** Its name. */
   readonly id: ServerID;

@@ -343,7 +343,7 @@ export interface RaftNode {
   stats(): Record<string, string>;
 
   /**
-   * What the node tells `npx quorate status`, as a copy: see {@link NodeStatus}. It needs no
+   * What the node tells `quorate status`, as a copy: see {@link NodeStatus}. It needs no
    * leader and no meter, never throws, and also works after the node has stopped. Beyond Go.
    *
    * @example

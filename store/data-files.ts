@@ -1,5 +1,6 @@
 import { access, constants, readdir, stat, statfs, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { QUORATE } from '../internal/log/advice.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
@@ -76,7 +77,7 @@ export async function checkNothingLost(path: string, { transaction }: Watermark)
 export async function checkDirectory(path: string): Promise<Watermark> {
   await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
   if ((await stat(join(path, RESET_MARK)).catch(nullIfMissing)) !== null) {
-    const text = 'a reset was interrupted: run "npx quorate reset" on the data directory again';
+    const text = `a reset was interrupted: run "${QUORATE} reset" on the data directory again`;
     throw new RaftError('ERR_RESET_UNFINISHED', text);
   }
   await usableSize(join(path, LOCK_FILE));

@@ -10,7 +10,8 @@ import { codeBlocks } from './code-blocks.ts';
 import { elsewhere } from './terminals.ts';
 
 const PAGE = 'docs/backup.md';
-const NPX = 'npx() { shift; node node_modules/quorate/dist/bundle/operator/command/main.js "$@"; }';
+const NPX =
+  'npx() { shift 2; node node_modules/quorate/dist/bundle/operator/command/main.js "$@"; }';
 const blocks = codeBlocks(PAGE, readText(PAGE));
 const textsOf = (wanted: string): string[] =>
   blocks.filter(({ language }) => language === wanted).map(({ text }) => text);
@@ -38,13 +39,15 @@ it('the walks print what the page says', () => {
 });
 
 it('restore takes what backup has saved from a disk', async () => {
-  await run('rm -r new; npx quorate backup old/b copy; npx quorate restore copy new/c');
+  await run('rm -r new; q="npx --no-install quorate"; $q backup old/b copy; $q restore copy new/c');
   expect(await run('node start.mjs')).toBe('limit: 10 10 10\n');
 });
 
 it('restore changes nothing for half a backup, or in a directory with data', async () => {
-  const half = run('head -c -9 monday.tar.gz > half; npx quorate restore half other');
+  const half = run('head -c -9 monday.tar.gz > half; npx --no-install quorate restore half other');
   await expect(half).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('whole') });
   expect(await readdir(cwd)).not.toContain('other');
-  await expect(run('npx quorate restore monday.tar.gz old/a')).rejects.toMatchObject({ code: 2 });
+  await expect(run('npx --no-install quorate restore monday.tar.gz old/a')).rejects.toMatchObject({
+    code: 2,
+  });
 });

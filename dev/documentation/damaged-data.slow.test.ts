@@ -9,7 +9,7 @@ import { waitFor } from '../processes/cluster/wait.ts';
 import { flipBit, recordsOf, runVerify } from '../processes/faults/damage.ts';
 import { consoleLines, elsewhere, Terminals } from './terminals.ts';
 
-const LOOK = 'sh$ npx quorate verify ';
+const LOOK = 'sh$ npx --no-install quorate verify ';
 let directory = '';
 
 beforeAll(buildFirst);

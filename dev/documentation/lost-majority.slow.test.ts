@@ -43,7 +43,7 @@ it(`${PAGE} brings back a service that has lost two of three disks`, async () =>
   await waitFor('b to run', () => fetch(`${urlOf(service, 'b')}/status`));
   const here = command
     .trim()
-    .replace('npx quorate', 'node dist/bundle/operator/command/main.js')
+    .replace('npx --no-install quorate', 'node dist/bundle/operator/command/main.js')
     .replace('./data', service.directory);
   const shown = withoutNumbers(await inTerminal(here, 'c'));
   // The terminal draws the question and its answer several times.

@@ -38,7 +38,7 @@ export class Terminals {
   async type(line: string): Promise<Line | undefined> {
     const [, name = '', mark, text = ''] = /^(\w+)([$>]) (.*)$/.exec(line) ?? [];
     if (mark === '>') return this.#ask(name, text);
-    if (name === 'sh') await run('sh', ['-c', text.replace('npx quorate', QUORATE)]);
+    if (name === 'sh') await run('sh', ['-c', text.replace('npx --no-install quorate', QUORATE)]);
     else await this.#start(name, text);
     return undefined;
   }

@@ -41,7 +41,7 @@ it('the messages that it explains are those of the program', () => {
 });
 
 it('begins with the command that finds the cause', () => {
-  expect(codeBlocks(PAGE, page)[0]?.text).toMatch(/^npx quorate status /);
+  expect(codeBlocks(PAGE, page)[0]?.text).toMatch(/^npx --no-install quorate status /);
 });
 
 it('every entry is in the contents', () => {

@@ -108,7 +108,7 @@ async function checkAll(folder: string): Promise<void> {
   await step('esbuild and Vite bundle it for the web', () => checkBundle(folder, specifiers));
   await step('publint', () => npx('publint', 'run', tarball, '--strict'));
   await step('attw', () => npx('attw', tarball, '--profile', 'esm-only', '--no-color'));
-  await step('npx quorate', async () => {
+  await step('quorate', async () => {
     const { stderr } = await run(...npmCommand('exec', 'quorate', 'verify'), { cwd: folder }).catch(
       Object,
     );

@@ -23,7 +23,9 @@ it('the demo stays up until Ctrl-C, and another one runs beside it on other port
   await staying.printed('Ctrl-C stops them');
   const [, url = ''] = /curl (\S+\/status)/.exec(staying.output) ?? [];
   const beside = await runProgram(DEMO);
-  expect(beside.out).toMatch(/^Verdict: good\..*\n\n\$ npx quorate status .*\nHEALTHY /m);
+  expect(beside.out).toMatch(
+    /^Verdict: good\..*\n\n\$ npx --no-install quorate status .*\nHEALTHY /m,
+  );
   expect(beside.out).toMatch(/npm run demo -- --stay\n$/);
   expect(beside.out).not.toMatch(/^.{81}/m);
   expect(beside.code).toBe(0);

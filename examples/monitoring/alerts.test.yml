@@ -13,7 +13,7 @@ tests:
           - exp_labels: { severity: 'warning', server_id: 'a', instance: 'a:9464' }
             exp_annotations:
               summary: 'The server at a:9464 does not run.'
-              do: 'Run "npx quorate status ADDRESS" with any member. It says why, and what to do.'
+              do: 'Run "npx --no-install quorate status ADDRESS" with any member. It says why, and what to do.'
       - { alertname: QuorateNotRunning, eval_time: 13m }
   - interval: 1m
     input_series:
@@ -27,7 +27,7 @@ tests:
           - exp_labels: { severity: 'warning', job: 'quorate', instance: 'a:9464' }
             exp_annotations:
               summary: 'The server at a:9464 does not run.'
-              do: 'Run "npx quorate status ADDRESS" with any member. It says why, and what to do.'
+              do: 'Run "npx --no-install quorate status ADDRESS" with any member. It says why, and what to do.'
       - { alertname: QuorateNotRunning, eval_time: 13m }
   - interval: 1m
     input_series:
@@ -47,7 +47,7 @@ tests:
           - exp_labels: { severity: 'critical', server_id: 'a' }
             exp_annotations:
               summary: 'a has no leader, so it refuses writes.'
-              do: 'Run "npx quorate status ADDRESS". Start the servers that are down, or mend the network.'
+              do: 'Run "npx --no-install quorate status ADDRESS". Start the servers that are down, or mend the network.'
       - { alertname: QuorateNoLeader, eval_time: 13m }
   - interval: 1m
     input_series:
@@ -63,7 +63,7 @@ tests:
           - exp_labels: { severity: 'warning', server_id: 'a' }
             exp_annotations:
               summary: 'Writes stop if one more server fails.'
-              do: 'Run "npx quorate status ADDRESS", and start the server that is down. Restart no other.'
+              do: 'Run "npx --no-install quorate status ADDRESS", and start the server that is down. Restart no other.'
       - { alertname: QuorateNoFailureTolerance, eval_time: 15m }
   - interval: 1m
     input_series:
@@ -77,7 +77,7 @@ tests:
           - exp_labels: { severity: 'warning', server_id: 'a', peer_id: 'c' }
             exp_annotations:
               summary: 'c is 2000 entries behind.'
-              do: 'Run "npx quorate status ADDRESS". Look at disk and network, and at the time of apply().'
+              do: 'Run "npx --no-install quorate status ADDRESS". Look at disk and network, and at the time of apply().'
       - { alertname: QuorateLag, eval_time: 15m }
   - interval: 1m
     input_series:
@@ -93,7 +93,7 @@ tests:
           - exp_labels: { severity: 'warning', server_id: 'a' }
             exp_annotations:
               summary: 'a is 2000 entries behind.'
-              do: 'Run "npx quorate status ADDRESS". Look at disk and network, and at the time of apply().'
+              do: 'Run "npx --no-install quorate status ADDRESS". Look at disk and network, and at the time of apply().'
       - { alertname: QuorateLag, eval_time: 15m }
   - interval: 1m
     input_series:
@@ -152,7 +152,7 @@ tests:
           - exp_labels: { severity: 'critical' }
             exp_annotations:
               summary: 'No server runs, so writes are refused.'
-              do: 'Run "npx quorate status DIR" on each machine. It says why, and what to do.'
+              do: 'Run "npx --no-install quorate status DIR" on each machine. It says why, and what to do.'
       - { alertname: QuorateAllDown, eval_time: 14m, exp_alerts: *allDown }
       - { alertname: QuorateAllDown, eval_time: 18m }
       - { alertname: QuorateAllDown, eval_time: 40m, exp_alerts: *allDown }
@@ -168,7 +168,7 @@ tests:
           - exp_labels: { severity: 'critical', server_id: 'a' }
             exp_annotations:
               summary: 'a leads, but its writes are not committed.'
-              do: 'Run "npx quorate status ADDRESS". It names the server or the link that fails.'
+              do: 'Run "npx --no-install quorate status ADDRESS". It names the server or the link that fails.'
       - { alertname: QuorateWritesHang, eval_time: 12m }
   # A cluster of one that pauses once for half a minute: nothing ever fires.
   - interval: 15s

@@ -8,7 +8,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The server at {{ $labels.instance }} does not run.'
-          do: 'Run "npx quorate status ADDRESS" with any member. It says why, and what to do.'
+          do: 'Run "npx --no-install quorate status ADDRESS" with any member. It says why, and what to do.'
       # If one Prometheus watches several clusters, repeat this rule with the label of each.
       - alert: QuorateAllDown
         expr: absent(raft_running == 1)
@@ -16,21 +16,21 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'No server runs, so writes are refused.'
-          do: 'Run "npx quorate status DIR" on each machine. It says why, and what to do.'
+          do: 'Run "npx --no-install quorate status DIR" on each machine. It says why, and what to do.'
       - alert: QuorateWritesHang
         expr: raft_commit_wait_seconds > 5
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.server_id }} leads, but its writes are not committed.'
-          do: 'Run "npx quorate status ADDRESS". It names the server or the link that fails.'
+          do: 'Run "npx --no-install quorate status ADDRESS". It names the server or the link that fails.'
       - alert: QuorateNoLeader
         expr: raft_has_leader == 0 and raft_running == 1
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.server_id }} has no leader, so it refuses writes.'
-          do: 'Run "npx quorate status ADDRESS". Start the servers that are down, or mend the network.'
+          do: 'Run "npx --no-install quorate status ADDRESS". Start the servers that are down, or mend the network.'
       # One or two voters never have a server to spare.
       - alert: QuorateNoFailureTolerance
         expr: raft_failure_tolerance == 0 and raft_voters > 2
@@ -38,14 +38,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Writes stop if one more server fails.'
-          do: 'Run "npx quorate status ADDRESS", and start the server that is down. Restart no other.'
+          do: 'Run "npx --no-install quorate status ADDRESS", and start the server that is down. Restart no other.'
       - alert: QuorateLag
         expr: raft_follower_lag_entries > 1000 or raft_commit_index - raft_finished_index > 1000
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: '{{ or $labels.peer_id $labels.server_id }} is {{ $value }} entries behind.'
-          do: 'Run "npx quorate status ADDRESS". Look at disk and network, and at the time of apply().'
+          do: 'Run "npx --no-install quorate status ADDRESS". Look at disk and network, and at the time of apply().'
       - alert: QuorateLeaderChanges
         expr: increase(raft_leader_changes[15m]) >= 4
         labels: { severity: warning }

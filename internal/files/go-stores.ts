@@ -2,6 +2,7 @@
 
 import { open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { QUORATE } from '../log/advice.ts';
 import { RaftError } from '../raft-error.ts';
 import { isError } from '../shapes.ts';
 
@@ -69,7 +70,7 @@ export async function refuseGoFiles(path: string, depth: number): Promise<void> 
   throw new RaftError(
     'ERR_STORE_FORMAT',
     `${file} is a file of ${kind}, in which a Go server keeps its log and its vote, and quorate ` +
-      'cannot run on it: stop that server, convert its data directory with "npx quorate import ' +
+      `cannot run on it: stop that server, convert its data directory with "${QUORATE} import ` +
       'FROM TO", and start on TO (docs/mixed-clusters.md). If the file belongs to no Raft server, ' +
       'give this server a directory of its own',
   );

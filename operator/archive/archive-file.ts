@@ -3,11 +3,12 @@ import { open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { invalidArgument } from '../../internal/checks.ts';
 import { remove, rename, syncDirectory, syncFile } from '../../internal/files/node-file-system.ts';
+import { QUORATE } from '../../internal/log/advice.ts';
 import { type Backup, readArchive } from './archive.ts';
 
 async function* chunksOf(path: string): AsyncGenerator<Uint8Array, void> {
   if ((await stat(path)).isDirectory()) {
-    const advice = `make one of a data directory with "npx quorate backup ${path} FILE"`;
+    const advice = `make one of a data directory with "${QUORATE} backup ${path} FILE"`;
     const text = `expected the file of a backup, got the directory ${path}: ${advice}`;
     throw invalidArgument(text);
   }

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-/** The command `npx quorate`. */
+/** The command `quorate`. */
 import process from 'node:process';
 import { hasCode } from '../../raft/errors.ts';
 import { describeError, run } from './run.ts';

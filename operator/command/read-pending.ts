@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { RECOVERY } from '../../raft/ports/stable.ts';
 import type { Places } from '../stored/places.ts';
 import { listSnapshots } from '../stored/read-snapshots.ts';
@@ -12,20 +13,20 @@ export interface Pending {
 /** No server starts on such a directory. */
 export const UNFINISHED_RESTORE: Pending = {
   what: 'A restore into this directory did not finish.',
-  advice: ['run it again: npx quorate restore FILE DIR'],
+  advice: [`run it again: ${QUORATE} restore FILE DIR`],
 };
 
 const RESTORE: Pending = {
   what: 'A restored backup waits in this directory: the next start makes a new cluster of it.',
   advice: [
     'if the old cluster is gone, start this replica, and the others after their reset',
-    'if the old cluster works, give the backup up, and this replica joins: npx quorate reset DIR',
+    `if the old cluster works, give the backup up, and this replica joins: ${QUORATE} reset DIR`,
   ],
 };
 
 const RECOVER: Pending = {
   what: 'At its next start, this server becomes the only member of a new cluster.',
-  advice: ['start it, or take that back: npx quorate recover DIR --cancel'],
+  advice: [`start it, or take that back: ${QUORATE} recover DIR --cancel`],
 };
 
 /** The restore or recovery that waits in a directory; `null` if there is none. */

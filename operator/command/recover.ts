@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { QUORATE } from '../../internal/log/advice.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { isError } from '../../internal/shapes.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
@@ -34,7 +35,7 @@ const WITH_DATABASE = [
 ];
 
 const NEXT_STEPS = [
-  'do: start this server. Then run "npx quorate reset DIR" for the others, and start them: replicas join by themselves; without startReplica, call addVoter() for each',
+  `do: start this server. Then run "${QUORATE} reset DIR" for the others, and start them: replicas join by themselves; without startReplica, call addVoter() for each`,
   'do: never start a server on the data of the old cluster again',
 ];
 
@@ -114,7 +115,7 @@ export async function recover(
   return withStores(places, async (stores) => {
     const waiting = await readRecord(stores.stable, RECOVERY);
     if (waiting?.isRestore) {
-      const advice = `to give the backup up: npx quorate reset ${directory}`;
+      const advice = `to give the backup up: ${QUORATE} reset ${directory}`;
       throw refusal('this directory has a restore, and no old cluster', advice);
     }
     if (waiting?.hasBegun) {

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { isError } from '../../internal/shapes.ts';
 import { type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import { type NodeStatus, WAITING } from '../../raft/node-status.ts';
@@ -30,7 +31,7 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
   if (!isSameCluster(survivor, status)) {
     return (
       `${id} belongs to another cluster, ${clusterID}: if it was recovered, join it after ` +
-      '"npx quorate reset DIR"; otherwise stop it'
+      `"${QUORATE} reset DIR"; otherwise stop it`
     );
   }
   if (leader !== '') return `the cluster works, ${leader} leads it: start this server as it is`;

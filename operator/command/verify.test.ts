@@ -369,7 +369,7 @@ describe('verify', () => {
   });
 });
 
-describe('npx quorate', () => {
+describe('quorate', () => {
   const run = async (...args: string[]) => {
     try {
       const command = ['dist/bundle/operator/command/main.js', ...args];

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { printable } from '../../internal/log/printable.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isError } from '../../internal/shapes.ts';
@@ -76,7 +77,7 @@ function noLeader({ clusterID }: Owner, heard: Heard): RaftError {
   });
   const start =
     'start all other servers, and try again. If no majority of them is intact, keep this data, ' +
-    'and see "npx quorate recover" or "npx quorate restore"';
+    `and see "${QUORATE} recover" or "${QUORATE} restore"`;
   const giveUp = `add --give-up ${clusterID}`;
   return refusal(
     `no leader of the cluster ${clusterID} confirms that a majority has the data without this ` +

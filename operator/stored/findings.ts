@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { isError } from '../../internal/shapes.ts';
 import { codeOf, hasCode } from '../../raft/errors.ts';
 
@@ -19,14 +20,14 @@ export interface Finding {
 }
 
 const REPLACE =
-  'run "npx quorate reset DIR" while the others run, and start the server. A replica then joins ' +
+  `run "${QUORATE} reset DIR" while the others run, and start the server. A replica then joins ` +
   'by itself; add a plain node again (addVoter)';
 
 /** Advice for an operator. */
 export const REMEDIES: Readonly<Record<Remedy, string>> = {
   'replace-node':
     `Do not start the server on this data: ${REPLACE}. ` +
-    'Without a quorum of healthy nodes: see "npx quorate recover" or "npx quorate restore".',
+    `Without a quorum of healthy nodes: see "${QUORATE} recover" or "${QUORATE} restore".`,
   'drop-snapshot':
     `No write is lost, as the log has what that snapshot had: ${REPLACE}. ` +
     'If no other server can lead, see "The only copy" in docs/damaged-data.md.',

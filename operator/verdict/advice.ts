@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 
 /** A word of a command line. Names come from other machines, and advice is pasted into shells. */
@@ -7,7 +8,7 @@ export function quoted(word: string): string {
 
 /** A call of the command, in backticks. */
 export function command(...words: readonly string[]): string {
-  return `\`npx quorate ${words.map(quoted).join(' ')}\``;
+  return `\`${QUORATE} ${words.map(quoted).join(' ')}\``;
 }
 
 /** The command that adds a server to the cluster of the one at `leader`. */

@@ -32,7 +32,7 @@ const readRestoreOptions = fieldsOf<RestoreOptions>(
 );
 
 /**
- * Leaves a backup in the empty directory or store of one replica, as `npx quorate restore` does.
+ * Leaves a backup in the empty directory or store of one replica, as `quorate restore` does.
  * The next start there makes a new cluster of it, which the other replicas join: start them empty.
  *
  * @returns resolves when the backup is on the disk. Rejects with `ERR_BAD_BACKUP` for a damaged

@@ -1,4 +1,5 @@
 import { invalidConfig } from '../../internal/checks.ts';
+import { QUORATE } from '../../internal/log/advice.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Random } from '../../internal/random.ts';
 import type { Backup } from '../../operator/archive/archive.ts';
@@ -73,7 +74,7 @@ export async function checkRecovery(store: ReplicaStore, isFounder: boolean): Pr
   const request = await readRecord(store, RECOVERY);
   if (request?.isRestore && (await newestSnapshot(store.snapshots)) === null) {
     const text = 'expected the snapshot of a backup, got none: the restore did not finish';
-    throw new RaftError('ERR_STARTUP', `${text}. Run it again: npx quorate restore FILE DIR`);
+    throw new RaftError('ERR_STARTUP', `${text}. Run it again: ${QUORATE} restore FILE DIR`);
   }
   if (request === null || isFounder) return;
   throw invalidConfig(
@@ -85,13 +86,13 @@ export async function checkRecovery(store: ReplicaStore, isFounder: boolean): Pr
 
 /** The error of a restore that would replace data. */
 export function notEmpty(got: string): RaftError {
-  const advice = 'take a new one, or run "npx quorate reset DIR"';
+  const advice = `take a new one, or run "${QUORATE} reset DIR"`;
   return new RaftError('ERR_CANT_BOOTSTRAP', `expected an empty directory, got ${got}: ${advice}`);
 }
 
 /** What `replica.raft.restore()` does. It would set sessions and locks back under their holders. */
 export function refuseRestore(): Future<void> {
-  const advice = 'make a new cluster with "npx quorate restore FILE DIR" (docs/backup.md)';
+  const advice = `make a new cluster with "${QUORATE} restore FILE DIR" (docs/backup.md)`;
   const text = `a replica does not replace its state while it runs: ${advice}`;
   return rejectedFuture(new RaftError('ERR_INVALID_ARGUMENT', text));
 }

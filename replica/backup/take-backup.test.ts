@@ -56,5 +56,5 @@ it('a replica refuses raft.restore(), with advice', async () => {
     const opened = await taken?.open();
     if (opened !== undefined) await raft?.restore(opened.meta, opened.reader);
   });
-  await expect(restoring).rejects.toThrow('npx quorate restore FILE DIR');
+  await expect(restoring).rejects.toThrow('npx --no-install quorate restore FILE DIR');
 });

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { ServerID } from '../../raft/configuration.ts';
 import type { Database, Databases } from '../../raft/durable/database.ts';
@@ -172,7 +173,7 @@ export class ReplicaSnapshots {
       const error = new RaftError(
         'ERR_STARTUP',
         `expected ${nameOfMachine(name)} ${before}, as in the last checkpoint, got one ${now}: ` +
-          'to change it, run "npx quorate reset DIR", and give this replica new databases',
+          `to change it, run "${QUORATE} reset DIR", and give this replica new databases`,
       );
       this.#state.refuse(error);
     }

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { hasCause } from '../../raft/errors.ts';
@@ -138,7 +139,7 @@ export function whyClosed(
   const copies = members.filter((one) => missing.includes(one.id) && one.suffrage === 'voter');
   if (copies.length > 0 && voters.length === 1) {
     const names = [id, ...copies.map((one) => one.id)].join(', ');
-    const advice = 'stop all but one, and run "npx quorate reset DIR" for them';
+    const advice = `stop all but one, and run "${QUORATE} reset DIR" for them`;
     return `${names} have copies of one restored directory: ${advice}`;
   }
   const opens = `the cluster opens when its founders vote`;

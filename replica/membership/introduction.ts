@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { hasCode } from '../../raft/errors.ts';
@@ -49,8 +50,7 @@ export function whySeveral(
 ): string | null {
   if (new Set(members.map(({ clusterID }) => clusterID)).size <= 1) return null;
   const places = members.map(({ id, clusterID }) => `${id} has ${clusterID}`).join(', ');
-  const advice =
-    'keep one, stop the replicas of the others, and run "npx quorate reset DIR" for them';
+  const advice = `keep one, stop the replicas of the others, and run "${QUORATE} reset DIR" for them`;
   return `there are several clusters of this name (${places}): ${advice}`;
 }
 
@@ -71,7 +71,7 @@ export function findLeader(
   const joined = [own, ...members].filter(({ suffrage }) => suffrage !== 'none');
   const remedy =
     joined.length > 0 && !joined.some(({ isOpen }) => isOpen)
-      ? 'a disk was lost before the cluster opened, stop the others, and run "npx quorate reset DIR"'
-      : 'a majority is lost for good, stop one that has data, and run "npx quorate recover DIR" for it';
+      ? `a disk was lost before the cluster opened, stop the others, and run "${QUORATE} reset DIR"`
+      : `a majority is lost for good, stop one that has data, and run "${QUORATE} recover DIR" for it`;
   return `${reason}. Start every other replica. Only if ${remedy}`;
 }

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { shortened } from '../../operator/protocol/frames.ts';
 import type { ServerID } from '../../raft/configuration.ts';
@@ -27,7 +28,7 @@ export function whyNotFor(own: Addressee, to: Addressee): RaftError | null {
     const text =
       `${own.id} has data of another cluster, ${own.clusterID}, not of ` +
       `${shortened(to.clusterID)}, and both are cluster "${own.cluster}": keep the one that ` +
-      'has your data, and run "npx quorate reset DIR" for the replicas of the other';
+      `has your data, and run "${QUORATE} reset DIR" for the replicas of the other`;
     return new RaftError('ERR_OTHER_CLUSTER', text);
   }
   if (to.id === '' || to.id === own.id) return null;

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../../internal/raft-error.ts';
 import { hasCause } from '../../raft/errors.ts';
 
@@ -21,7 +22,7 @@ export function needsReset(error: unknown): boolean {
 /** Adds the next command to the error of a start on damaged data. */
 export function withNextCommand(error: unknown, data: string | undefined): unknown {
   if (!(error instanceof RaftError && needsReset(error))) return error;
-  const reset = data === undefined ? 'resetReplica()' : `"npx quorate reset ${data}"`;
+  const reset = data === undefined ? 'resetReplica()' : `"${QUORATE} reset ${data}"`;
   const advice = `While the others run, ${reset} lets this replica get everything from them`;
   return new RaftError(error.code, `${error.message}. ${advice}`, { cause: error });
 }

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../internal/log/advice.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { RECOVERY, readRecord } from '../../raft/ports/stable.ts';
 import { MachineSet } from '../commands/machine-set.ts';
@@ -18,7 +19,7 @@ export async function refuseFilledDatabases(parts: RunnerParts, isEmpty: boolean
     if (database === null || database.position === null) continue;
     const how =
       machine instanceof MapMachine
-        ? 'run "npx quorate reset DIR --map MAP --give-up unknown"'
+        ? `run "${QUORATE} reset DIR --map MAP --give-up unknown"`
         : 'give it a new database';
     const text = isEmpty
       ? 'the log of this replica is missing: put the data directory back. Only if the others ' +

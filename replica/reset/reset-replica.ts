@@ -57,7 +57,7 @@ async function openLayer(tls: unknown): Promise<StreamLayer> {
 }
 
 /**
- * Empties a replica that has stopped, as `npx quorate reset` does: its next start gets everything
+ * Empties a replica that has stopped, as `quorate reset` does: its next start gets everything
  * from the others. The files are moved to `aside` in its directory. That is allowed only if a leader
  * of its cluster confirms that a majority has the data without it, if it is intact and its cluster
  * has never opened, or by `giveUp`. docs/damaged-data.md shows a service that calls it.

@@ -42,7 +42,7 @@ import {
 export interface LMDBStoreOptions {
   /**
    * The directory of the store; made when it does not exist. Files of BoltDB or raft-wal in it or
-   * beside it are refused: `npx quorate import` converts them.
+   * beside it are refused: `quorate import` converts them.
    */
   readonly path: string;
 }

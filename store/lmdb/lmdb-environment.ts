@@ -7,6 +7,7 @@ import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
 import { checkPlatform } from '../../internal/files/platform.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
+import { QUORATE } from '../../internal/log/advice.ts';
 import { LockedByOther, RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
 import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS } from '../data-files.ts';
@@ -122,7 +123,7 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
   throw new RaftError(
     'ERR_STORE_VERSION',
     `its format is "${format}", made by another release, and this one reads "${expected}": ` +
-      'use the release that wrote it, or run "npx quorate reset DIR"',
+      `use the release that wrote it, or run "${QUORATE} reset DIR"`,
   );
 }
 

@@ -25,7 +25,7 @@ export { WALStore } from './wal-store.ts';
 export interface WALStoreOptions {
   /**
    * The directory of the store; made when it does not exist. Files of BoltDB or raft-wal in it or
-   * beside it are refused: `npx quorate import` converts them.
+   * beside it are refused: `quorate import` converts them.
    */
   readonly path: string;
   /**

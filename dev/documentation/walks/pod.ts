@@ -49,7 +49,7 @@ export class Pod {
   /** Runs a command in the pod, and gives what it has printed. */
   async exec(line: string): Promise<Buffer> {
     const cli = `${process.execPath} ${join(ROOT, 'dist/bundle/operator/command/main.js')}`;
-    const words = this.#adapt(line).replace('npx quorate', cli).split(' ');
+    const words = this.#adapt(line).replace('npx --no-install quorate', cli).split(' ');
     const [command = '', ...args] = [...this.#place.enter, ...words];
     const env = { PATH: process.env['PATH'] };
     return (await promisify(execFile)(command, args, { env, encoding: 'buffer' })).stdout;

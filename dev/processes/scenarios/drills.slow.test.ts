@@ -44,11 +44,13 @@ it('two of three disks lost', async () => {
   await drill.cluster.start('b');
   const said = await drill.untilStatus(/^DOWN .*b runs, but its data directory is empty/);
   expect((await drill.quorate('status', drill.address('a'))).code).toBe(3);
-  expect(said).toContain('stop a, run `npx quorate recover DIR` there');
+  expect(said).toContain('stop a, run `npx --no-install quorate recover DIR` there');
   await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   await drill.cluster.start('a');
-  expect(said).toMatch(/stop (b, c|c, b), run `npx quorate reset DIR` for any old data/);
+  expect(said).toMatch(
+    /stop (b, c|c, b), run `npx --no-install quorate reset DIR` for any old data/,
+  );
   await drill.loseDisk('b');
   for (const name of ['b', 'c']) await drill.cluster.start(name);
   expect(await drill.lostKeys()).toEqual([]);
@@ -76,7 +78,7 @@ it('a command that makes apply throw', async () => {
   const drill = await Drill.start({ a: throws, b: throws, c: throws });
   await drill.untilStatus(/^HEALTHY .* a \S+ leader/);
   await drill.cluster.ask('a', 'write', { key: 'poison' }).catch(() => {});
-  await drill.untilStatus(/run `npx quorate status DIR` on its machine/);
+  await drill.untilStatus(/run `npx --no-install quorate status DIR` on its machine/);
   const said = await drill.untilStatus(/the order has no customer/, drill.data('a'));
   expect(said).toContain('mend apply(): it must return an error for this command, not throw');
   await Promise.all(NAMES.map((name) => drill.restart(name)));
@@ -98,7 +100,9 @@ it('a full disk', async ({ skip }) => {
       return /\bc +\S+ +DOWN/.test((await drill.quorate('status', drill.address('a'))).text);
     });
     // The leader knows the cause only if c could still answer a request with it.
-    await drill.untilStatus(/its disk is full|run `npx quorate status DIR` on its machine/);
+    await drill.untilStatus(
+      /its disk is full|run `npx --no-install quorate status DIR` on its machine/,
+    );
     const said = await drill.untilStatus(/its disk is full/, drill.data('c'));
     expect(said).toMatch(/free space on .*; start it/);
     await drill.cluster.stop('c', 'SIGTERM');

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
 import { asError, hasCode } from '../../../raft/errors.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
@@ -88,7 +89,7 @@ async function* pull(
 function unsavedOf({ id, status }: Reached, index: number): string {
   if (index >= status.lastIndex) return '';
   const entries = `${shownCount(index + 1)} to ${shownCount(status.lastIndex)}`;
-  const advice = `do: keep the data directory of ${id}; \`npx quorate recover\` keeps them`;
+  const advice = `do: keep the data directory of ${id}; \`${QUORATE} recover\` keeps them`;
   return `\nIt also lacks entries ${entries}, which ${id} has in its log.\n${advice}`;
 }
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
 import { asError } from '../../../raft/errors.ts';
 import type { OpenSnapshot } from '../../../raft/ports/snapshot.ts';
@@ -20,7 +21,7 @@ import { saveBackup } from './pipes.ts';
 /** A running node may delete a snapshot before it is open; then there is a newer one. */
 const MAX_ATTEMPTS = 3;
 const A_CHECKPOINT = `a checkpoint, which lacks the data of the state machine on disk
-do: start the server, and run "npx quorate backup ADDRESS FILE" (--stale without a leader)`;
+do: start the server, and run "${QUORATE} backup ADDRESS FILE" (--stale without a leader)`;
 
 async function openWhole(snapshot: string, id: string): Promise<OpenSnapshot> {
   const stored = await readMeta(join(snapshot, 'meta.json'), id);

@@ -1,6 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { asError } from '../../../raft/errors.ts';
 import { nullIfMissing } from '../../../store/data-files.ts';
@@ -25,8 +26,8 @@ import { isStream, withProgress } from './pipes.ts';
 
 const POLL_MS = 250;
 const STEPS_FOR_REPLICAS = `These are replicas: a restore makes a new cluster of them.
-do: 1. stop every replica, and run "npx quorate reset DIR" for each (it says what to add)
-    2. on one of them, run: npx quorate restore FILE DIR
+do: 1. stop every replica, and run "${QUORATE} reset DIR" for each (it says what to add)
+    2. on one of them, run: ${QUORATE} restore FILE DIR
     3. start all of them`;
 
 /** The flags of a restore into a running cluster. */
@@ -45,7 +46,7 @@ async function findLeader(connection: Connection, address: string): Promise<Reac
   if (server.status.isReplica) throw refusal(STEPS_FOR_REPLICAS);
   const leader = await leaderKnownTo(connection, server);
   if (leader !== undefined) return reach(connection, leader);
-  throw refusal(`${server.id} knows no leader.\ndo: npx quorate status ${address}`, Exit.NoWrites);
+  throw refusal(`${server.id} knows no leader.\ndo: ${QUORATE} status ${address}`, Exit.NoWrites);
 }
 
 async function expectFitting(
@@ -102,7 +103,7 @@ function replaceState(
       .catch((error: unknown) => {
         const text =
           `UNKNOWN  The state may or may not be replaced: ${asError(error).message}\n` +
-          'do: wait until "npx quorate status" shows a leader, then restore again';
+          `do: wait until "${QUORATE} status" shows a leader, then restore again`;
         throw new Failure(Exit.Unknown, text);
       });
     if (answer.refusal !== null) throw refusal(`${leader.id} refused: ${answer.refusal}`);
@@ -134,7 +135,7 @@ async function awaitMembers(
       return terminal.print(`ok: restored; in force on ${have.join(', ') || 'a majority'}`);
     }
     if (Date.now() > endMs) {
-      const text = `Restored, but not yet on ${behind}.\ndo: npx quorate status ${address}`;
+      const text = `Restored, but not yet on ${behind}.\ndo: ${QUORATE} status ${address}`;
       throw new Failure(Exit.Problem, text);
     }
     if (round === 4) terminal.note(`restored on a majority; waiting for ${behind}`);

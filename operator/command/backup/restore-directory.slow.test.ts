@@ -67,7 +67,8 @@ it('the verbs and a start ask to repeat a restore that has left no snapshot', as
   await restored();
   const [snapshot = ''] = await readdir(join(data, 'snapshots'));
   await rm(join(data, 'snapshots', snapshot), { recursive: true });
-  const again = /^1: .*did not finish\. do: run it again: npx quorate restore FILE DIR$/;
+  const again =
+    /^1: .*did not finish\. do: run it again: npx --no-install quorate restore FILE DIR$/;
   await expect(start(data)).rejects.toThrow('the restore did not finish');
   expect(await run('status', data)).toMatch(again);
   expect(await run('verify', data)).toMatch(again);

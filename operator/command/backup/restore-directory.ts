@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { hasCode } from '../../../raft/errors.ts';
 import { restoreReplica } from '../../../replica/backup/restore-replica.ts';
@@ -21,7 +22,7 @@ export async function restoreDirectory(
   await restoreReplica({ backup, data: directory, tokensAbove }).catch(async (error: unknown) => {
     if (!hasCode(error, 'ERR_MALFORMED_SNAPSHOT')) throw error;
     if ((await readArchiveFile(backup, inspect)).isOfReplicas) throw error;
-    const advice = 'start the nodes, and give an address: npx quorate restore FILE HOST:PORT';
+    const advice = `start the nodes, and give an address: ${QUORATE} restore FILE HOST:PORT`;
     throw refusal('the backup is of plain nodes, and only replicas start from a directory', advice);
   });
   const info = await readArchiveFile(backup, async (opened) => opened);

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { shownDuration } from '../../../internal/log/units.ts';
 import type { Server, ServerID } from '../../../raft/configuration.ts';
@@ -34,7 +35,7 @@ function leaderIn({ servers }: Survey): NodeStatus {
   if (statuses.length === 0 && first !== undefined && 'error' in first.answer) {
     throw new Failure(Exit.CouldNotAsk, `could not ask ${first.address}: ${first.answer.error}`);
   }
-  const advice = `do: npx quorate status ${first?.address}`;
+  const advice = `do: ${QUORATE} status ${first?.address}`;
   if (servers.some(({ answer }) => answer.kind === 'raft')) {
     const text = 'A comparison needs a leader in Node, whose program calls serveOperator().';
     throw new Failure(Exit.CouldNotAsk, `${text}\n${advice}`);

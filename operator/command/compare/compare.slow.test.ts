@@ -103,7 +103,7 @@ it('names the key of a map, and the advice mends the replica', async () => {
   expect(out).toContain(`DIFFERENT  ${odd} differs from the majority (${majority}).`);
   expect(out).toMatch(new RegExp(`^${majority} +key "lost" = "é\\\\u001b"`, 'm'));
   expect(out).not.toContain('"same"');
-  expect(out).toContain(`do: stop ${odd}, run "npx quorate reset DIR"`);
+  expect(out).toContain(`do: stop ${odd}, run "npx --no-install quorate reset DIR"`);
   expect(code).toBe(1);
   skipEntries = [];
   await cluster.stop(odd);

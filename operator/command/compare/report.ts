@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { shownCount } from '../../../internal/log/units.ts';
 import { type Server, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
@@ -66,14 +67,14 @@ function replaceAdvice({ members, isReplica }: Comparison, good: Server, odd: Se
   const steps = members
     .filter(({ id }) => odd.includes(id))
     .flatMap(({ id, address, suffrage }) => {
-      const reset = `do: stop ${id}, run "npx quorate reset DIR" there, and start it`;
+      const reset = `do: stop ${id}, run "${QUORATE} reset DIR" there, and start it`;
       const flag = suffrage === ServerSuffrage.Voter ? '' : ' --nonvoter';
-      const add = `do: npx quorate members add ${good.address} ${id} ${address}${flag}`;
-      const wait = `do: wait until "npx quorate status ${good.address}" says HEALTHY`;
+      const add = `do: ${QUORATE} members add ${good.address} ${id} ${address}${flag}`;
+      const wait = `do: wait until "${QUORATE} status ${good.address}" says HEALTHY`;
       return isReplica ? [reset, wait] : [reset, add, wait];
     });
   return [
-    `do: save the state of the majority: npx quorate backup ${good.address} majority.snap`,
+    `do: save the state of the majority: ${QUORATE} backup ${good.address} majority.snap`,
     ...steps,
     'do: compare again. Only if the states still differ:',
     ...restoreAdvice(isReplica, good.address),
@@ -84,11 +85,11 @@ function replaceAdvice({ members, isReplica }: Comparison, good: Server, odd: Se
 function restoreAdvice(isReplica: boolean, address: string): string[] {
   return [
     '    1. stop all clients: later writes would be lost',
-    `    2. take a new backup: npx quorate backup ${address} right.snap`,
+    `    2. take a new backup: ${QUORATE} backup ${address} right.snap`,
     isReplica
       ? '    3. stop all servers, and give each a new directory. On one, before they start: ' +
-        'npx quorate restore right.snap NEW_DIR'
-      : `    3. give it to all servers: npx quorate restore right.snap ${address}`,
+        `${QUORATE} restore right.snap NEW_DIR`
+      : `    3. give it to all servers: ${QUORATE} restore right.snap ${address}`,
   ];
 }
 

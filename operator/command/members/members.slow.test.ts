@@ -123,7 +123,7 @@ describe('on plain nodes', () => {
   it.each([
     ['after the append', true, false, /^0: .*done: . is a nonvoter/s],
     ['before the append', false, true, /^1: .*not done: . is a voter/s],
-    ['and nobody follows it', true, true, /^4: .*unknown: .*npx quorate status/s],
+    ['and nobody follows it', true, true, /^4: .*unknown: .*npx --no-install quorate status/s],
   ] as const)('says what has happened if the leader dies %s', async (_, isMade, isThree, text) => {
     const cluster = await plainCluster();
     const [leader, follower] = await cluster.roles();

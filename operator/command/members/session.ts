@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { sleep } from '../../../internal/time/wait.ts';
@@ -102,7 +103,7 @@ export class Session {
   /** Nobody can say yet what became of a change. */
   unknown(what: string, error: Error | null): Failure {
     const why = error === null ? '' : ` (${printable(error.message)})`;
-    const advice = `look with "npx quorate status ${this.address}" before you try again`;
+    const advice = `look with "${QUORATE} status ${this.address}" before you try again`;
     return new Failure(Exit.Unknown, `unknown: ${what}${why}\ndo: ${advice}`);
   }
 }

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { shownBytes, shownCount } from '../../../internal/log/units.ts';
 import { isError } from '../../../internal/shapes.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
@@ -29,5 +30,5 @@ export async function snapshot(session: Session, dialogue: Dialogue, id?: string
   const size = `${shownBytes(taken.size)}, up to entry ${shownCount(taken.index)}`;
   if (!taken.isCheckpoint) return dialogue.print(`done: ${status.id} has a snapshot of ${size}`);
   dialogue.print(`done: ${status.id} has synced its database, and has a checkpoint of ${size}`);
-  dialogue.print(`A checkpoint is no backup. For one: npx quorate backup ${to.address} FILE`);
+  dialogue.print(`A checkpoint is no backup. For one: ${QUORATE} backup ${to.address} FILE`);
 }

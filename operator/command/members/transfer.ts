@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
 import { TRANSFER } from '../../requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
@@ -40,7 +41,7 @@ export async function transfer(session: Session, dialogue: Dialogue, given = '')
   if (fit.length === 0) {
     const why = wanted.some(isVoter) ? 'does not answer' : 'has no vote';
     const reason = id === '' ? 'no other voter answers' : `${id} ${why}, so it cannot lead`;
-    throw refusal(reason, `npx quorate status ${session.address}`);
+    throw refusal(reason, `${QUORATE} status ${session.address}`);
   }
   const names = fit.map((member) => member.id).join(' or ');
   dialogue.print(`${leader.id} leads now. Afterwards ${names} leads; writes pause for a moment.`);

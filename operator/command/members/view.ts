@@ -1,4 +1,5 @@
 import { failureTolerance } from '../../../autopilot/failure-tolerance.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { type Server, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
 import { type Asked, type Survey, statusesOf } from '../../verdict/survey.ts';
@@ -47,7 +48,7 @@ function withoutLeader(survey: Survey, address: string, contact: NodeStatus): Fa
     const advice = `make the change in the program of ${named.id}, or let a quorate server lead`;
     return refusal(`the leader ${named.id} ${ONLY_RAFT}, so it takes no such request`, advice);
   }
-  const advice = `npx quorate status ${address}`;
+  const advice = `${QUORATE} status ${address}`;
   if (named === undefined || named.answer.kind === 'status') {
     return refusal('there is no leader, and only a leader can do this', advice, Exit.NoWrites);
   }

@@ -34,7 +34,7 @@ const PICTURED: Changes[] = [
 it('the picture in the documents shows what is printed', async () => {
   const lines = PICTURED.flatMap((changes) => [
     '',
-    '$ npx quorate status 10.0.0.1:7400',
+    '$ npx --no-install quorate status 10.0.0.1:7400',
     ...statusLines(verdictOf(surveyWith(changes)), withEscapes),
   ]);
   const picture = terminalPicture(lines.slice(1));

@@ -3,12 +3,13 @@ import { jsonOf, tableOf, wrappedMessage } from './format.ts';
 
 const WORDS = 'word '.repeat(14);
 
-it.each(['`npx quorate reset DIR`', '"npx quorate reset DIR",', 'npx quorate reset DIR'])(
-  'wraps a step below its text, and keeps %s whole',
-  (command) => {
-    expect(wrappedMessage(`do: ${WORDS}${command}`)).toBe(`do: ${WORDS.trim()}\n    ${command}`);
-  },
-);
+it.each([
+  '`npx --no-install quorate reset DIR`',
+  '"npx --no-install quorate reset DIR",',
+  'npx --no-install quorate reset DIR',
+])('wraps a step below its text, and keeps %s whole', (command) => {
+  expect(wrappedMessage(`do: ${WORDS}${command}`)).toBe(`do: ${WORDS.trim()}\n    ${command}`);
+});
 
 it('keeps the lines that fit, with their columns and colours', () => {
   const message = `a   b\n\n  \u001B[31m${'x'.repeat(75)}\u001B[39m  y`;

@@ -6,7 +6,7 @@ import { Table } from '../libraries.ts';
 export const WIDTH = 80;
 
 /** With the spaces before it. A command is one word: in quotes, or up to the end of the line. */
-const WORD = / *(`[^`]*`|"npx [^"]*"|npx quorate .*|[^ ])+/g;
+const WORD = / *(`[^`]*`|"npx [^"]*"|npx --no-install quorate .*|[^ ])+/g;
 
 const BORDERS = ['top', 'bottom', 'left', 'right'].flatMap((side) => [side, `${side}-mid`]);
 const CORNERS = ['top-left', 'top-right', 'bottom-left', 'bottom-right', 'mid', 'mid-mid'];

@@ -16,7 +16,7 @@ it('the help of each verb has an example of it', async () => {
   const verbs = await verbsOf();
   expect(verbs).toEqual(expect.arrayContaining([['verify'], ['members', 'add']]));
   for (const verb of verbs) {
-    const out = expect.stringContaining(`Example:\n  npx quorate ${verb.join(' ')} `);
+    const out = expect.stringContaining(`Example:\n  quorate ${verb.join(' ')} `);
     expect(await quorate(...verb, '--help')).toEqual({ code: 0, out, err: '' });
   }
 });

@@ -11,7 +11,7 @@ it.each([
   ['backup 127.0.0.1:1 FILE', 2, 'exists.\nthere is no terminal to ask: add --yes'],
   ['restore FILE FILE', 2, 'expected a directory, got a file'],
   ['backup DIR DIR', 2, 'expected the name of a file'],
-  ['inspect DIR', 2, 'make one of a data directory with "npx quorate backup'],
+  ['inspect DIR', 2, 'make one of a data directory with "npx --no-install quorate backup'],
   ['reset NEW', 2, 'expected a file or directory that exists: '],
   ['restore DIR NEW', 2, 'expected the file of a backup, got the directory'],
 ])('quorate %s ends with %i, and says: %s', async (line, code, expected) => {

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { IMPORT_STORES, importDirectory } from '../import/import.ts';
 import { DamagedSource } from '../import/source-file.ts';
 import { Option } from '../libraries.ts';
@@ -6,7 +7,7 @@ import { noteOwner } from './owner.ts';
 import { addVerb, type Program } from './verb.ts';
 
 const REPLACE_GO_SERVER =
-  'Take this server out with "npx quorate members remove", and add a new one in its place ' +
+  `Take this server out with "${QUORATE} members remove", and add a new one in its place ` +
   '(docs/mixed-clusters.md).';
 
 /** Adds `quorate import`. */

@@ -1,4 +1,5 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { printable } from '../../../internal/log/printable.ts';
 import { readCheckpoint } from '../../../raft/durable/checkpoint-format.ts';
 import { asError, hasCode } from '../../../raft/errors.ts';
@@ -24,7 +25,7 @@ interface ResetFlags extends ConnectionFlags {
 const START_REPLICA = 'do: start the replica: it joins, and gets everything from the others';
 const START_ANY =
   'do: a replica (startReplica): start it, and it joins by itself. A plain node: start it only ' +
-  'when it is no member ("npx quorate members remove"), then "npx quorate members add"';
+  `when it is no member ("${QUORATE} members remove"), then "${QUORATE} members add"`;
 
 /** The state machines that have a database, as far as the newest checkpoint names them. */
 async function durableMachines(data: StoredData): Promise<string[]> {

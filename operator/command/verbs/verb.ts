@@ -17,7 +17,7 @@ export function addVerb(
   description: string,
   ...examples: readonly [string, ...string[]]
 ): Command {
-  const lines = examples.map((example) => `  npx quorate ${example}`);
+  const lines = examples.map((example) => `  quorate ${example}`);
   const help = `\nExample:\n${lines.join('\n')}`;
   return parent.command(usage).description(description).addHelpText('after', help);
 }

@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import {
@@ -19,7 +20,7 @@ import { replicate } from '../replication/replication.ts';
 import type { RequestID } from '../request-id.ts';
 import { type CatchUp, type Leadership, Progress } from '../state-parts.ts';
 
-const RESET = 'Run "npx quorate reset DIR" for it';
+const RESET = `Run "${QUORATE} reset DIR" for it`;
 
 /** Rounds in which a new server must catch up. */
 const MAX_ROUNDS = 10;

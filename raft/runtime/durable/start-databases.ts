@@ -1,4 +1,5 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { TermIndex } from '../../core/term-index.ts';
 import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';
@@ -12,8 +13,7 @@ import type { ReadableSnapshots } from '../fsm/restore-fsm.ts';
 import type { DurableState } from './durable-state.ts';
 
 /** What an operator does when a database and the stores do not belong together. */
-export const JOIN_AFRESH =
-  'run "npx quorate reset DIR", and let this server join again with a new database';
+export const JOIN_AFRESH = `run "${QUORATE} reset DIR", and let this server join again with a new database`;
 
 interface Starting {
   readonly stable: StableStore;

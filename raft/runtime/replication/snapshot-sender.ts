@@ -1,4 +1,5 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
@@ -14,7 +15,7 @@ import type { NodeContext } from '../context.ts';
 import type { FullSnapshots } from '../durable/full-snapshots.ts';
 import { isCurrent, isWanted } from './peer-sender.ts';
 
-const ONLY_VOTER_ADVICE = 'this is the only voter: run "npx quorate snapshot" before you stop it';
+const ONLY_VOTER_ADVICE = `this is the only voter: run "${QUORATE} snapshot" before you stop it`;
 
 /** Sends snapshots to followers that need deleted entries (§7). Go: `sendLatestSnapshot`. */
 export class SnapshotSender {

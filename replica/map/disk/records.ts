@@ -1,4 +1,5 @@
 import { crc32 } from '../../../internal/checksum/crc32.ts';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { onDisk } from '../../../internal/thread-pool.ts';
 import { asError } from '../../../raft/errors.ts';
@@ -200,7 +201,7 @@ export class Records {
     const error = new RaftError(
       'ERR_STORE_CORRUPT',
       `the map at ${this.#options.path} is damaged on disk: ${detail}. While the others run, ` +
-        '"npx quorate reset DIR" lets this replica get everything from them',
+        `"${QUORATE} reset DIR" lets this replica get everything from them`,
     );
     this.#options.failed(error);
     return error;

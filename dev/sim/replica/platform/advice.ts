@@ -114,7 +114,7 @@ const REMEDIES: readonly (readonly [RegExp, Remedy])[] = [
   [/with other peers|the same peers|without that option|a founder must open/, correctManifests],
   [/stop all replicas, also removed ones/, restartAll],
   [/clusters of this name.*quorate reset|keep the one that has your data/, keepOne],
-  [/Run it again: npx quorate restore/, restoreAgain],
+  [/Run it again: npx --no-install quorate restore/, restoreAgain],
   // For damaged data, `quorate verify` names the reset.
   [/has stopped.*(resetReplica|quorate verify)/, (fleet, host) => resetAll(fleet, [host], false)],
   [/before the cluster opened.*quorate reset/, (fleet) => resetAll(fleet, withData(fleet), false)],

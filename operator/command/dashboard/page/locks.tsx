@@ -32,7 +32,7 @@ export function LocksCard({ locks }: { locks: Locks }): JSX.Element {
       <h2>Locks</h2>
       {'error' in locks ? <p class="soft">Not known: {locks.error}</p> : <LockTable {...locks} />}
       {'hasMore' in locks && locks.hasMore && (
-        <p class="soft">There are more: run npx quorate locks</p>
+        <p class="soft">There are more: run npx --no-install quorate locks</p>
       )}
     </section>
   );
