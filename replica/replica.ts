@@ -279,7 +279,7 @@ export class Replica<
 
   /**
    * A backup with all that was written before this call, as the bytes of a tar.gz file.
-   * `restoreReplica` makes a new cluster of it; see `docs/backup.md`.
+   * `restoreReplica` makes a new cluster of it; see `docs/command.md`.
    *
    * @param timeout for the answer of the leader, as for {@link Replica.sync}
    * @returns rejects as `sync()` and `raft.snapshot()` do; in a browser with `ERR_INVALID_CONFIG`

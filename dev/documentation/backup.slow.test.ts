@@ -6,48 +6,86 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { readText } from '../lint/source-tree.ts';
 import { buildFirst } from '../processes/cluster/program.ts';
 import { userDirectory } from '../processes/cluster/user-directory.ts';
-import { codeBlocks } from './code-blocks.ts';
+import { blocksOf } from './page-service.ts';
 import { elsewhere } from './terminals.ts';
 
-const PAGE = 'docs/backup.md';
+const PAGE = 'docs/command.md';
 const NPX =
   'npx() { shift 2; node node_modules/quorate/dist/bundle/operator/command/main.js "$@"; }';
-const blocks = codeBlocks(PAGE, readText(PAGE));
-const textsOf = (wanted: string): string[] =>
-  blocks.filter(({ language }) => language === wanted).map(({ text }) => text);
-/** Without the cluster's ID, the index and the time. */
-const formOf = (text = ''): string => text.replace(/\w{16}|entry \d+|\S+Z/g, '_');
+const QUORATE = 'npx --no-install quorate';
+
+/** Three replicas in a directory. With a script, it writes a value, and runs that beside them. */
+const CLUSTER = `
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { replicatedMap, startReplica } from 'quorate/replica';
+
+const [directory, script] = process.argv.slice(2);
+const peers = { a: '127.0.0.1:7431', b: '127.0.0.1:7432', c: '127.0.0.1:7433' };
+const all = await Promise.all(Object.keys(peers).map(async (id) => {
+  const machine = replicatedMap();
+  const data = directory + '/' + id;
+  const replica = await startReplica({ cluster: 'settings', id, peers, data, machine });
+  await replica.sync(60_000);
+  return { replica, machine };
+}));
+if (script === undefined) {
+  console.log('limit:', all.map(({ machine }) => machine.get('limit')).join(' '));
+} else {
+  await all[0].replica.apply({ set: ['limit', 10] });
+  process.stdout.write((await promisify(execFile)('sh', ['-e', script])).stdout);
+}
+for (const { replica } of all) await replica.close();
+`;
 
 let cwd = '';
-let printed = '';
 async function run(script: string): Promise<string> {
   return (await promisify(execFile)('sh', ['-ec', `${NPX}\n${script}`], { cwd })).stdout;
 }
 
+function typed(verb: string): string {
+  const block = blocksOf(PAGE, 'sh').find((text) => text.startsWith(`${QUORATE} ${verb} `));
+  if (block === undefined) throw new Error(`expected a block with "${verb}" in ${PAGE}`);
+  return block.replace('10.0.0.1:7400', '127.0.0.1:7432');
+}
+
+let printed = '';
 beforeAll(buildFirst);
 beforeAll(async () => {
   cwd = userDirectory();
-  for (const text of await elsewhere(textsOf('js'), cwd)) {
-    await writeFile(join(cwd, /^\/\/ (\S+)/.exec(text)?.[1] ?? ''), text);
-  }
-  printed = await run(textsOf('sh').join(''));
+  const reading = ['status', 'log', 'locks'].map(
+    (verb) => `${QUORATE} ${verb} 127.0.0.1:7432 --json > ${verb}.json || test $? = 1`,
+  );
+  const script = [NPX, typed('backup'), ...reading].join('\n');
+  const [cluster = '', saving = ''] = await elsewhere([CLUSTER, script], cwd);
+  await writeFile(join(cwd, 'cluster.mjs'), cluster);
+  await writeFile(join(cwd, 'save.sh'), saving);
+  printed = await run('node cluster.mjs old save.sh');
 });
 afterAll(() => rm(cwd, { recursive: true, force: true }));
 
-it('the walks print what the page says', () => {
-  expect(formOf(printed)).toBe(formOf(textsOf('text')[0]));
+it('the commands of the page save a running cluster, and make a new one', async () => {
+  expect(printed).toContain('settings');
+  expect(await run(typed('restore'))).toContain('ok: start the replica');
+  expect(await run('node cluster.mjs data')).toBe('limit: 10 10 10\n');
+});
+
+it('the page names the fields that --json prints', async () => {
+  const read = async (verb: string) => JSON.parse(await run(`cat ${verb}.json`));
+  const [status, log, locks] = await Promise.all(['status', 'log', 'locks'].map(read));
+  const fields = [status, status.servers[0], log, log.entries[0], locks].flatMap(Object.keys);
+  const page = readText(PAGE);
+  expect(fields.filter((field) => !page.includes(`\`${field}\``))).toEqual([]);
 });
 
 it('restore takes what backup has saved from a disk', async () => {
-  await run('rm -r new; q="npx --no-install quorate"; $q backup old/b copy; $q restore copy new/c');
-  expect(await run('node start.mjs')).toBe('limit: 10 10 10\n');
+  await run(`${QUORATE} backup old/b copy; ${QUORATE} restore copy new/c`);
+  expect(await run('node cluster.mjs new')).toBe('limit: 10 10 10\n');
 });
 
 it('restore changes nothing for half a backup, or in a directory with data', async () => {
-  const half = run('head -c -9 monday.tar.gz > half; npx --no-install quorate restore half other');
+  const half = run(`head -c -9 monday.tar.gz > half; ${QUORATE} restore half other`);
   await expect(half).rejects.toMatchObject({ code: 1, stderr: expect.stringContaining('whole') });
   expect(await readdir(cwd)).not.toContain('other');
-  await expect(run('npx --no-install quorate restore monday.tar.gz old/a')).rejects.toMatchObject({
-    code: 2,
-  });
+  await expect(run(`${QUORATE} restore monday.tar.gz old/a`)).rejects.toMatchObject({ code: 2 });
 });

@@ -1,26 +1,34 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { METRICS, type MetricSpec } from '../../raft/ports/metrics.ts';
-import { ROOT } from '../root.ts';
+import { readText } from '../lint/source-tree.ts';
 
-function row([name, spec]: [string, MetricSpec]): string {
-  const label = spec.label === undefined ? '' : `\`${spec.label}\``;
-  const unit = spec.unit === '1' ? '0 to 1' : spec.unit.replace(/[{}]/g, '');
-  return `| \`${name}\` | ${spec.kind} | ${unit} | ${label} | ${spec.description} |`;
+const specs = Object.entries<MetricSpec>(METRICS);
+
+function headingOf({ kind, unit }: MetricSpec): string {
+  if (kind !== 'histogram') return kind;
+  return unit === 'ms' ? 'histogram in milliseconds' : 'other histogram';
 }
 
-it('docs/metrics.md has a line for each metric, and no other', () => {
-  const lines = readFileSync(join(ROOT, 'docs/metrics.md'), 'utf8').split('\n');
-  const found = lines.filter((line) => line.startsWith('| `raft.'));
-  expect(found).toEqual(Object.entries<MetricSpec>(METRICS).map(row));
+function row([name, { kind, unit, label, description }]: [string, MetricSpec]): string {
+  const notes = [
+    ...(kind === 'gauge' && unit === 'ms' ? ['ms'] : []),
+    ...(unit === '{byte}' ? ['bytes'] : []),
+    ...(label === undefined ? [] : [`\`${label}\``]),
+  ];
+  return `| \`${name}\` | ${description}${notes.length > 0 ? ` (${notes.join(', ')})` : ''} |`;
+}
+
+it('docs/metrics.md has a row for each metric in the table of its kind, and no other', () => {
+  const tables = [...new Set(specs.map(([, spec]) => headingOf(spec)))].map((heading) => {
+    const rows = specs.filter(([, spec]) => headingOf(spec) === heading).map(row);
+    return [`| ${heading} | what |`, '| --- | --- |', ...rows].join('\n');
+  });
+  const paragraphs = readText('docs/metrics.md').split('\n\n');
+  expect(paragraphs.filter((text) => text.includes('| `raft.'))).toEqual(tables);
 });
 
-it('docs/metrics.md names every metric that has a legacy name', () => {
-  const text = readFileSync(join(ROOT, 'docs/metrics.md'), 'utf8');
-  const specs = Object.entries<MetricSpec>(METRICS);
-  const legacy = specs.filter(([, { hasLegacyName }]) => hasLegacyName === true);
-  expect(legacy.map(([name]) => text.includes(`- \`${name}.PEER\``))).toEqual(
-    legacy.map(() => true),
+it('the metrics with a legacy name are those with the label peer_id, as the page says', () => {
+  expect(specs.filter(([, spec]) => spec.hasLegacyName)).toEqual(
+    specs.filter(([, spec]) => spec.label === 'peer_id'),
   );
 });

@@ -3,8 +3,8 @@ import { readText } from '../lint/source-tree.ts';
 import { ROWS } from './rows.ts';
 
 const page = readText('docs/where-it-runs.md');
-const TABLE_ROW = /^\| [^|]*\| ([^|]+) \| ([^|]+) \|$/gm;
-const listed = [...page.matchAll(TABLE_ROW)].slice(2);
+const LIST = /^- \*\*([\w ]+):\*\* (.+)\.$/gm;
+const listed = [...page.replaceAll('\n  ', ' ').matchAll(LIST)];
 
 /** What is tested beside the rows, each with a step that tests it. */
 const EACH_COMMIT = {
@@ -20,15 +20,17 @@ const EACH_COMMIT = {
 const EACH_NIGHT = { 'Node.js 22': 'use_node 22', Firefox: 'firefox-esr' };
 
 const namesThatAre = (status: string) =>
-  new Set(listed.filter((cells) => cells[2] === status).map((cells) => cells[1]));
+  new Set(listed.find((list) => list[1] === status)?.[2]?.split('; '));
 
 it('the page calls tested what the scripts run, and nothing else', () => {
-  expect(new Set(listed.map((cells) => cells[2]))).toEqual(
-    new Set(['tested on each commit', 'tested each night', 'not tested']),
-  );
-  expect(namesThatAre('tested on each commit')).toEqual(new Set(Object.keys(EACH_COMMIT)));
+  expect(listed.map((list) => list[1])).toEqual([
+    'Tested on each commit',
+    'Tested each night',
+    'Not tested',
+  ]);
+  expect(namesThatAre('Tested on each commit')).toEqual(new Set(Object.keys(EACH_COMMIT)));
   const nightly = [...Object.keys(EACH_NIGHT), ...ROWS.map(({ name }) => name)];
-  expect(namesThatAre('tested each night')).toEqual(new Set(nightly));
+  expect(namesThatAre('Tested each night')).toEqual(new Set(nightly));
   for (const step of Object.values(EACH_COMMIT)) expect(readText('.ci/run')).toContain(step);
   for (const step of [...Object.values(EACH_NIGHT), "\nstep 'npm run platforms'\n"]) {
     expect(readText('.ci/long')).toContain(step);

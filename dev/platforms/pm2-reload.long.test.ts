@@ -23,7 +23,7 @@ function shown(page: string, language: string, part: string): string {
   return block;
 }
 
-/** Installs the service of the README with a pm2 of its own, on free ports. */
+/** Installs the service of docs/first-replica.md with a pm2 of its own, on free ports. */
 async function install(port: number) {
   const cwd = await temporaryDirectory(onTestFinished);
   const { PATH: path } = process.env;
@@ -35,7 +35,10 @@ async function install(port: number) {
     );
   const sh = (script: string) => promisify(execFile)('sh', ['-ec', moved(script)], { cwd, env });
   await writeFile(join(cwd, 'package.json'), '{}');
-  await writeFile(join(cwd, 'server.mjs'), moved(shown('README.md', 'js', 'startReplica')));
+  await writeFile(
+    join(cwd, 'server.mjs'),
+    moved(shown('docs/first-replica.md', 'js', 'startReplica')),
+  );
   await writeFile(join(cwd, 'ecosystem.config.cjs'), shown('docs/deploy.md', 'js', 'apps:'));
   await writeFile(join(cwd, 'replica.mjs'), moved(shown('docs/workers.md', 'js', 'data/')));
   await writeFile(join(cwd, 'worker.mjs'), moved(shown('docs/workers.md', 'js', 'voter: false')));

@@ -70,7 +70,7 @@ export function storeApp(
     return reply.code(replica.ready ? 200 : 503).send(replica.status());
   });
 
-  // Before a backup: see docs/backup.md.
+  // Before a backup: see docs/command.md.
   app.post('/snapshot', async () => {
     await replica.raft?.snapshot();
   });

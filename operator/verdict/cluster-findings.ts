@@ -35,7 +35,7 @@ function recovery({ servers, clusterID }: ClusterView): string[] {
   const [newest] = running.flatMap(({ status }) => status ?? []).toSorted(byNewestLog);
   const survivor = running.find(({ status }) => status === newest);
   if (newest === undefined || survivor === undefined) {
-    return ['if all data is gone for good, restore a backup: see docs/backup.md'];
+    return ['if all data is gone for good, restore a backup: see docs/command.md'];
   }
   const { id, address } = survivor;
   const others = servers.filter((one) => one.isMember && one !== survivor);
@@ -93,7 +93,7 @@ function notFounded({ reference }: ClusterView): Finding {
     id: '',
     cause: 'No server that answers has data.',
     advice: [
-      'if there was data, start the servers on their old directories, or see docs/backup.md',
+      'if there was data, start the servers on their old directories, or see docs/command.md',
       found,
     ],
   };

@@ -179,7 +179,7 @@ export type MetricSpecs = typeof specs;
 /** A name of {@link METRICS}. */
 export type MetricName = keyof MetricSpecs;
 
-/** All metrics, under hashicorp's names. The table in docs/metrics.md is generated from it. */
+/** All metrics, under hashicorp's names. docs/metrics.md lists them. */
 export const METRICS: Readonly<Record<MetricName, MetricSpec>> = specs;
 
 type InstrumentFor<S extends MetricSpec> = S['kind'] extends 'counter' ? Counter : Recorder;

@@ -92,7 +92,7 @@ export function notEmpty(got: string): RaftError {
 
 /** What `replica.raft.restore()` does. It would set sessions and locks back under their holders. */
 export function refuseRestore(): Future<void> {
-  const advice = `make a new cluster with "${QUORATE} restore FILE DIR" (docs/backup.md)`;
+  const advice = `make a new cluster with "${QUORATE} restore FILE DIR" (docs/command.md)`;
   const text = `a replica does not replace its state while it runs: ${advice}`;
   return rejectedFuture(new RaftError('ERR_INVALID_ARGUMENT', text));
 }

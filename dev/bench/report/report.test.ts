@@ -42,13 +42,13 @@ describe('the tables of a run', () => {
 
   it('are one for each pair of contenders', () => {
     expect(tables.split('\n\n')).toHaveLength(5);
-    expect(tables).toContain('|  | quorate replica | p50, p99 | etcd | p50, p99 | ratio |\n');
+    expect(tables).toContain('|  | quorate replica | etcd | ratio |\n');
   });
 
   it('show the limit beside Go, and no aims', () => {
-    expect(tables).toContain('| Go | p50, p99 | ratio | no Raft |');
-    expect(tables).toContain('warm | 2,000/s | 0.5, 2 | 1,000/s | 1, 4 | **2** (2–2) | 4,000/s |');
-    expect(tables).toContain('`kill -9` | 400 ms |  | 800 ms |  | **2** (2–2) |  |');
+    expect(tables).toContain('| Go | ratio | no Raft |');
+    expect(tables).toContain('warm | 2,000/s (0.5, 2) | 1,000/s (1, 4) | **2** (2–2) | 4,000/s |');
+    expect(tables).toContain('`kill -9` | 400 ms | 800 ms | **2** (2–2) |  |');
     expect(tables).not.toMatch(/aim|missed/);
   });
 

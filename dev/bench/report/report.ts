@@ -20,7 +20,7 @@ export function tableHead(cells: readonly string[]): string[] {
 
 function latencyOf(samples: readonly Sample[]): string {
   const times = [medianOf(samples, 'p50Ms'), medianOf(samples, 'p99Ms')];
-  return times.some(Number.isNaN) ? '' : times.map((ms) => shown(ms, 2)).join(', ');
+  return times.some(Number.isNaN) ? '' : ` (${times.map((ms) => shown(ms, 2)).join(', ')})`;
 }
 
 function ratioOf({ low, middle, high }: Interval): string {
@@ -30,11 +30,9 @@ function ratioOf({ low, middle, high }: Interval): string {
 function linesOf(result: RowResult, hasLimit: boolean): string[] {
   const limit = result.limit === undefined ? '' : `${shown(medianOf(result.limit, 'value'))}/s`;
   return comparisonsOf(result).map(({ name, unit, medians, ratio }) => {
-    const cellsOf = (side: 0 | 1): string[] => [
-      `${shown(medians[side])}${unit === '/s' ? '' : ' '}${unit}`,
-      latencyOf(result.samples[side]),
-    ];
-    const cells = [name, ...cellsOf(0), ...cellsOf(1), ratioOf(ratio)];
+    const cellOf = (side: 0 | 1): string =>
+      `${shown(medians[side])}${unit === '/s' ? '' : ' '}${unit}${latencyOf(result.samples[side])}`;
+    const cells = [name, cellOf(0), cellOf(1), ratioOf(ratio)];
     return tableRow(hasLimit ? [...cells, limit] : cells);
   });
 }
@@ -48,7 +46,7 @@ export function tablesOf(rows: readonly RowResult[]): string {
   const tables = [...new Set(rows.map(namesOf))].map((names) => {
     const results = rows.filter((result) => namesOf(result) === names);
     const hasLimit = results.some(({ limit }) => limit !== undefined);
-    const contenders = results[0]?.row.pair.flatMap(({ name }) => [name, 'p50, p99']) ?? [];
+    const contenders = results[0]?.row.pair.map(({ name }) => name) ?? [];
     const head = tableHead(['', ...contenders, 'ratio', ...(hasLimit ? [NO_RAFT] : [])]);
     return [...head, ...results.flatMap((result) => linesOf(result, hasLimit))].join('\n');
   });

@@ -4,12 +4,13 @@ import { needs } from '../../fixtures/needs.ts';
 import { buildFirst } from '../../processes/cluster/program.ts';
 import { userDirectory } from '../../processes/cluster/user-directory.ts';
 import { loopback } from './network.ts';
-import { printedWalks, TOURS, takeWalks } from './walks.ts';
+import { printedWalks, scriptOf, TOURS, takeWalks } from './walks.ts';
 
 beforeAll(buildFirst);
 
 it('each walk of docs/deploy.md is part of a tour', () => {
-  expect(new Set(Object.values(TOURS).flat())).toEqual(new Set(printedWalks().keys()));
+  const scripts = Object.values(TOURS).flat().map(scriptOf);
+  expect(scripts).toEqual(expect.arrayContaining([...printedWalks().values()]));
 });
 
 it('the walks with peers lose no write on loopback', async (context) => {

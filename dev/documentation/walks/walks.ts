@@ -26,6 +26,31 @@ export function printedWalks(): Map<string, string> {
   return new Map(scripts.map(({ text }) => [/^# (.*)/.exec(text)?.[1] ?? text, text]));
 }
 
+/** The page says that these go "in the same way": a printed walk, and what to replace in it. */
+const VARIANTS: Readonly<Record<string, readonly [string, Record<string, string>]>> = {
+  'Start with one': [
+    'Start with peers',
+    {
+      'kubectl apply -f peers.yaml':
+        "sed 's/replicas: 3/replicas: 1/; s/,cfg-1,cfg-2//' peers.yaml | kubectl apply -f -",
+    },
+  ],
+  'From one to three': ['From three to five', { ',cfg-3,cfg-4': '', '=5': '=3' }],
+  'From three to one': ['From five to three', { 'in 4 3': 'in 2 1', ',cfg-1,cfg-2': '' }],
+};
+
+/** The script of a printed walk, or of a variant. @throws Error if the page does not fit */
+export function scriptOf(name: string): string {
+  const [printed, changes] = VARIANTS[name] ?? [name, {}];
+  let script = printedWalks().get(printed);
+  if (script === undefined) throw new Error(`expected a walk of ${PAGE}, got "${printed}"`);
+  for (const [from, to] of Object.entries(changes)) {
+    if (!script.includes(from)) throw new Error(`expected "${from}" in the walk "${printed}"`);
+    script = script.replace(from, to);
+  }
+  return script;
+}
+
 const OF_THREE = [
   'Renew the certificates',
   'Back up',
@@ -76,8 +101,7 @@ class Tour {
   }
 
   async walk(name: string): Promise<void> {
-    const script = printedWalks().get(name);
-    if (script === undefined) throw new Error(`expected a walk of ${PAGE}, got "${name}"`);
+    const script = scriptOf(name);
     const check = await this.#prepare(name);
     const hasGossip = this.kubectl.set.env.some(({ name }) => name === 'GOSSIP_KEY');
     await this.kubectl.run(hasGossip ? script.replace(/^kubectl set env .*/m, '') : script);
