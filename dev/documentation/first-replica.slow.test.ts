@@ -23,7 +23,7 @@ const adapt = (program: string, { port, directory }: ServerPlacement): string =>
     .replace(/\b([78])00([123])\b/g, (_, kind, number) =>
       String(port + Number(number) - 1 + (kind === '8' ? 1000 : 0)),
     )
-    .replace('`data/', `\`${directory}/data/`);
+    .replace('data: `', `$&${directory}/`);
 
 /** Ends `a` as Ctrl-C does, and the others as a process manager does. */
 const stopAll = (service: ProcessCluster) =>
@@ -41,13 +41,19 @@ async function typeAll(service: ProcessCluster, console: string): Promise<void> 
   }
 }
 
-describe('the program of the README', () => {
+it('the replicas of the README write their invoices in turn, and one runs the job', async () => {
   const [program = ''] = blocksOf('README.md', 'js');
+  await using service = await startService(ofPage(program, adapt));
+  await waitFor('four lines', async () => printedLines(service).length >= 4);
+  expect(await stopAll(service)).toEqual([0, 0, 0]);
+  expect(printedLines(service).sort()).toEqual(['invoice 1', 'invoice 2', 'invoice 3', 'welcome']);
+});
+
+describe('docs/first-replica.md', () => {
+  const [program = ''] = blocksOf('docs/first-replica.md', 'js');
 
   it('is a service that survives each of its processes', async () => {
     await using service = await startService(ofPage(program, adapt));
-    const [console = ''] = blocksOf('README.md', 'console');
-    await typeAll(service, console);
     const write = (name: string, path: string, value: number) =>
       askHTTP(service, name, path, { method: 'PUT', body: String(value) });
     for (let kill = 0; kill < KILLS; kill += 1) {
@@ -66,10 +72,6 @@ describe('the program of the README', () => {
     }
     expect(await stopAll(service)).toEqual([0, 0, 0]);
   });
-});
-
-describe('docs/first-replica.md', () => {
-  const [program = ''] = blocksOf('docs/first-replica.md', 'js');
 
   it('shows what happens, also when a process is killed', async () => {
     const atNight = (text: string) =>

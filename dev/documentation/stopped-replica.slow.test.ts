@@ -44,7 +44,7 @@ const page =
       .replace(/\b(8000|8001|8408)\b/, String(port + 1000))
       .replace('discover: {', `listen: '127.0.0.1:${port}', discover: {`)
       .replace(/seeds: .*\]/, "bind: '127.0.0.1:0', expect: 3")
-      .replace(/(?<=data: ['`])\/?data/, directory);
+      .replace(/(?<=data: ['`])\/?(data|shop)/, directory);
     const script = join(directory, 'server.mjs');
     await writeFile(script, program);
     return { args: [script, 'a'] };
@@ -118,9 +118,9 @@ it.each(Object.keys(SERVICES))('%s ends with code 1 when its replica has stopped
   expect(err).not.toMatch(/^Node\.js v/m);
 });
 
-describe.each(['README.md', 'docs/first-replica.md'])('the HTTP server of %s', (name) => {
+describe('the HTTP server of docs/first-replica.md', () => {
   it('closes connections with large, endless or pipelined requests unanswered', async () => {
-    const { port } = await start(SERVICES[name]);
+    const { port } = await start(SERVICES['docs/first-replica.md']);
     for (const request of [
       'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n',
       'PUT / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n',

@@ -18,8 +18,8 @@ beforeAll(buildFirst);
 afterEach(killChildren);
 
 describe('examples/kv', () => {
-  it('is used by hand as the README says', async () => {
-    const lines = blocksOf('README.md', 'sh').flatMap((text) => text.trimEnd().split('\n'));
+  it('is used by hand as examples/README.md says', async () => {
+    const lines = blocksOf('examples/README.md', 'sh').flatMap((text) => text.trimEnd().split('\n'));
     for (const name of 'abc') expect(lines).toContain(`node dist/examples/kv/server.js ${name}`);
     await using servers = await startService(example('examples/kv/server.js'));
     const answers: string[] = [];
