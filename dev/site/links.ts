@@ -1,8 +1,12 @@
 import { posix } from 'node:path';
 
-/** Gives the first cell of each row of error codes an anchor. */
-export function anchorErrorRows(html: string): string {
-  return html.replace(/<tr>\s*<td>(?=<code>(ERR_\w+)<\/code><\/td>)/g, '<tr id="$1"><td>');
+/** An error code, or a metric. */
+export const ROW_NAME = String.raw`ERR_\w+|raft[._][\w.]+`;
+
+/** Gives an anchor to each row that begins with such a name. */
+export function anchorRows(html: string): string {
+  const row = new RegExp(String.raw`<tr>\s*<td>(?=<code>(${ROW_NAME})</code></td>)`, 'g');
+  return html.replace(row, '<tr id="$1"><td>');
 }
 
 /** Makes a link of each name in backticks that `targets` has. URLs are from the site's root. */

@@ -17,13 +17,13 @@ import { addExamples } from './examples.ts';
 import { addGoNotes, findGoNames, type GoNames } from './go-names.ts';
 import { groupByTask } from './groups.ts';
 import { addGuides, type Guide } from './guides.ts';
-import { anchorErrorRows, linkNames } from './links.ts';
-import { errorRows, extendSearch } from './search.ts';
+import { anchorRows, linkNames } from './links.ts';
+import { extendSearch, namedRows } from './search.ts';
 
 /** Where the playground is in the site. */
 export const PLAYGROUND = 'playground.html';
 
-const ERRORS_GUIDE = 'when-things-go-wrong';
+const ERRORS_GUIDE = 'errors';
 /** Handlers of higher priority run first; typedoc's own have more than this. */
 const AFTER_TYPEDOC = -10_000;
 /** Above the navigation of every page. */
@@ -53,7 +53,7 @@ function linkTargets(project: ProjectReflection, guides: readonly Guide[], route
   for (const { name, url, text } of guides) {
     targets.set(`docs/${name}.md`, url);
     if (name !== ERRORS_GUIDE) continue;
-    for (const { title, anchor } of errorRows(text)) targets.set(title, `${url}#${anchor}`);
+    for (const { title, anchor } of namedRows(text)) targets.set(title, `${url}#${anchor}`);
   }
   return targets;
 }
@@ -122,7 +122,7 @@ export function loadPlugin(app: Application): ReadonlyMap<RouterTarget, string> 
   renderer.on(PageEvent.END, (page) => {
     // typedoc links to the README by its folder, which shows no page without a web server.
     const html = (page.contents ?? '').replace(/href="((?:\.\.?\/)+)(?=[#"])/g, '$&index.html');
-    page.contents = linkNames(page.url, anchorErrorRows(html), targets);
+    page.contents = linkNames(page.url, anchorRows(html), targets);
   });
   return urls;
 }

@@ -2,6 +2,7 @@ import { DocumentReflection, type IndexEvent, type RouterTarget, Slugger } from 
 import { KEYWORDS } from './contents.ts';
 import type { GoNames } from './go-names.ts';
 import type { Guide } from './guides.ts';
+import { ROW_NAME } from './links.ts';
 
 /** A part of a guide that the search leads to. */
 export interface Place {
@@ -10,10 +11,10 @@ export interface Place {
   readonly text: string;
 }
 
-/** The rows of a table of error codes. The anchor of a row is its code. */
-export function errorRows(markdown: string): Place[] {
-  const rows = markdown.matchAll(/^\| `(ERR_\w+)` \|.*/gm);
-  return [...rows].map(([text, code = '']) => ({ title: code, anchor: code, text }));
+/** The rows of tables that begin with an error code or a metric. That name is the anchor. */
+export function namedRows(markdown: string): Place[] {
+  const rows = markdown.matchAll(new RegExp(`^[|] \`(${ROW_NAME})\` [|].*`, 'gm'));
+  return [...rows].map(([text, name = '']) => ({ title: name, anchor: name, text }));
 }
 
 /** The text under each heading, beginning with the title of the page. */
@@ -28,8 +29,8 @@ export function sections(markdown: string): Place[] {
 }
 
 /**
- * Adds Go's names to the search, and lets it lead to the section of a guide or the row of an error
- * code. typedoc finds only reflections, so each place gets one, whose address goes into `urls`.
+ * Adds Go's names to the search, and lets it lead to the section of a guide or the row of a table.
+ * typedoc finds only reflections, so each place gets one, whose address goes into `urls`.
  */
 export function extendSearch(
   index: IndexEvent,
@@ -59,7 +60,7 @@ export function extendSearch(
     const [top, ...others] = sections(text);
     page.relevanceBoost = 3;
     add(page, { document: top?.text ?? text });
-    for (const place of [...others, ...errorRows(text)]) {
+    for (const place of [...others, ...namedRows(text)]) {
       const result = new DocumentReflection(place.title, page, [], {});
       result.relevanceBoost = 2;
       urls.set(result, `${url}#${place.anchor}`);

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { arrange } from './contents.ts';
-import { anchorErrorRows, brokenLinks, linkNames } from './links.ts';
-import { errorRows, sections } from './search.ts';
+import { anchorRows, brokenLinks, linkNames } from './links.ts';
+import { namedRows, sections } from './search.ts';
 
 it('a name goes into the first group that has it, in the order of the table', () => {
   const table = { Start: 'newRaft Raft', Empty: 'none', Errors: 'Err* Raft*' };
@@ -35,13 +35,15 @@ it('an error code links to its row, unless it is in a link already', () => {
   expect(linkNames('classes/Raft.html', `<code>ERR_A</code>${rest}`, targets)).toBe(
     `<a href="../guides/errors.html#ERR_A"><code>ERR_A</code></a>${rest}`,
   );
-  expect(anchorErrorRows('<tr>\n<td><code>ERR_A</code></td>')).toContain('<tr id="ERR_A">');
+  expect(anchorRows('<tr>\n<td><code>ERR_A</code></td>')).toContain('<tr id="ERR_A">');
 });
 
-it('the search gets each section and each error code, and no comment of a program', () => {
-  const page = '# Title\n```sh\n# comment\n```\n## If `apply` throws\n| `ERR_A` | text |\n';
+it('the search gets each section, error code and metric, and no comment of a program', () => {
+  const rows = '| `ERR_A` | text |\n| `raft.fsm.apply` | ms |\n| `Config` | text |\n';
+  const page = `# Title\n\`\`\`sh\n# comment\n\`\`\`\n## If \`apply\` throws\n${rows}`;
   expect(sections(page).map(({ anchor }) => anchor)).toEqual(['title', 'if-apply-throws']);
-  expect(errorRows(page)).toEqual([
+  expect(namedRows(page)).toEqual([
     { title: 'ERR_A', anchor: 'ERR_A', text: '| `ERR_A` | text |' },
+    { title: 'raft.fsm.apply', anchor: 'raft.fsm.apply', text: '| `raft.fsm.apply` | ms |' },
   ]);
 });
