@@ -35,6 +35,11 @@ it('reads strings across a plus, and no comments', () => {
   expect(harmfulAdvice('**Never delete\nthe data** by hand')).toEqual([]);
 });
 
+it('no page and no advice lets npx download a package of our name', () => {
+  const texts = allPaths().filter((path) => /\.(md|tsx?|ya?ml|html)$/.test(path));
+  expect(texts.filter((path) => /\bnpx\s+quorate\b/.test(readText(path)))).toEqual([]);
+});
+
 it('no page, log line, error or verdict says to empty, delete or move data by hand', () => {
   const found = allPaths().flatMap((path) => {
     const isProduct = PRODUCT.test(path) && !isTest(path);
