@@ -14,7 +14,7 @@ describe('the model of the replicas', () => {
       new URL('../../../../../docs/guarantees.md', import.meta.url),
       'utf8',
     );
-    const promised = Array.from(page.matchAll(/^\| \*([a-z-]+)\* \|/gm), ([, name]) => name);
+    const promised = Array.from(page.matchAll(/^- \*([a-z-]+)\*: /gm), ([, name]) => name);
     expect(promised.sort()).toEqual(names);
   });
 
