@@ -4,7 +4,8 @@ import { quorate } from '../fixtures/operator/admin-cluster.ts';
 import { readText } from '../lint/source-tree.ts';
 
 const page = readText('docs/command.md');
-const FLAG = /--[a-z][a-z-]+/g;
+/** `--no-install` belongs to npx. */
+const FLAG = /--(?!no-install)[a-z][a-z-]+/g;
 
 /** The help of each verb that has no verbs of its own, by its words. */
 async function helpsOf(...path: string[]): Promise<[string, string][]> {
