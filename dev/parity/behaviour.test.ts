@@ -23,8 +23,9 @@ function marksOfTitles({ ast }: Source): string[] {
   return found;
 }
 
-const listed = marksIn(readText('docs/maintainers/behaviour.md'), `^\\| (${MARK}) \\|`);
-const excused = marksIn(readText('docs/differences-from-go.md'), `^- (${MARKS}): `);
+const behaviour = readText('docs/maintainers/behaviour.md');
+const listed = marksIn(behaviour, `^\\| (${MARK}) \\|`);
+const excused = marksIn(behaviour, `^- (${MARKS}): `);
 const tested = allSources().flatMap((source) => {
   if (isTest(source.path)) return marksOfTitles(source);
   // Users read the names of conformance cases, so their marks stand in comments.

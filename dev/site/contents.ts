@@ -7,7 +7,7 @@ export type Groups = Readonly<Record<string, string>>;
 export const GUIDES: Groups = {
   'Get started': 'first-cluster first-replica playground',
   'Coming from Go': 'porting-from-go mixed-clusters differences-from-go api-parity',
-  'Build on Raft': `your-own-transport-or-store stream-layers snapshots-in-workers autopilot
+  'Build on Raft': `your-own-transport-or-store snapshots-in-workers autopilot
     discovery testing`,
   'Build on replicas': 'replicas map state-on-disk locks workers changing-code browser',
   'Run a cluster': `deploy command ../SECURITY metrics event-loop when-things-go-wrong
