@@ -1,6 +1,6 @@
 /**
  * Why a call failed or a node stopped: the `code` of a {@link RaftError}.
- * `docs/when-things-go-wrong.md` explains each one.
+ * `docs/errors.md` explains each one.
  *
  * Give a `switch` over it a `default`: later releases add codes, and an error of another replica
  * or of your own store keeps its code, even if that is not in this list.

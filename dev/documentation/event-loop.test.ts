@@ -5,7 +5,7 @@ import { readText } from '../lint/source-tree.ts';
 import { Register } from '../sim/replica/register.ts';
 import { SimulatedReplicas } from '../sim/replica/simulated-replicas.ts';
 
-const page = readText('docs/event-loop.md');
+const page = readText('docs/when-things-go-wrong.md');
 
 /** Three replicas with the default timeouts. */
 async function running() {
@@ -31,7 +31,7 @@ async function running() {
   return { all, leader, followers, survives };
 }
 
-describe('docs/event-loop.md', () => {
+describe('"A blocked event loop" in docs/when-things-go-wrong.md', () => {
   it('says how long a leader may be blocked', async () => {
     expect(page).toContain('| the leader | 0.8 to 3 s');
     const { leader, survives } = await running();

@@ -3,13 +3,15 @@ import { once } from 'node:events';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { afterEach, beforeAll, expect, it } from 'vitest';
+import { afterEach, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
 import { askHTTP, example, startService, urlOf } from '../processes/cluster/http-service.ts';
-import { buildFirst, killChildren } from '../processes/cluster/program.ts';
+import { buildFirst, killChildren, runProgram } from '../processes/cluster/program.ts';
 import { waitFor } from '../processes/cluster/wait.ts';
 import { blocksOf } from './page-service.ts';
+import { RUNBOOK, runbookNodes } from './runbook-nodes.ts';
 
-const PAGE = 'docs/when-things-go-wrong.md';
+const QUORATE = 'dist/bundle/operator/command/main.js';
 const QUESTION = 'type their names';
 
 beforeAll(buildFirst);
@@ -31,9 +33,10 @@ async function inTerminal(command: string, answer: string): Promise<string> {
 
 const withoutNumbers = (text: string): string => text.replaceAll(/\d+/g, '0').trim();
 
-it(`${PAGE} brings back a service that has lost two of three disks`, async () => {
-  const command = blocksOf(PAGE, 'sh').find((text) => text.includes('quorate recover')) ?? '';
-  const printed = blocksOf(PAGE, 'text').find((text) => text.includes('last entry')) ?? 'nothing';
+it(`${RUNBOOK} brings back a service that has lost two of three disks`, async () => {
+  const command = blocksOf(RUNBOOK, 'sh').find((text) => text.includes('quorate recover')) ?? '';
+  const printed =
+    blocksOf(RUNBOOK, 'text').find((text) => text.includes('last entry')) ?? 'nothing';
   await using service = await startService(example('examples/kv/server.js'));
   const put = { method: 'PUT', body: 'kept' };
   await askHTTP(service, 'a', '/kv/one', put);
@@ -43,7 +46,7 @@ it(`${PAGE} brings back a service that has lost two of three disks`, async () =>
   await waitFor('b to run', () => fetch(`${urlOf(service, 'b')}/status`));
   const here = command
     .trim()
-    .replace('npx --no-install quorate', 'node dist/bundle/operator/command/main.js')
+    .replace('npx --no-install quorate', `node ${QUORATE}`)
     .replace('./data', service.directory);
   const shown = withoutNumbers(await inTerminal(here, 'c'));
   // The terminal draws the question and its answer several times.
@@ -55,4 +58,26 @@ it(`${PAGE} brings back a service that has lost two of three disks`, async () =>
   await service.start('c');
   for (const name of service.running())
     expect(await askHTTP(service, name, '/kv/one')).toContain('kept');
+});
+
+it(`${RUNBOOK} brings back plain nodes that have lost two of three disks`, async () => {
+  const directory = await temporaryDirectory(onTestFinished);
+  const { ids, start, stop, read, write, commands } = await runbookNodes(directory);
+  await write(ids, 'one', 'kept');
+  for (const id of ids) await stop(id);
+  for (const id of ['b', 'c']) await rm(join(directory, id), { recursive: true });
+
+  const [[recover = []], [status = []]] = [commands('recover'), commands('status')];
+  expect(await runProgram(QUORATE, [...recover, '--yes'])).toMatchObject({ code: 0 });
+  await start('a');
+  await write(['a'], 'two', 'new');
+  for (const id of ['b', 'c']) await start(id);
+  for (const add of commands('members add').slice(-2)) {
+    expect(await runProgram(QUORATE, [...add, '--yes'])).toMatchObject({ code: 0 });
+  }
+
+  await waitFor('HEALTHY', async () => (await runProgram(QUORATE, status)).code === 0);
+  for (const id of ids) {
+    expect([await read(id, 'one'), await read(id, 'two')]).toEqual(['kept', 'new']);
+  }
 });

@@ -4,21 +4,31 @@ import { codeBlocks } from './code-blocks.ts';
 
 const PAGE = 'docs/when-things-go-wrong.md';
 const page = readText(PAGE);
+const errors = readText('docs/errors.md');
 const sources = allSources().filter(({ path }) => !isTest(path));
 const product = sources.filter(({ path }) =>
   /^(browser\.ts|(raft|internal|transport|store|snapshot|observer|operator|replica)\/)/.test(path),
 );
 
 it('every error code has an entry, and every entry is of a code', () => {
-  const ofRaftError = readText('internal/raft-error.ts').match(/(?<=\| ')ERR_\w+/g) ?? [];
-  const known = [...ofRaftError, 'ERR_ASSERTION', 'ERR_CHANNEL_CLOSED', 'ERR_MSGPACK'];
-  const entries = [...page.matchAll(/^\| `(ERR_[A-Z0-9_]+)` \|/gm)].map(([, code]) => code);
+  const types = ['internal/raft-error.ts', 'gossip/wire/errors.ts'].map(readText).join('');
+  const ofTypes = types.match(/(?<=\| ')E\w+/g) ?? [];
+  const known = [...ofTypes, 'ERR_ASSERTION', 'ERR_CHANNEL_CLOSED', 'ERR_MSGPACK'];
+  const entries = errors.match(/(?<=^\| `)\w+(?=` \|)/gm) ?? [];
   expect(entries.toSorted()).toEqual(known.toSorted());
+});
+
+it('the codes that mean a reset are among those that callers act on', () => {
+  const [, first = ''] = errors.split(/^## /m);
+  const damage = readText('replica/reset/damage.ts').match(/ERR_\w+/g) ?? [];
+  expect(first).toMatch(/^Codes that callers act on\n/);
+  expect(damage).toContain('ERR_STORE_CORRUPT');
+  expect(damage.filter((code) => !first.includes(`| \`${code}\` |`))).toEqual([]);
 });
 
 it('every row of a table has as many cells as its heading', () => {
   const cellsOf = (row: string) => row.split(/(?<!\\)\|/).length;
-  const tables = page.match(/^\|.*\n(\|.*\n?)+/gm) ?? [];
+  const tables = (page + errors).match(/^\|.*\n(\|.*\n?)+/gm) ?? [];
   const wrong = tables.flatMap((table) => {
     const [heading = '', ...rows] = table.trimEnd().split('\n');
     return rows.filter((row) => cellsOf(row) !== cellsOf(heading));
@@ -47,8 +57,7 @@ it('begins with the command that finds the cause', () => {
 it('every entry is in the contents', () => {
   const [, rest = ''] = page.split('\n## What do you see?\n');
   const [contents = '', ...parts] = rest.split(/^## /m);
-  const headings = parts.flatMap((part) => part.match(/^### .*$/gm) ?? []);
-  const links = contents.match(/^- \[.+\]\(#.+\)$/gm) ?? [];
-  expect(headings.length).toBeGreaterThan(20);
-  expect(links).toHaveLength(headings.length);
+  const headings = parts.map((part) => part.split('\n')[0]);
+  expect(headings).toContain('Damaged data');
+  expect(contents.match(/(?<=^- \[).+(?=\]\(#.+\)$)/gm)).toEqual(headings);
 });

@@ -12,7 +12,7 @@ const ALLOWED = [
   // What a browser does.
   'docs/browser.md: delete their data',
   // `verify` has checked that nothing is lost, and `reset` needs another server.
-  'docs/damaged-data.md: mv ./data',
+  'docs/when-things-go-wrong.md: mv ./data',
   // What `reset` itself does.
   'operator/command/verbs/reset.ts: move the data',
   // A state machine in memory.

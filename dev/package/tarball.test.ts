@@ -13,6 +13,7 @@ const complete = [
   'SECURITY.md',
   'package.json',
   'docs/when-things-go-wrong.md',
+  'docs/errors.md',
   'dist/operator/command/dashboard/page.html',
   'dist/operator/command/LICENSES.txt',
   'dist/index.js',

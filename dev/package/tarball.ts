@@ -51,7 +51,7 @@ export function wrongFiles(files: readonly string[], targets: Iterable<string>):
   const there = new Set(files);
   const unwanted = files.filter((file) => UNWANTED.test(file));
   const papers = ['LICENSE', 'README.md', 'CHANGELOG.md', 'SECURITY.md', 'package.json'];
-  const wanted = [...papers, 'docs/when-things-go-wrong.md', ...BUNDLED];
+  const wanted = [...papers, 'docs/when-things-go-wrong.md', 'docs/errors.md', ...BUNDLED];
   return [
     ...unwanted.map((file) => `${file} does not belong into the tarball`),
     ...[...wanted, ...targets]

@@ -10,8 +10,7 @@ export const GUIDES: Groups = {
   'Build on Raft': `your-own-transport-or-store snapshots-in-workers autopilot
     discovery testing`,
   'Build on replicas': 'replicas map state-on-disk locks workers changing-code browser',
-  'Run a cluster': `deploy command ../SECURITY metrics event-loop when-things-go-wrong
-    damaged-data`,
+  'Run a cluster': `deploy command ../SECURITY metrics when-things-go-wrong errors`,
   'Look up': 'where-it-runs guarantees limits performance ../CHANGELOG',
 };
 

@@ -30,7 +30,7 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     `Without a quorum of healthy nodes: see "${QUORATE} recover" or "${QUORATE} restore".`,
   'drop-snapshot':
     `No write is lost, as the log has what that snapshot had: ${REPLACE}. ` +
-    'If no other server can lead, see "The only copy" in docs/damaged-data.md.',
+    'If no other server can lead, see "The only copy" in docs/when-things-go-wrong.md.',
   none:
     'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
     'place. Check the disk.',

@@ -72,14 +72,13 @@ export function knownFailureFinding({ id, directory, failure, when }: Stopped): 
 /** Why a server has stopped, and what to do. */
 export function failureFinding(stopped: Stopped): Finding {
   const { id, failure, when } = stopped;
+  const page = failure.code.startsWith('ERR_') ? 'docs/errors.md' : 'docs/when-things-go-wrong.md';
   return (
     knownFailureFinding(stopped) ?? {
       code: 'server-failed',
       id,
       cause: `${id || 'This server'} stopped ${when}: ${textOf(failure)}.`,
-      advice: [
-        `look up ${failure.code || 'this text'} in docs/when-things-go-wrong.md, then start it`,
-      ],
+      advice: [`look up ${failure.code || 'this text'} in ${page}, then start it`],
     }
   );
 }

@@ -61,7 +61,7 @@ export function pastPause({ id, eventLoopDelayMs }: NodeStatus): Problem | null 
   if (eventLoopDelayMs < LIMITS.eventLoopDelayMs) return null;
   const cause =
     `${id}'s event loop was blocked for ${shownDuration(eventLoopDelayMs)}. ` +
-    'If that repeats, see docs/event-loop.md.';
+    'If that repeats, see "A blocked event loop" in docs/when-things-go-wrong.md.';
   return { code: 'event-loop-blocked', cause, advice: [] };
 }
 

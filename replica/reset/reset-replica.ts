@@ -60,7 +60,7 @@ async function openLayer(tls: unknown): Promise<StreamLayer> {
  * Empties a replica that has stopped, as `quorate reset` does: its next start gets everything
  * from the others. The files are moved to `aside` in its directory. That is allowed only if a leader
  * of its cluster confirms that a majority has the data without it, if it is intact and its cluster
- * has never opened, or by `giveUp`. docs/damaged-data.md shows a service that calls it.
+ * has never opened, or by `giveUp`. docs/when-things-go-wrong.md shows a service that calls it.
  *
  * @returns rejects with `ERR_RESET_REFUSED`, which says why and what to do; with `ERR_STORE_LOCKED`
  *   while the replica runs; with `ERR_INVALID_ARGUMENT` or `ERR_INVALID_CONFIG` for wrong options.

@@ -103,7 +103,7 @@ export async function flipBit({ file, bytes }: DamageTarget, random: Random): Pr
   await writeFile(file, content);
 }
 
-/** Runs `quorate verify DIR`, as docs/damaged-data.md says. */
+/** Runs `quorate verify DIR`, as docs/when-things-go-wrong.md says. */
 export async function runVerify(directory: string): Promise<{ code: number | null; out: string }> {
   const { code, out, err } = await runProgram('dist/bundle/operator/command/main.js', [
     'verify',

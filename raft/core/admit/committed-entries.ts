@@ -31,7 +31,7 @@ export function validateHistory(
     { leader: id, 'leader-address': address, term: request.term, error },
     'rejecting a leader whose log contradicts what is committed here; nothing has changed. If ' +
       'a restore was interrupted, restore again; otherwise see ' +
-      `${error.code} in docs/when-things-go-wrong.md when this is repeated`,
+      `${error.code} in docs/errors.md when this is repeated`,
   );
   return error;
 }

@@ -1,0 +1,63 @@
+import { join } from 'node:path';
+import { PeerProcess, peerCommand } from '../processes/cluster/peer-process.ts';
+import { STEADY } from '../processes/cluster/steady-cluster.ts';
+import { waitFor } from '../processes/cluster/wait.ts';
+import { blocksOf } from './page-service.ts';
+import { elsewhere } from './terminals.ts';
+
+/** The page whose commands are typed. */
+export const RUNBOOK = 'docs/when-things-go-wrong.md';
+const IDS = ['a', 'b', 'c'];
+const ADDRESSES = ['127.0.0.1:7001', '127.0.0.1:7002', '127.0.0.1:7003'];
+
+/** The plain nodes a, b and c of the runbook, in `directory` and on free ports. */
+export async function runbookNodes(directory: string) {
+  const lines = blocksOf(RUNBOOK, 'sh').flatMap((block) => block.trim().split('\n'));
+  const moved = await elsewhere([...ADDRESSES, ...lines], directory);
+  const servers = IDS.map((id, i) => ({ id, address: moved[i] ?? '' }));
+  const peers = new Map<string, PeerProcess>();
+
+  function peer(id: string): PeerProcess {
+    const found = peers.get(id);
+    if (found === undefined) throw new Error(`${id} was never started`);
+    return found;
+  }
+
+  async function start(id: string): Promise<void> {
+    const bind = servers.find((server) => server.id === id)?.address ?? '';
+    const args = ['--id', id, '--bind', bind, '--data', join(directory, id)];
+    const config = ['--config', JSON.stringify(STEADY)];
+    peers.set(id, new PeerProcess([...peerCommand('ts'), ...config, ...args]));
+    await peer(id).ready();
+  }
+
+  async function stop(id: string): Promise<void> {
+    await peer(id).ask('shutdown');
+    await peer(id).ended;
+  }
+
+  /** Waits until this node has the key, and gives its value. */
+  function read(id: string, key: string): Promise<unknown> {
+    const get = async () => (await peer(id).ask('get', { key, mode: 'stale' })).value ?? undefined;
+    return waitFor(`${id} to have ${key}`, get);
+  }
+
+  /** Writes at whichever of these nodes leads, and waits until all of them have the value. */
+  async function write(ids: readonly string[], key: string, value: string): Promise<void> {
+    const apply = (id: string) => peer(id).ask('apply', { cmd: { op: 'set', key, value } });
+    await waitFor(`a leader to take ${key}`, () => Promise.any(ids.map(apply)));
+    for (const id of ids) await read(id, key);
+  }
+
+  /** The arguments of the page's commands with this verb, in order. */
+  function commands(verb: string): string[][] {
+    const prefix = 'npx --no-install quorate ';
+    const found = moved.filter((line) => line.startsWith(`${prefix}${verb} `));
+    if (found.length === 0) throw new Error(`expected "${verb}" in ${RUNBOOK}`);
+    return found.map((line) => line.slice(prefix.length).split(' '));
+  }
+
+  for (const id of IDS) await start(id);
+  await peer('a').ask('bootstrap', { servers });
+  return { ids: IDS, peer, start, stop, read, write, commands };
+}
