@@ -21,6 +21,7 @@ describe('missingNames', () => {
     const judge = (text: string) => missingNames('a.md', text, read);
     expect(judge('`one` in `b.ts`, `B.#one` in\n`b.ts`')).toEqual([]);
     expect(judge('`two` in `b.ts`')).toEqual(['a.md: says that two is in b.ts']);
+    expect(judge('`two` in [`b.ts`](b.ts)')).toEqual(['a.md: says that two is in b.ts']);
   });
 });
 

@@ -54,7 +54,7 @@ export function missingNames(
   text: string,
   read: (path: string) => string,
 ): string[] {
-  const named = /`([\w.#]+)`\s+in\s+`([\w./-]+\.ts)`/g;
+  const named = /`([\w.#]+)`\s+in\s+\[?`([\w./-]+\.ts)`/g;
   return [...proseOf(text).join('\n').matchAll(named)]
     .map(([, name = '', path = '']) => ({ name: name.replace(/^.*[.#]/, ''), path }))
     .filter(({ name, path }) => !new RegExp(`\\b${name}\\b`).test(read(path)))

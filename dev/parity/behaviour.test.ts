@@ -23,9 +23,19 @@ function marksOfTitles({ ast }: Source): string[] {
   return found;
 }
 
-const behaviour = readText('docs/maintainers/behaviour.md');
-const listed = marksIn(behaviour, `^\\| (${MARK}) \\|`);
-const excused = marksIn(behaviour, `^- (${MARKS}): `);
+const sections = readText('docs/maintainers/behaviour.md').split('\n## ');
+
+function marksUnder(heading: string, pattern: string): string[] {
+  return marksIn(sections.find((text) => text.startsWith(`${heading}\n`)) ?? '', pattern);
+}
+
+const NUMBERED = '^(\\d+)\\. ';
+const listed = [
+  ...marksUnder('Rules', NUMBERED).map((number) => `S${number}`),
+  ...marksUnder("hashicorp/raft's tests", NUMBERED).map((number) => `test ${number}`),
+  ...marksUnder('Bugs of hashicorp/raft that are fixed here', `^- (${MARK}): `),
+];
+const excused = marksUnder('Without a test', `^- (${MARKS}): `);
 const tested = allSources().flatMap((source) => {
   if (isTest(source.path)) return marksOfTitles(source);
   // Users read the names of conformance cases, so their marks stand in comments.
@@ -34,7 +44,7 @@ const tested = allSources().flatMap((source) => {
 });
 
 it('each rule, test and bug of hashicorp/raft has a test, or a reason why it has none', () => {
-  expect(listed).toContain('S204');
+  expect(listed).toEqual(expect.arrayContaining(['S204', 'test 167', '#695']));
   expect(listed.filter((mark) => !tested.includes(mark) && !excused.includes(mark))).toEqual([]);
 });
 

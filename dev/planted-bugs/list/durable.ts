@@ -1,6 +1,6 @@
 import type { PlantedBug } from '../planted-bug.ts';
 
-/** One bug for each rule of `docs/maintainers/durable-rules.md`, in its order. */
+/** One bug for each of the rules 21 to 30 in `docs/maintainers/rules.md`, in their order. */
 export const durableBugs: readonly PlantedBug[] = [
   {
     name: 'last-command-applied-again',
