@@ -56,6 +56,8 @@ describe('docs/first-replica.md', () => {
     await using service = await startService(ofPage(program, adapt));
     const write = (name: string, path: string, value: number) =>
       askHTTP(service, name, path, { method: 'PUT', body: String(value) });
+    // A new cluster needs all three, so none is killed before the first write.
+    await write('a', '/first', 1);
     for (let kill = 0; kill < KILLS; kill += 1) {
       const victim = NAMES[kill] ?? '';
       const others = NAMES.filter((name) => name !== victim);
