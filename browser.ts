@@ -9,7 +9,7 @@ export { GossipError } from './gossip/wire/errors.ts';
 export { newObserver, Observer } from './observer/observer.ts';
 export { openTelemetryMeter } from './observer/open-telemetry.ts';
 export { METRICS, silentMeter } from './raft/ports/metrics.ts';
-export { CowMap, CowMapSnapshot, newCowMap } from './snapshot/cow-map.ts';
+export { newCowMap } from './snapshot/cow-map.ts';
 export {
   DiscardSnapshotSink,
   DiscardSnapshotStore,
@@ -45,12 +45,11 @@ export {
   newNetworkTransportWithConfig,
   newNetworkTransportWithLogger,
 } from './transport/network/new-network-transport.ts';
-export { Mux, newMux } from './transport/stream/mux.ts';
+export { newMux } from './transport/stream/mux.ts';
 
 const MESSAGES = "'quorate/transport/message'";
 export const SocketConnection = needsNode('SocketConnection', MESSAGES);
 export const TCPStreamLayer = needsNode('TCPStreamLayer', MESSAGES);
-export const TLSStreamLayer = needsNode('TLSStreamLayer', MESSAGES);
 export const newTCPStreamLayer = needsNode('newTCPStreamLayer', MESSAGES);
 export const newTCPTransport = needsNode('newTCPTransport', MESSAGES);
 export const newTCPTransportWithConfig = needsNode('newTCPTransportWithConfig', MESSAGES);
@@ -59,13 +58,10 @@ export const newTLSStreamLayer = needsNode('newTLSStreamLayer', MESSAGES);
 export const newTLSTransport = needsNode('newTLSTransport', MESSAGES);
 
 const INDEXED_DB = "'quorate/store/indexeddb'";
-export const LMDBStore = needsNode('LMDBStore', INDEXED_DB);
 export const newLMDBStore = needsNode('newLMDBStore', INDEXED_DB);
-export const WALStore = needsNode('WALStore', INDEXED_DB);
 export const newWALStore = needsNode('newWALStore', INDEXED_DB);
 export const newFileSnapshotStore = needsNode('newFileSnapshotStore', INDEXED_DB);
 export const newFileSnapshotStoreWithLogger = newFileSnapshotStore;
-export const nodeFileSystem = new Proxy({}, { get: needsNode('nodeFileSystem', INDEXED_DB) });
 
 const SERVERS = "'new Configuration()' of 'quorate'";
 export const readConfigJSON = needsNode('readConfigJSON', SERVERS);
@@ -77,8 +73,6 @@ export const workerFormat = needsNode('workerFormat', PLAIN_SNAPSHOTS);
 export const workerRestore = needsNode('workerRestore', PLAIN_SNAPSHOTS);
 export const workerSnapshot = needsNode('workerSnapshot', PLAIN_SNAPSHOTS);
 
-export const Gossip = needsNode('Gossip', 'the addresses of the servers');
-export const GossipKeys = needsNode('GossipKeys', 'the addresses of the servers');
 export const createGossip = needsNode('createGossip', 'the addresses of the servers');
 
 export const newLogger = needsNode('newLogger', "'logLevel' and 'logOutput' of the config");

@@ -46,7 +46,7 @@ export { Channel, ChannelClosedError } from './internal/channel.ts';
 export type { LineOutput } from './internal/log/line-logger.ts';
 export { type LogFields, type Logger, type LogLevel, silentLogger } from './internal/log/logger.ts';
 export { RaftError, type RaftErrorCode } from './internal/raft-error.ts';
-export { type Random, seededRandom, systemRandom } from './internal/random.ts';
+export { type Random, seededRandom } from './internal/random.ts';
 export { type Clock, systemClock, type TimerHandle } from './internal/time/clock.ts';
 export { Timestamp } from './internal/time/timestamp.ts';
 export { bootstrapCluster, hasExistingState } from './raft/bootstrap.ts';
@@ -134,7 +134,6 @@ export type {
 export {
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
-  type DiskReport,
   type Log,
   type LogStore,
   LogType,
@@ -149,7 +148,6 @@ export {
   AppendEntriesResponse,
   InstallSnapshotRequest,
   InstallSnapshotResponse,
-  type MessageFields,
   type ProtocolVersion,
   ProtocolVersionMax,
   ProtocolVersionMin,

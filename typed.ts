@@ -12,14 +12,13 @@ import { TypedFSM, type TypedStateMachine } from './raft/typed/typed-fsm.ts';
 import { msgpackCodec } from './snapshot/msgpack-codec.ts';
 
 export type { DurableFSM, DurableStorage, Position } from './raft/ports/durable-fsm.ts';
-export { type DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
+export type { DurableMachine, TypedDurableFSM } from './raft/typed/durable-machine.ts';
 export type { Codec, ItemFormat } from './raft/typed/item-frames.ts';
 export type { SnapshotItems } from './raft/typed/snapshot-items.ts';
 export {
-  type CommandEncoder,
   type TypedApplyFuture,
-  TypedFSM,
-  TypedRaft,
+  type TypedFSM,
+  type TypedRaft,
   type TypedStateMachine,
   typed,
 } from './raft/typed/typed-fsm.ts';

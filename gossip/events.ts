@@ -31,16 +31,13 @@ export interface UserEvent {
 /** Everything that a node tells its application. */
 export type GossipEvent = PeerEvent | UserEvent;
 
-/** The event with a given type. */
-export type GossipEventOf<T extends GossipEvent['type']> = T extends 'user_event'
-  ? UserEvent
-  : PeerEvent;
-
 /** Most events that wait for a slow reader; then the oldest are dropped. */
 const MAX_UNREAD = 1024;
 
 /** A function that gets events of one type. */
-export type GossipListener<T extends GossipEvent['type']> = (event: GossipEventOf<T>) => void;
+export type GossipListener<T extends GossipEvent['type']> = (
+  event: T extends 'user_event' ? UserEvent : PeerEvent,
+) => void;
 
 /** Passes events to the loops and listeners of the application. */
 export class GossipEventHub {

@@ -23,13 +23,12 @@ export type { MemberChange } from './core/effect.ts';
 export { createGossip } from './create-gossip.ts';
 export type {
   GossipEvent,
-  GossipEventOf,
   GossipListener,
   PeerEvent,
   UserEvent,
 } from './events.ts';
-export { Gossip } from './gossip.ts';
-export { GossipKeys } from './gossip-keys.ts';
+export type { Gossip } from './gossip.ts';
+export type { GossipKeys } from './gossip-keys.ts';
 export type { GossipOptions } from './options.ts';
 export type { Peer, PeerStatus } from './peer.ts';
 export type { StateValue } from './state-codec.ts';

@@ -14,7 +14,6 @@
 export type { WithLogger } from '../internal/log/part-logger.ts';
 export {
   type Counter,
-  type InstrumentAdvice,
   type InstrumentOptions,
   METRICS,
   type Meter,
@@ -25,6 +24,6 @@ export {
   silentMeter,
   type WithMeter,
 } from '../raft/ports/metrics.ts';
-export { type LoggerOptions, type LogOutput, newLogger } from './logger.ts';
+export { type LoggerOptions, newLogger } from './logger.ts';
 export { newObserver, Observer } from './observer.ts';
 export { openTelemetryMeter } from './open-telemetry.ts';

@@ -6,6 +6,7 @@ import {
   type LogRecord,
   writesAsHclog,
 } from '../internal/log/hclog.ts';
+import type { LineOutput } from '../internal/log/line-logger.ts';
 import { harmlessOutput, standardError } from '../internal/log/log-output.ts';
 import type { LogLevel } from '../internal/log/logger.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
@@ -20,17 +21,11 @@ export interface LoggerOptions {
    * The output. Default: standard error, written before the call returns. If its reader is too
    * slow, the newest lines are kept, the others are dropped and counted, and the program continues.
    */
-  readonly output?: LogOutput;
+  readonly output?: LineOutput;
   /** True for hclog's JSON lines (`@level`, `@message`, ...). Default false. */
   readonly json?: boolean;
-  /** The clock. Default: the machine's. */
+  /** @internal The clock. Default: the machine's. */
   readonly clock?: Pick<Clock, 'wallTime'>;
-}
-
-/** Receives finished lines, each with its newline. A Node `Writable` is one. */
-export interface LogOutput {
-  /** Writes one line; the result is ignored. */
-  write(line: string): unknown;
 }
 
 /** With this key, pino gives the destination the logged values, not only their JSON. */
@@ -54,12 +49,12 @@ class RecordDestination implements DestinationStream {
   lastObj: Readonly<Record<string, unknown>> = {};
   lastMsg: string | undefined;
   lastLogger: PinoLogger | undefined;
-  readonly #output: LogOutput;
+  readonly #output: LineOutput;
   readonly #format: (record: LogRecord) => string;
   readonly #clock: Pick<Clock, 'wallTime'>;
 
   constructor(
-    output: LogOutput,
+    output: LineOutput,
     format: (record: LogRecord) => string,
     clock: Pick<Clock, 'wallTime'>,
   ) {

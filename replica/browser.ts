@@ -11,8 +11,7 @@ import type { Machine } from './map/replicated-map.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Replica } from './replica.ts';
 
-export { ReplicatedMap, replicatedMap } from './map/replicated-map.ts';
-export { Replica } from './replica.ts';
+export { replicatedMap } from './map/replicated-map.ts';
 export { needsReset } from './reset/damage.ts';
 
 export const durableMap = needsNode('durableMap', 'replicatedMap()');

@@ -38,7 +38,7 @@ export type {
   ReplicaListener,
   ReplicaListeners,
 } from './events/listeners.ts';
-export type { SnapshotStream, WebStream } from './events/snapshot-stream.ts';
+export type { SnapshotStream } from './events/snapshot-stream.ts';
 export type { Job } from './locks/jobs.ts';
 export type { Lock, ReleasableLock } from './locks/lock.ts';
 export type { LockMode } from './locks/lock-command.ts';
@@ -62,20 +62,18 @@ export {
   type ListOptions,
   type Machine,
   type MapEntry,
-  ReplicatedMap,
+  type ReplicatedMap,
   replicatedMap,
 } from './map/replicated-map.ts';
 export type { MapChange, WatchOptions } from './map/watch.ts';
 export type { DiscoverOptions } from './membership/discovery.ts';
 export type { AllReplicaOptions, ReplicaOptions, ReplicaStore } from './options.ts';
-export {
-  type Applier,
-  type ApplyOptions,
-  type CommandOf,
+export type {
+  Applier,
+  ApplyOptions,
+  CommandOf,
   Replica,
-  type ResponseOf,
-  type TransactionOf,
-  type TransactionResultOf,
+  ResponseOf,
 } from './replica.ts';
 export type { ReplicaStatus } from './replica-status.ts';
 export { needsReset } from './reset/damage.ts';

@@ -47,10 +47,10 @@ export type ResponseOf<M extends Machine> = M extends StateMachine
       ? V | undefined
       : never;
 /** The transactions of a map. Other state machines have none. */
-export type TransactionOf<M extends Machine> =
+type TransactionOf<M extends Machine> =
   M extends ReplicatedMap<infer K, infer V> ? MapTransaction<K, V> : never;
 /** The result of a transaction of a map. */
-export type TransactionResultOf<M extends Machine> =
+type TransactionResultOf<M extends Machine> =
   M extends ReplicatedMap<infer K, infer _V> ? TransactionResult<K> : never;
 
 /** Options of {@link Replica.apply}. */
@@ -68,7 +68,7 @@ export interface Applier<M extends Machine> {
   readonly version: number;
   /** See {@link Replica.apply}. */
   apply(command: CommandOf<M>, options?: Timeout | ApplyOptions): Promise<ResponseOf<M>>;
-  /** The same for a transaction of a map. */
+  /** The same for a {@link MapTransaction}. */
   apply(
     command: TransactionOf<M>,
     options?: Timeout | ApplyOptions,
@@ -134,7 +134,7 @@ export class Replica<
    *   If `lock` is no longer held, the cause of `ERR_NOT_APPLIED` is `ERR_LOCK_LOST`
    */
   apply(command: CommandOf<M>, options?: Timeout | ApplyOptions): Promise<ResponseOf<M>>;
-  /** The same for a transaction of a map. If a check fails, it resolves with `ok: false`. */
+  /** The same for a {@link MapTransaction}. If a check fails, it resolves with `ok: false`. */
   apply(
     command: TransactionOf<M>,
     options?: Timeout | ApplyOptions,

@@ -12,23 +12,14 @@
  * @packageDocumentation
  */
 
-export type {
-  DirectoryEntry,
-  EditableFile,
-  EditableFileSystem,
-  FileSystem,
-  ReadableFile,
-  WritableFile,
-} from '../internal/files/file-system.ts';
-export { nodeFileSystem } from '../internal/files/node-file-system.ts';
-export { CowMap, CowMapSnapshot, newCowMap } from './cow-map.ts';
+export { type CowMap, type CowMapSnapshot, newCowMap } from './cow-map.ts';
 export {
   DiscardSnapshotSink,
   DiscardSnapshotStore,
   newDiscardSnapshotStore,
 } from './discard-snapshot-store.ts';
 export { FileSnapshotSink } from './file/file-snapshot-sink.ts';
-export { FileSnapshotStore, type FileSnapshotStoreInit } from './file/file-snapshot-store.ts';
+export { FileSnapshotStore } from './file/file-snapshot-store.ts';
 export {
   newFileSnapshotStore,
   newFileSnapshotStoreWithLogger,

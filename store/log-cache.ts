@@ -44,7 +44,7 @@ export class LogCache implements LogStore, MonotonicLogStore, WithMeter {
   readonly getCommitIndex?: CommitTrackingLogStore['getCommitIndex'];
   /** Set when the wrapped store knows where the configurations are. */
   readonly getTrackedIndexes?: ConfigurationTrackingLogStore['getTrackedIndexes'];
-  /** That of the wrapped store. */
+  /** @internal That of the wrapped store. */
   readonly diskReport: LogStore['diskReport'];
   readonly #store: LogStore;
   readonly #slots: (Log | undefined)[];

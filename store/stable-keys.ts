@@ -64,7 +64,7 @@ function nameOf(key: Uint8Array): string {
  * are performed one at a time, in the order of the calls.
  */
 export abstract class StableKeys implements AtomicStableStore, WithMeter {
-  /** Free space, and why the last node has stopped; `undefined` in a browser. */
+  /** @internal Free space, and why the last node has stopped; `undefined` in a browser. */
   readonly diskReport: DiskReport | undefined;
   readonly #database: KeyRecords;
   /** The last write that was called; never rejects. */

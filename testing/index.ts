@@ -34,12 +34,9 @@ export {
   type Answer,
   type CheckOptions,
   checkLinearizable,
-  type KeyValueAccess,
   type KeyValueInput,
   type KeyValueOperation,
   type KeyValueOutput,
-  type KeyValueSwap,
-  type KeyValueWrite,
   keyValueModel,
   type LinearizabilityReport,
   type Operation,
@@ -66,7 +63,7 @@ export {
 export { FakeRaft } from './fake/fake-raft.ts';
 export type { FakeRaftOptions } from './fake/options.ts';
 export type { Cluster } from './kit/cluster.ts';
-export { type FileSnapTestOptions, fileSnapTest } from './kit/file-snap-test.ts';
+export { fileSnapTest } from './kit/file-snap-test.ts';
 export {
   inmemConfig,
   type MakeClusterOpts,
@@ -82,4 +79,4 @@ export {
   type WrappingFSM,
 } from './kit/mock-fsm.ts';
 export { MockMonotonicLogStore } from './kit/mock-monotonic-log-store.ts';
-export { newVirtualClock, VirtualClock } from './kit/virtual-clock.ts';
+export { newVirtualClock, type VirtualClock } from './kit/virtual-clock.ts';

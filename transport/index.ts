@@ -13,7 +13,6 @@
  * @packageDocumentation
  */
 
-export type { LineOutput } from '../internal/log/line-logger.ts';
 export {
   InmemTransport,
   type InmemTransportOptions,
@@ -32,7 +31,7 @@ export {
   newNetworkTransportWithConfig,
   newNetworkTransportWithLogger,
 } from './network/new-network-transport.ts';
-export { Mux, newMux } from './stream/mux.ts';
+export { type Mux, newMux } from './stream/mux.ts';
 export { SocketConnection, type SocketLike } from './stream/socket-connection.ts';
 export type { StreamConnection, StreamHandler, StreamLayer } from './stream/stream-layer.ts';
 export {
@@ -48,5 +47,5 @@ export {
   type PEM,
   type TLSCredentials,
   type TLSOptions,
-  TLSStreamLayer,
+  type TLSStreamLayer,
 } from './stream/tls-stream-layer.ts';

@@ -48,7 +48,7 @@ const SLOW_CALL_FACTOR = 10;
 export interface InmemTransportOptions {
   /** Where time comes from. Default: the machine. */
   readonly clock?: Clock;
-  /** Requests in the consumer's buffer before senders must wait; 0 or more. Default 16. */
+  /** @internal Requests in the consumer's buffer before senders must wait; 0 or more. Default 16. */
   readonly consumerCapacity?: number;
 }
 

@@ -38,7 +38,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'What you implement': `FSM FSMSnapshot *FSM LogStore StableStore SnapshotStore Transport *Store
       *Sink StableWrite *Transport WithClose WithDisconnectHandler WithPeers WithPreVote
       AppendPipeline AppendFuture ServerAddressProvider PeerName SendChannel MaybePromise`,
-    Wire: `RPC* *Request *Response WithRPCHeader MessageFields ProtocolVersion* encodeConfiguration
+    Wire: `RPC* *Request *Response WithRPCHeader ProtocolVersion* encodeConfiguration
       decodeConfiguration`,
     'Time and random numbers': '*Clock Timestamp TimerHandle *Random',
   },
@@ -52,12 +52,12 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Configure and stop': 'reload* shutdown stopped fatal *Dispose*',
   },
   'quorate/typed': {
-    'Commands as values': 'typedFSM typed Typed* Codec CommandEncoder SnapshotItems ItemFormat',
+    'Commands as values': 'typedFSM typed Typed* Codec SnapshotItems ItemFormat',
     'State on disk': 'Durable* Position',
   },
   'quorate/transport': {
     Start: `newTCPTransport* newTLSTransport newNetworkTransport* NetworkTransport* Default*
-      TLSOptions TLSCredentials PEM LineOutput`,
+      TLSOptions TLSCredentials PEM`,
     'In memory': '*Inmem*',
     'What you implement': 'Stream* SocketLike',
     'Stream layers': '*StreamLayer *Mux SocketConnection',
@@ -66,7 +66,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Start: 'newFileSnapshotStore* FileSnapshot*',
     'For tests': 'newInmem* Inmem* newDiscard* Discard*',
     'State that changes during a snapshot': 'newCowMap CowMap*',
-    'What you implement': '*Sink *FileSystem *File DirectoryEntry',
+    'What you implement': 'WorkerSnapshotSink',
   },
   'quorate/observer': {
     Observe: 'newObserver Observer',
@@ -86,12 +86,12 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Clusters: 'makeCluster* Cluster MakeCluster* inmemConfig *VirtualClock',
     'Fakes and mocks': 'Fake* *Mock* WrappingFSM',
     'Check what you implement': `*Conformance Conformance* *Factory TransportPair *Traits
-      fileSnapTest FileSnapTestOptions`,
+      fileSnapTest`,
     Linearizability: `checkLinearizable CheckOptions Linearizability* SequentialModel Operation Step
       Answer keyValueModel KeyValue*`,
   },
   'quorate/testing/sim': {
-    Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation FSMCommand',
+    Simulate: '*SimulatedCluster* huntClusters HuntOptions Replay *aultKind* Violation',
   },
 };
 

@@ -9,9 +9,10 @@ const EXEMPT = {
   'deprecated, as in Go': 'Raft.addPeer Raft.removePeer Raft.leader',
   'the language calls it': 'Raft.toString Replica.[asyncDispose]',
   'only quorate implements it': `RaftNode WithRPCHeader CountingReader ReadCloserWrapper
-    FileSystem ReadableFile WritableFile WorkerSnapshotSink ReadableSnapshotSink MessageLink
-    LoopbackTransport EditableFile EditableFileSystem`,
-  'the platform implements it': 'PostingChannel SendingChannel WebStream',
+    WorkerSnapshotSink ReadableSnapshotSink MessageLink LoopbackTransport`,
+  'a function that has an example makes it': `TypedFSM TypedRaft Mux TLSStreamLayer
+    MessageStreamLayer CowMap CowMapSnapshot LMDBStore WALStore IndexedDBStore Gossip GossipKeys
+    Replica ReplicatedMap SimulatedCluster`,
   'the options of a function that has an example': 'WorkerRestoreInit WorkerSnapshotInit',
 };
 const exempt = Object.values(EXEMPT).flatMap((names) => names.split(/\s+/));

@@ -26,6 +26,8 @@ export interface Clock {
   /**
    * Calls `resume` when a task that enters the thread pool now has got a thread. The time until
    * then does not count against a disk. Default: nothing waits for a thread.
+   *
+   * @internal
    */
   afterThreadPool?(resume: () => void): void;
 }

@@ -90,7 +90,7 @@ export function copyLog({ index, term, type, data, extensions, appendedAt }: Log
 /** A result, now or later. Synchronous results are not delayed. */
 export type MaybePromise<T> = T | Promise<T>;
 
-/** What a store on a disk adds to `raft.status()`. No method throws or rejects. Beyond Go. */
+/** What a store on a disk adds to `raft.status()`. No method throws or rejects. */
 export interface DiskReport {
   /** Free bytes on the disk; `null` if the system does not say. */
   freeBytes(): number | null;
@@ -112,7 +112,7 @@ export interface DiskReport {
  * `quorate/testing`. Go: `LogStore`.
  */
 export interface LogStore {
-  /** Optional ability: free space, and why the last node has stopped. Beyond Go. */
+  /** @internal Free space, and why the last node has stopped. Only our stores on disk have it. */
   readonly diskReport?: DiskReport | undefined;
   /** The lowest index stored; 0 when the log is empty. Go: `LogStore.FirstIndex`. */
   firstIndex(): MaybePromise<number>;

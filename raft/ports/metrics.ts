@@ -15,12 +15,6 @@ export interface Recorder {
   record(value: number, labels?: MetricLabels): void;
 }
 
-/** Advice for the storage of a histogram. */
-export interface InstrumentAdvice {
-  /** The upper ends of a histogram's buckets, ascending. */
-  explicitBucketBoundaries?: number[];
-}
-
 /** Options of an instrument. */
 export interface InstrumentOptions {
   /** What it measures, for people. */
@@ -28,7 +22,10 @@ export interface InstrumentOptions {
   /** "ms", or a word in braces as OpenTelemetry writes what is counted. */
   readonly unit?: string;
   /** Recommended buckets for a histogram. */
-  readonly advice?: InstrumentAdvice;
+  readonly advice?: {
+    /** Their upper ends, ascending. */
+    explicitBucketBoundaries?: number[];
+  };
 }
 
 /**

@@ -43,7 +43,7 @@ export class TypedDurableFSM<Command, Response, Item = unknown> implements Durab
   readonly #machine: DurableMachine<Command, Response, Item>;
   readonly #values: TypedValues<Command, Item>;
 
-  /** Prefer `typedFSM`. */
+  /** @internal Use `typedFSM`. */
   constructor(machine: DurableMachine<Command, Response, Item>, codec: Codec, format?: ItemFormat) {
     this.#values = new TypedValues(machine, codec, format);
     this.#machine = machine;

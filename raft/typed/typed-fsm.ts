@@ -72,7 +72,7 @@ export class TypedFSM<Command, Response, Item = unknown> implements CheckingFSM 
   readonly #machine: TypedStateMachine<Command, Response, Item>;
   readonly #values: TypedValues<Command, Item>;
 
-  /** Prefer {@link typedFSM}. */
+  /** @internal Use {@link typedFSM}. */
   constructor(
     machine: TypedStateMachine<Command, Response, Item>,
     codec: Codec,
@@ -155,17 +155,14 @@ export interface TypedApplyFuture<Response> extends IndexFuture<Response> {
   outcome(): ApplyOutcome;
 }
 
-/** The part of a {@link TypedFSM} that encodes commands. Beyond Go. */
-export type CommandEncoder<Command> = Pick<TypedFSM<Command, unknown>, 'encode'>;
-
 /** A node that takes commands as values. Made by {@link typed}. Beyond Go. */
 export class TypedRaft<Command, Response> {
   /** The node itself, for everything else. */
   readonly raft: RaftNode;
-  readonly #fsm: CommandEncoder<Command>;
+  readonly #fsm: Pick<TypedFSM<Command, unknown>, 'encode'>;
 
-  /** Prefer {@link typed}. */
-  constructor(raft: RaftNode, fsm: CommandEncoder<Command>) {
+  /** @internal Use {@link typed}. */
+  constructor(raft: RaftNode, fsm: Pick<TypedFSM<Command, unknown>, 'encode'>) {
     checkParts({ raft });
     checkMethods('fsm', fsm, ['encode']);
     this.raft = raft;

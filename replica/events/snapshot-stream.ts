@@ -14,7 +14,7 @@ import { msgpackCodec } from '../../snapshot/msgpack-codec.ts';
 import { ReceiveBuffer } from '../../transport/network/receive-buffer.ts';
 
 /** What a `ReadableStream` of the web has. */
-export interface WebStream {
+interface WebStream {
   /** Starts to read. */
   getReader(): {
     /** Gives the next bytes. */

@@ -44,13 +44,11 @@ export interface FileSnapshotStoreInit {
   /**
    * Threads that reach the files of `fileSystem` under its paths: large files are verified there,
    * and `workerSnapshot` has them written there. Default: none.
-   *
-   * @internal
    */
   readonly workers?: FileWorkers;
-  /** @internal Bytes that are written and read at once. */
+  /** Bytes that are written and read at once. */
   readonly chunkBytes?: number;
-  /** @internal The disk begins to sync a snapshot after so many writes. */
+  /** The disk begins to sync a snapshot after so many writes. */
   readonly buffersPerSync?: number;
 }
 
@@ -82,17 +80,7 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
     this.#buffersPerSync = init.buffersPerSync;
   }
 
-  /**
-   * Opens the store in `base`/snapshots, and creates the directory if needed. Leftovers of a crash
-   * are removed before the first new snapshot, not now: so other programs can open the store of a
-   * running node and read its snapshots.
-   *
-   * @param base the directory of the node's data
-   * @param retain how many snapshots to keep, 1 or more
-   * @param init the parts that the store uses
-   * @throws `RaftError` for an invalid `retain` (`ERR_INVALID_ARGUMENT`), or if the directory
-   *   cannot be created or written (`ERR_SNAPSHOT_PATH`)
-   */
+  /** @internal `newFileSnapshotStore` on any file system. */
   static async open(
     base: string,
     retain: number,
@@ -226,6 +214,8 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
    *
    * The first `create` does it, not `open`: another program may open the store while a node writes
    * a snapshot.
+   *
+   * @internal
    */
   removeLeftovers(): Promise<void> {
     this.#leftoversRemoved ??= this.#removeLeftovers();

@@ -16,10 +16,7 @@ const workers: FileWorkers = {
 };
 
 /**
- * Opens a file snapshot store that logs through `logger`, or that of the node when it is `null`.
- * See {@link FileSnapshotStore.open} for the other parameters and the errors.
- * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`, and
- * with `ERR_PLATFORM` in a bundle or under `--permission`.
+ * Like {@link newFileSnapshotStore}, with a logger, or `null` for that of the node.
  * Go: `NewFileSnapshotStoreWithLogger`.
  */
 export async function newFileSnapshotStoreWithLogger(
@@ -35,12 +32,17 @@ export async function newFileSnapshotStoreWithLogger(
 }
 
 /**
- * Opens a file snapshot store that logs to `logOutput`: a writable, a logger, or `null` for
- * the logger of the node.
- * See {@link FileSnapshotStore.open} for the other parameters and the errors.
- * Rejects with `ERR_STORE_FORMAT` if files of BoltDB or raft-wal lie in or beside `base`, and
- * with `ERR_PLATFORM` in a bundle or under `--permission`.
- * Go: `NewFileSnapshotStore`.
+ * Opens the store in `base`/snapshots, and creates the directory if needed. Leftovers of a crash
+ * are removed before the first new snapshot, not now: so other programs can open the store of a
+ * running node and read its snapshots. Go: `NewFileSnapshotStore`.
+ *
+ * @param base the directory of the node's data
+ * @param retain how many snapshots to keep, 1 or more
+ * @param logOutput a writable, a logger, or `null` for the logger of the node
+ * @returns the store; rejects with `ERR_INVALID_ARGUMENT` for an invalid `retain`,
+ *   `ERR_SNAPSHOT_PATH` if the directory cannot be created or written, `ERR_STORE_FORMAT` if files
+ *   of BoltDB or raft-wal lie in or beside `base`, and `ERR_PLATFORM` in a bundle or under
+ *   `--permission`
  */
 export function newFileSnapshotStore(
   base: string,

@@ -11,7 +11,6 @@ export type {
   WorkerSnapshotInit,
 } from './options.ts';
 export { SnapshotWorkers, type SnapshotWorkersInit } from './pool.ts';
-export type { Source } from './slices.ts';
 export { workerFormat } from './worker-format.ts';
 export { workerRestore } from './worker-restore.ts';
 export { workerSnapshot } from './worker-snapshot.ts';

@@ -1,7 +1,7 @@
 import { checkObject, describe, invalidArgument } from '../../internal/checks.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { SnapshotWorkers } from './pool.ts';
-import type { SliceBudget, Source } from './slices.ts';
+import type { SliceBudget } from './slices.ts';
 
 const MAX_SLICE_MS = 5;
 /** Measured: with 5 the writes beside a snapshot fell to 60 % of what they are without one. */
@@ -25,7 +25,7 @@ export interface WorkerOptions {
    * Default: 0.1, and 0.2 for a restore.
    */
   readonly share?: number;
-  /** The clock. Default: the machine's. */
+  /** @internal The clock. Default: the machine's. */
   readonly clock?: Clock;
   /** Cancels the work, which then rejects with `ERR_SNAPSHOT_CANCELLED`, and ends its thread. */
   readonly signal?: AbortSignal;
@@ -45,7 +45,7 @@ export interface WorkerEncoding {
 /** The options of `workerSnapshot`. */
 export interface WorkerSnapshotInit<Item> extends WorkerOptions {
   /** The state as it is now, item by item. Later commands must not show in it. */
-  readonly source: Source<Item>;
+  readonly source: Iterable<Item> | AsyncIterable<Item>;
   /** How items become bytes. Default: msgpack, not compressed. */
   readonly encode?: WorkerEncoding;
   /**

@@ -17,7 +17,7 @@ import { Database } from './database.ts';
 import { DatabaseFileSystem } from './database-file-system.ts';
 import { IndexedDBStore, readEnds } from './indexeddb-store.ts';
 
-export { IndexedDBStore } from './indexeddb-store.ts';
+export type { IndexedDBStore } from './indexeddb-store.ts';
 
 /** How to open an {@link IndexedDBStore}. */
 export interface IndexedDBStoreOptions {

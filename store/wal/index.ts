@@ -19,7 +19,7 @@ import { LMDBEnvironment } from '../lmdb/lmdb-environment.ts';
 import { openError } from '../lmdb/lmdb-errors.ts';
 import { openSegments, WALStore } from './wal-store.ts';
 
-export { WALStore } from './wal-store.ts';
+export type { WALStore } from './wal-store.ts';
 
 /** How to open a {@link WALStore}. */
 export interface WALStoreOptions {

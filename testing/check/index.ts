@@ -1,12 +1,9 @@
 /** Checks whether the answers that clients got are linearizable. */
 export type { Answer, Operation, SequentialModel, Step } from './history.ts';
 export {
-  type KeyValueAccess,
   type KeyValueInput,
   type KeyValueOperation,
   type KeyValueOutput,
-  type KeyValueSwap,
-  type KeyValueWrite,
   keyValueModel,
 } from './key-value-model.ts';
 export {

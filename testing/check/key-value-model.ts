@@ -1,37 +1,13 @@
 import type { Operation, SequentialModel } from './history.ts';
 
-/** Writes a value, or adds it to the end of what is there. */
-export interface KeyValueWrite {
-  /** `append` of nothing makes a new text. */
-  readonly op: 'set' | 'append';
-  /** Where. */
-  readonly key: string;
-  /** What. */
-  readonly value: string;
-}
-
-/** Writes a value when another one is there. */
-export interface KeyValueSwap {
-  /** Compare and set. */
-  readonly op: 'cas';
-  /** Where. */
-  readonly key: string;
-  /** What must be there; `null` stands for no value. */
-  readonly from: string | null;
-  /** What is there afterwards. */
-  readonly to: string;
-}
-
-/** Reads a value, or removes it. */
-export interface KeyValueAccess {
-  /** Which of both. */
-  readonly op: 'get' | 'delete';
-  /** Where. */
-  readonly key: string;
-}
-
-/** What a client may ask of a key-value store of texts. */
-export type KeyValueInput = KeyValueWrite | KeyValueSwap | KeyValueAccess;
+/**
+ * What a client may ask of a key-value store of texts. `append` adds to the end of what is there,
+ * and `cas` writes only if the key has the value `from`, where `null` stands for no value.
+ */
+export type KeyValueInput =
+  | Readonly<{ op: 'set' | 'append'; key: string; value: string }>
+  | Readonly<{ op: 'cas'; key: string; from: string | null; to: string }>
+  | Readonly<{ op: 'get' | 'delete'; key: string }>;
 
 /**
  * What the store answered: `get` the value, `null` when there is none; `set` and `delete` the value

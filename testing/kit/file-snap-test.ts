@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import type { FileSystem } from '../../internal/files/file-system.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { type Logger, silentLogger } from '../../internal/log/logger.ts';
-import type { Clock } from '../../internal/time/clock.ts';
 import { FileSnapshotStore } from '../../snapshot/file/file-snapshot-store.ts';
 
 /** How many snapshots the stores of the kit keep, as Go's do. */
@@ -17,19 +16,11 @@ const unsyncedFileSystem: FileSystem = {
   syncDirectory: async () => {},
 };
 
-/** Beyond Go: what a test may set of {@link fileSnapTest}. */
-export interface FileSnapTestOptions {
-  /** Names the snapshots. Default: the machine's clock. */
-  readonly clock?: Pick<Clock, 'wallTime'>;
-  /** Where the store writes its log. Default: nowhere. */
-  readonly logger?: Logger;
-}
-
 /**
  * A file snapshot store in a new directory of the system's temporary folder. It keeps 3 snapshots
- * and does not wait for the disk. The caller removes the directory. Go: `FileSnapTest`, without the
- * `*testing.T`.
+ * and does not wait for the disk. The caller removes the directory. Go: `FileSnapTest`.
  *
+ * @param logger gets the log of the store, in place of Go's `*testing.T`. Default: no log
  * @returns the directory and the store; rejects with the disk's error
  *
  * @example
@@ -43,14 +34,9 @@ export interface FileSnapTestOptions {
  * ```
  */
 export async function fileSnapTest(
-  options: FileSnapTestOptions = {},
+  logger: Logger = silentLogger,
 ): Promise<[string, FileSnapshotStore]> {
   const directory = await mkdtemp(join(tmpdir(), 'raft'));
-  const { clock, logger = silentLogger } = options;
-  const store = await FileSnapshotStore.open(directory, RETAINED, {
-    fileSystem: unsyncedFileSystem,
-    logger,
-    ...(clock && { clock }),
-  });
-  return [directory, store];
+  const init = { fileSystem: unsyncedFileSystem, logger };
+  return [directory, await FileSnapshotStore.open(directory, RETAINED, init)];
 }

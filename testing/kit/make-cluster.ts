@@ -80,7 +80,7 @@ type Snapshots = Pick<ClusterParts, 'snap' | 'dirs'>;
 async function snapshotsOf(conf: Config, logger: Logger): Promise<Snapshots> {
   const { clock } = conf;
   if (clock === undefined) {
-    const [dir, snap] = await fileSnapTest({ logger });
+    const [dir, snap] = await fileSnapTest(logger);
     return { snap, dirs: [dir] };
   }
   const init = { fileSystem: new MemoryFileSystem(), logger, clock };

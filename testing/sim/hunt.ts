@@ -17,7 +17,7 @@ import { Scheduler, SimProcess } from './world/scheduler.ts';
 import { hashText } from './world/trace.ts';
 
 /** What a state machine takes: values for a `typedFSM`, bytes for any other. */
-export type FSMCommand<F> = F extends {
+type FSMCommand<F> = F extends {
   /** The bytes of a command. */
   encode(command: infer Command): Uint8Array;
 }

@@ -8,13 +8,12 @@
 export type { Violation } from './checker/invariant-checker.ts';
 export { type FaultKind, faultKinds } from './faults/fault-kinds.ts';
 export {
-  type FSMCommand,
   type HuntOptions,
   huntClusters,
   type Replay,
 } from './hunt.ts';
 export {
   newSimulatedCluster,
-  SimulatedCluster,
+  type SimulatedCluster,
   type SimulatedClusterOptions,
 } from './simulated-cluster.ts';

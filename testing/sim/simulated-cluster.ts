@@ -50,7 +50,7 @@ export interface SimulatedClusterOptions<F extends FSM> {
   readonly faults?: readonly FaultKind[] | 'all';
   /** Milliseconds of virtual time between two faults, at most. Default 250. */
   readonly faultEveryMs?: number;
-  /** The numbers of the faults that occur, from 1; the others are left out. Default: all. */
+  /** @internal The numbers of the faults that occur, from 1; the others are left out. Default: all. */
   readonly onlyFaults?: readonly number[];
   /** Whether `apply` must return the same on all servers, compared as JSON. Default true. */
   readonly compareResults?: boolean;
@@ -81,7 +81,7 @@ export class SimulatedCluster<F extends FSM> {
   #commands = 0;
   #isClosed = false;
 
-  /** Prefer {@link newSimulatedCluster}. */
+  /** @internal Use {@link newSimulatedCluster}. */
   constructor(options: SimulatedClusterOptions<F>) {
     checkClusterOptions(options);
     const { seed, nodes = 3, fsm, faults = [], onlyFaults = null } = options;
@@ -130,9 +130,7 @@ export class SimulatedCluster<F extends FSM> {
     return this.#checker.violation;
   }
 
-  /**
-   * The numbers of the faults that have occurred; see {@link SimulatedClusterOptions.onlyFaults}.
-   */
+  /** @internal The numbers of the faults that have occurred, for `onlyFaults`. */
   get faultNumbers(): readonly number[] {
     return this.#injector.strikes;
   }

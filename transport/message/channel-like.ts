@@ -19,13 +19,13 @@ interface ChannelEvents {
 }
 
 /** A channel with `postMessage`: `MessagePort`, `Worker` or `BroadcastChannel`. */
-export interface PostingChannel extends ChannelEvents {
+interface PostingChannel extends ChannelEvents {
   /** Sends a message. */
   postMessage(message: ArrayBuffer, transfer: ArrayBuffer[]): unknown;
 }
 
 /** A channel with `send`: `WebSocket` or `RTCDataChannel`. */
-export interface SendingChannel extends ChannelEvents {
+interface SendingChannel extends ChannelEvents {
   /** Sends a message. */
   send(message: ArrayBuffer): unknown;
 }

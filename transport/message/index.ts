@@ -14,11 +14,11 @@
  * @packageDocumentation
  */
 
-export type { ChannelLike, PostingChannel, SendingChannel } from './channel-like.ts';
+export type { ChannelLike } from './channel-like.ts';
 export type { MessageLink } from './link.ts';
 export {
   type ConnectOptions,
-  MessageStreamLayer,
+  type MessageStreamLayer,
   type MessageStreamLayerOptions,
   newMessageStreamLayer,
 } from './message-stream-layer.ts';

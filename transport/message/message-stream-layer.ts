@@ -37,7 +37,7 @@ export interface MessageStreamLayerOptions {
    * that also has members in browsers.
    */
   readonly others?: StreamLayer;
-  /** Where time comes from. Default: the machine. */
+  /** @internal Where time comes from. Default: the machine. */
   readonly clock?: Clock;
 }
 

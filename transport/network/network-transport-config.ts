@@ -42,7 +42,7 @@ export interface NetworkTransportConfig {
   timeout: number;
   /** Writes times in the form of go-msgpack 1.1.5; both forms are always understood. */
   msgpackUseNewTimeFormat?: boolean;
-  /** Beyond Go: where time comes from. Default: the machine. */
+  /** @internal Where time comes from. Default: the machine. */
   clock?: Clock;
   /** @internal True if no other protocol will share `stream`, which then needs no `Mux`. */
   exclusive?: boolean;

@@ -212,7 +212,7 @@ export class NetworkTransport
     return this.#closing !== null;
   }
 
-  /** Idle connections to an address. Beyond Go. */
+  /** @internal Idle connections to an address. */
   pooledConnections(target: ServerAddress): number {
     return this.#pool.idleCount(target);
   }

@@ -27,7 +27,7 @@ export class Mux {
   readonly #main: { readonly header: number | null; readonly maxConnections: number } | null;
   #isAccepting = false;
 
-  /** Prefer {@link newMux}. */
+  /** @internal Use {@link newMux}. */
   constructor(port: StreamLayer);
   /** @internal The protocol of `mainHeader` gets two thirds of the connections, and not one. */
   constructor(port: StreamLayer, mainHeader: number | null);
