@@ -25,6 +25,7 @@ it.each([
   "start it with cluster: 'x', or with an empty directory",
   'or delete the\ndata of the state machine',
   'rm -rf /data',
+  'it must be stopped, and its data removed',
 ])('finds "%s"', (text) => {
   expect(harmfulAdvice(text)).toHaveLength(1);
 });

@@ -9,6 +9,7 @@ const DATA = '(?:director(?:y|ies)|folders?|volumes?|disks?|databases?|data)';
 const BY_HAND = new RegExp(
   [
     String.raw`(?<!\b(?:never|not|may|an|is|are|browsers?) )\b${VERB} ${OWNER} ${DATA}\b`,
+    String.raw`\b(?:its|their) data (?:removed|deleted|erased)\b`,
     String.raw`\b(?:empty|wipe|erase) (?:it|them|those|a server|this server)\b`,
     String.raw`\bmove (?:it|them) (?:away|aside)\b`,
     String.raw`\bstart\b[^.]{0,60}\b(?:with|on) (?:an )?empty director(?:y|ies)\b(?! while)`,

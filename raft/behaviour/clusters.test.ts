@@ -54,7 +54,7 @@ describe('two clusters that were bootstrapped separately', () => {
     const { nodes, a, b } = await twoClusters();
     expect(clusterOf(a)).not.toBe(clusterOf(b));
     const error = await nodes.time.error(a.raft.addVoter('b', b.address, 0, 0));
-    for (const part of [clusterOf(a), clusterOf(b), 'a:1', 'b:1', 'its data removed']) {
+    for (const part of [clusterOf(a), clusterOf(b), 'a:1', 'b:1', 'stopped and reset']) {
       expect(error?.message).toContain(part);
     }
     expect(b.lines).toContain('error: rejecting messages of another cluster');

@@ -72,7 +72,7 @@ export function compareEntries(
       `entry ${own.index} of term ${own.term} of server "${id}" at ${address} is not the one ` +
         `that server "${self.id}" at ${self.address} has: they belong to clusters that were ` +
         'founded apart. Correct the address that leads from one to the other; a server that is ' +
-        'to change its cluster must be stopped, and its data removed, before it is added',
+        'to change its cluster must be stopped and reset before it is added',
     );
     const text = 'rejecting messages of another cluster';
     node.limitedLogger.error('other entries', nowMs, { error }, text);

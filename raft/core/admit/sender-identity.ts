@@ -68,7 +68,7 @@ function otherClusterError(
     `server "${sender.id}" at ${sender.address} belongs to cluster ${theirs}, server ` +
       `"${node.self.id}" at ${node.self.address} to cluster ${node.clusterID}: correct the ` +
       'address that leads from one to the other; a server that is to change its cluster must be ' +
-      'stopped, and its data removed, before it is added',
+      'stopped and reset before it is added',
   );
   node.limitedLogger.error(
     'other cluster',
