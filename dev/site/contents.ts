@@ -3,15 +3,15 @@
 /** Titles of groups, each with its members. In a name, `*` stands for any letters. */
 export type Groups = Readonly<Record<string, string>>;
 
-/** Pages, by their path from docs/ without `.md`. */
+/** Pages, by their path from docs/ without `.md`, in the order of the README. */
 export const GUIDES: Groups = {
-  'Get started': 'first-cluster first-replica playground',
-  'Coming from Go': 'porting-from-go mixed-clusters differences-from-go api-parity',
-  'Build on Raft': `your-own-transport-or-store snapshots-in-workers autopilot
-    discovery testing`,
-  'Build on replicas': 'replicas map state-on-disk locks workers changing-code browser',
-  'Run a cluster': `deploy command ../SECURITY metrics when-things-go-wrong errors`,
-  'Look up': 'where-it-runs guarantees limits performance ../CHANGELOG',
+  'The Raft API': `first-cluster porting-from-go mixed-clusters differences-from-go
+    your-own-transport-or-store snapshots-in-workers autopilot`,
+  'The replica': `first-replica replicas locks guarantees map state-on-disk changing-code workers
+    discovery browser`,
+  'Speed and tests': 'performance maintainers/how-it-is-tested where-it-runs testing playground',
+  'Run it': 'deploy ../SECURITY command when-things-go-wrong metrics',
+  'Look up': 'errors limits stability ../CHANGELOG api-parity',
 };
 
 /** Pages that follow the modules. */

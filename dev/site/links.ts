@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 
 /** An error code, or a metric. */
-export const ROW_NAME = String.raw`ERR_\w+|raft[._][\w.]+`;
+export const ROW_NAME = String.raw`E[A-Z0-9_]+|raft[._][\w.]+`;
 
 /** Gives an anchor to each row that begins with such a name. */
 export function anchorRows(html: string): string {

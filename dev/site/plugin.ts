@@ -45,10 +45,7 @@ function links(context: DefaultThemeRenderContext, targets: Record<string, strin
 function linkTargets(project: ProjectReflection, guides: readonly Guide[], router: Router) {
   const targets = new Map<string, string>();
   for (const symbol of project.getReflectionsByKind(ReflectionKind.SomeExport)) {
-    const url = () => router.getFullUrl(symbol);
-    if (/^Err[A-Z]/.test(symbol.name)) targets.set(symbol.name, url());
-    if (!symbol.isDeclaration() || symbol.name !== 'GossipErrorCode') continue;
-    for (const code of String(symbol.type).match(/ERR_\w+/g) ?? []) targets.set(code, url());
+    if (/^Err[A-Z]/.test(symbol.name)) targets.set(symbol.name, router.getFullUrl(symbol));
   }
   for (const { name, url, text } of guides) {
     targets.set(`docs/${name}.md`, url);
