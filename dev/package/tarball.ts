@@ -3,7 +3,7 @@ import process from 'node:process';
 import { brokenLinks } from '../lint/documents.ts';
 
 /** What a user has no use for, or what would run by accident in the tests of others. */
-const UNWANTED = /\.(test|config)\.|(^|\/)(dev|examples|node_modules)\//;
+const UNWANTED = /\.(test|config)\.|(^|\/)(dev|node_modules)\/|(^|\/)examples\/.*\.[jt]s$/;
 /** What the build makes for the command, and no import leads to. */
 const BUNDLED = ['dist/operator/command/dashboard/page.html', 'dist/operator/command/LICENSES.txt'];
 
