@@ -25,6 +25,17 @@ export function invalidArgument(text: string): RaftError {
   return new RaftError('ERR_INVALID_ARGUMENT', text);
 }
 
+/** The error for data in a version of one of our formats that this release does not read. */
+export function unknownVersion(
+  code: RaftErrorCode,
+  format: string,
+  expected: number | string,
+  found: unknown,
+): RaftError {
+  const text = `expected version ${expected} of ${format}, got ${describe(found)}`;
+  return new RaftError(code, `${text}: it was written by a newer release of quorate`);
+}
+
 /** The error for settings that cannot work. */
 export function invalidConfig(text: string, options?: ErrorOptions): RaftError {
   return new RaftError('ERR_INVALID_CONFIG', text, options);

@@ -13,7 +13,7 @@ import type { BarrierReader } from './runtime/fsm/barrier-reads.ts';
 import { readTermsAtStart } from './runtime/log/read-term-index.ts';
 import type { NodeRunner } from './runtime/node-runner.ts';
 import { type Parts, selfOf } from './runtime/parts.ts';
-import { logAfter, readConfigurations } from './runtime/startup.ts';
+import { continuingLog, readConfigurations } from './runtime/startup.ts';
 
 export type { BarrierReader, StateParts } from './runtime/fsm/barrier-reads.ts';
 
@@ -70,7 +70,7 @@ export async function readStoppedLog(
   trans: Transport,
 ): Promise<{ readonly lastIndex: number; readonly latest: Configuration }> {
   const stored = await readTermsAtStart(logs, snapshot?.index ?? 0, silentLogger);
-  const terms = await logAfter(snapshot, stored, { list: async () => [] });
+  const terms = continuingLog(snapshot, stored);
   const self = selfOf(defaultConfig(), trans);
   const { latest } = await readConfigurations({ logs, self }, terms, snapshot);
   return { lastIndex: terms.lastIndex, latest };

@@ -1,5 +1,7 @@
 import { access, constants, readdir, stat, statfs, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { utf8ToString } from '../internal/bytes.ts';
+import { unknownVersion } from '../internal/checks.ts';
 import { QUORATE } from '../internal/log/advice.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { hasCode } from '../raft/errors.ts';
@@ -15,12 +17,15 @@ export const DATA_FILE = 'data.mdb';
 export const LOCK_FILE = 'lock.mdb';
 /** Lies in the directory of a store while `quorate reset` moves the files of its server. */
 export const RESET_MARK = 'resetting';
+/** The key of the root database that has the format. */
+export const FORMAT_KEY = 'format';
 /** The format of a directory, by the function that opens it. */
 export const STORE_FORMATS = {
   newWALStore: 'quorate wal 3',
   newLMDBStore: 'quorate lmdb 2',
 } as const;
 
+const OUR_FORMAT = /^quorate [a-z]+ \d+$/;
 const MIN_FREE_BYTES = 1 << 20;
 /** A record of a third of a page may get a whole one. */
 const PAGE_BYTES_PER_BYTE = 3;
@@ -51,6 +56,32 @@ async function openDataFile(path: string, wasOurs: boolean): Promise<PageReader>
     if (!(error instanceof RaftError)) throw error;
     throw (wasOurs ? corrupt : foreign)(path, error.message);
   }
+}
+
+async function readFormat(path: string): Promise<string> {
+  if (!(await stat(path)).isFile()) return '';
+  const file = await PageReader.open(path);
+  try {
+    for await (const { key, record } of file.root(() => {})) {
+      if (utf8ToString(key) === FORMAT_KEY) return utf8ToString(record);
+    }
+    return '';
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Throws `ERR_STORE_VERSION` for the directory of a store in a format of a newer release. Call it
+ * first: all other files of the directory have this version, and would look damaged. It only reads,
+ * and leaves every other fault to the checks that follow.
+ */
+export async function refuseNewerStore(directory: string): Promise<void> {
+  const format = await readFormat(join(directory, DATA_FILE)).catch(() => '');
+  const known: readonly string[] = Object.values(STORE_FORMATS);
+  if (!OUR_FORMAT.test(format) || known.includes(format)) return;
+  const expected = `"${known.join('" or "')}"`;
+  throw unknownVersion('ERR_STORE_VERSION', 'the directory of a store', expected, format);
 }
 
 /** True if a directory has files of a log. */

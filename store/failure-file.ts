@@ -7,6 +7,7 @@ import { asError, hasCause } from '../raft/errors.ts';
 import { reasonOf } from '../raft/failure.ts';
 import { type NodeFailure, RESTART_WINDOW_MS } from '../raft/node-status.ts';
 import type { DiskReport } from '../raft/ports/log.ts';
+import { refuseNewerStore } from './data-files.ts';
 import { DirectoryLock } from './directory-lock.ts';
 
 /** Says why the node has stopped, in the directory of the store. */
@@ -68,7 +69,8 @@ export function restartsIn({ startsMs }: LastRuns): number {
 
 /**
  * Keeps why a start was refused, in the directory of a closed store. Never rejects. It writes only
- * into a file that exists, and not while another process has the directory.
+ * into a file that exists, not while another process has the directory, and not into a store of a
+ * newer release.
  */
 export async function keepRefusal(directory: string, error: unknown): Promise<void> {
   if (hasCause(error, ['ERR_STORE_LOCKED'])) return;
@@ -76,6 +78,7 @@ export async function keepRefusal(directory: string, error: unknown): Promise<vo
   let file: FileHandle | undefined;
   let lock: DirectoryLock | undefined;
   try {
+    await refuseNewerStore(directory);
     file = await open(join(directory, FAILURE_FILE), 'r+');
     lock = await DirectoryLock.take(await realpath(directory));
     await file.write(encode({ ...(await readFailureFile(directory)), failure }), 0, FILE_BYTES, 0);

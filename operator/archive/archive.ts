@@ -9,7 +9,11 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
-import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
+import {
+  checkMetaVersion,
+  decodeSnapshotMeta,
+  encodeSnapshotMeta,
+} from '../../snapshot/file/snapshot-meta-codec.ts';
 
 /** What a backup says of itself. */
 export interface BackupInfo {
@@ -90,7 +94,8 @@ function through(source: Chunks, transform: Transform): Transform {
 
 /**
  * Gives the backup in an archive to `use`, and closes `source` when that has ended. The checksums
- * are compared at the end of the state. Rejects with `ERR_BAD_BACKUP`, or as `source` does.
+ * are compared at the end of the state. Rejects with `ERR_BAD_BACKUP`, with
+ * `ERR_UNSUPPORTED_SNAPSHOT` for a backup of a newer release, or as `source` does.
  */
 export async function readArchive<T>(
   source: Chunks,
@@ -149,6 +154,7 @@ async function backupIn(files: Files): Promise<Backup> {
   const text = small.get(META);
   if (file === null || text === undefined) throw badArchive(`no ${META} and then ${STATE}`);
   const info = decodeInfo(text.toString());
+  checkMetaVersion(info.meta.version);
   if (file.header.size !== info.meta.size) {
     throw badArchive(`a ${STATE} of ${file.header.size} bytes in place of ${info.meta.size}`);
   }

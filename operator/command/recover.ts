@@ -109,7 +109,7 @@ export async function recover(
   const { mayStart, lines } = await verify(directory);
   if (!mayStart) {
     for (const line of lines) terminal.print(line);
-    throw refusal('the data are damaged');
+    throw refusal('the data are damaged, or of a newer release');
   }
   const places = await findPlaces(directory);
   return withStores(places, async (stores) => {

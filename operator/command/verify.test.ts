@@ -172,15 +172,9 @@ describe('verify', () => {
     }
   });
 
-  it('knows a store of a newer release from one of another program', async () => {
+  it('does not take a damaged format for that of a newer release', async () => {
     await store(range(1, 5));
-    const whole = await readFile(dataFile());
-    const mark = utf8('quorate lmdb 2');
-    await damage(dataFile(), mark, mark.length - 1);
-    expect(await text()).toMatch(/^bad: .*its format is "quorate lmdb Z"/m);
-    expect(await text()).toMatch(/^do: Use the release that wrote it, .*quorate reset.*addVoter/m);
-    await writeFile(dataFile(), whole);
-    await damage(dataFile(), mark);
+    await damage(dataFile(), utf8('quorate lmdb 2'));
     expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 2"/m);
     expect(await text()).toMatch(/^do: Do not start the server on this data: .*quorate reset/m);
   });
@@ -329,8 +323,8 @@ describe('verify', () => {
     const meta = join(directory, 'snapshots', id, 'meta.json');
     const whole = await readFile(meta, 'utf8');
     await writeFile(meta, whole.replace('"Version":1', '"Version":2'));
-    expect(await text()).toMatch(/^bad: .*meta\.json: unsupported snapshot version 2/m);
-    expect(await text()).toMatch(/^do: Use the release that wrote it/m);
+    expect(await text()).toMatch(/^bad: .*meta\.json: expected version 1 of meta\.json, got 2/m);
+    expect(await text()).toMatch(/^do: Install the release that wrote it/m);
     await writeFile(meta, whole.replace(/"CRC":"[^"]*"/, '"CRC":null'));
     expect(await text()).toMatch(/^bad: .*state\.bin: expected checksum , its bytes have/m);
     await writeFile(meta, whole.replaceAll(id, '1-2-3'));

@@ -122,6 +122,8 @@ function unlessCovered(finding: Finding, log: StoredLog | null, covered: number)
 function linesOf(findings: readonly Finding[]): string[] {
   const remedies = new Set(findings.map(({ remedy }) => remedy));
   if (remedies.has('replace-node')) remedies.delete('none');
+  // What seems to be missing may be in the part that this release cannot read.
+  if (remedies.has('newer-release')) remedies.delete('replace-node');
   return [
     ...findings.map(
       ({ where, what }) => `bad: ${where}: ${what.replace(`; ${DAMAGE_ADVICE}`, '')}`,
@@ -183,7 +185,8 @@ async function readStores(
  * Reads a data directory and says what is wrong with it. Nothing is changed.
  *
  * @throws NotADataDirectory when there is nothing to read, or a node writes to it; the error of the
- *   system if a file may not be read; `ERR_STORE_FORMAT` for the directory of a Go server
+ *   system if a file may not be read; `ERR_STORE_FORMAT` for the directory of a Go server;
+ *   `ERR_STORE_VERSION` for a store of a newer release
  */
 export async function verify(directory: string): Promise<Verdict> {
   await refuseGoFiles(directory, 1);

@@ -1,3 +1,4 @@
+import { unknownVersion } from '../../internal/checks.ts';
 import { limitLines } from '../../internal/log/limited-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
@@ -188,8 +189,8 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
     if (this.#isGreeted || chunk.length === 0) return chunk;
     this.#isGreeted = true;
     if (chunk[0] === PROTOCOL_VERSION) return chunk.subarray(1);
-    const text = `expected version ${PROTOCOL_VERSION} of the protocol, got ${chunk[0]}`;
-    throw new RaftError('ERR_MALFORMED_MESSAGE', text);
+    const format = 'the protocol of requests';
+    throw unknownVersion('ERR_MALFORMED_MESSAGE', format, PROTOCOL_VERSION, chunk[0]);
   }
 
   async #answer({ id, kind, body, sizeBytes }: ReceivedFrame): Promise<void> {

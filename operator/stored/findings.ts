@@ -35,11 +35,11 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     'A snapshot covers the damaged entries: the node starts, and sends the snapshot in their ' +
     'place. Check the disk.',
   'newer-release':
-    'Use the release that wrote it, or another that knows the version named above. ' +
-    `Otherwise ${REPLACE}.`,
+    'Install the release that wrote it, or a later one, and keep the data. Only if no newer ' +
+    `release has ever run here, the version itself is damaged: ${REPLACE}.`,
 };
 
-/** The remedy for an error: some errors need another release, usually a newer one. */
+/** The remedy for an error: data of a newer release is not damaged. */
 export function remedyFor(error: unknown): Remedy {
   return hasCode(error, 'ERR_STORE_VERSION') || hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT')
     ? 'newer-release'

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { readdir, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { codeOf } from '../../raft/errors.ts';
-import { DATA_FILE, hasSegments } from '../../store/data-files.ts';
+import { DATA_FILE, hasSegments, refuseNewerStore } from '../../store/data-files.ts';
 import { LOG_DIRECTORY } from '../../store/wal/segment-list.ts';
 import { WATERMARK_FILE } from '../../store/watermark.ts';
 
@@ -65,10 +65,14 @@ async function find(
   return found;
 }
 
-/** The data files in a directory or below it; also missing ones beside other files of a store. */
+/**
+ * The data files in a directory or below it; also missing ones beside other files of a store. Every
+ * verb finds its stores here, so none reads or moves one of a newer release (`ERR_STORE_VERSION`).
+ */
 export async function findStores(directory: string, unreadable: unknown[]): Promise<string[]> {
   if (!(await isThere(directory, 'directory'))) return [];
   const stores = await find(directory, DATA_FILE, 'file', unreadable);
+  for (const file of stores) await refuseNewerStore(dirname(file));
   if (stores.length > 0) return stores;
   for (const log of await find(directory, LOG_DIRECTORY, 'directory', unreadable)) {
     if (await hasSegments(dirname(log))) stores.push(join(dirname(log), DATA_FILE));

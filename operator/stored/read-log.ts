@@ -7,7 +7,12 @@ import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { asError } from '../../raft/errors.ts';
 import { LogType } from '../../raft/ports/log.ts';
 import { NEEDED_SNAPSHOT, parseRecord, type SnapshotEnd } from '../../raft/ports/stable.ts';
-import { checkNothingLost, nullIfMissing, STORE_FORMATS } from '../../store/data-files.ts';
+import {
+  checkNothingLost,
+  FORMAT_KEY,
+  nullIfMissing,
+  STORE_FORMATS,
+} from '../../store/data-files.ts';
 import {
   corrupt,
   decodeRecord,
@@ -69,7 +74,7 @@ async function checkRoot(file: PageReader, fits: boolean, report: Report): Promi
   for await (const { key, record } of file.root((error) => report('', error))) {
     records.set(utf8ToString(key), record);
   }
-  const format = records.get('format');
+  const format = records.get(FORMAT_KEY);
   if (format === undefined) {
     // A node that writes meanwhile may have used the page again.
     if (!fits || records.size === 0 || (await file.hasChanged())) return;
@@ -79,9 +84,8 @@ async function checkRoot(file: PageReader, fits: boolean, report: Report): Promi
   const found = utf8ToString(format);
   const known: readonly string[] = Object.values(STORE_FORMATS);
   if (!known.includes(found)) {
-    const code = found.startsWith('quorate ') ? 'ERR_STORE_VERSION' : 'ERR_STORE_FORMAT';
     const text = `its format is ${JSON.stringify(found)}, expected "${known.join('" or "')}"`;
-    return report('', new RaftError(code, text));
+    return report('', new RaftError('ERR_STORE_FORMAT', text));
   }
   try {
     const { done: hasNoEntries } = await file.database('logs', () => {}).next();

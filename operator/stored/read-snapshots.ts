@@ -1,13 +1,16 @@
 import { open, readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { bytesEqual } from '../../internal/bytes.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { CHECKPOINT_MARK, isCheckpoint } from '../../raft/durable/checkpoint-format.ts';
-import { asError } from '../../raft/errors.ts';
-import { type SnapshotMeta, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
+import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { checksumOf, readMetaFile } from '../../snapshot/file/file-snapshot-reader.ts';
-import type { StoredSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
+import {
+  checkMetaVersion,
+  type StoredSnapshotMeta,
+} from '../../snapshot/file/snapshot-meta-codec.ts';
 import { newestFirst } from '../../snapshot/snapshot-name.ts';
 import { throwUnlessDamage } from './findings.ts';
 import { LOST_AND_FOUND } from './places.ts';
@@ -35,9 +38,8 @@ export interface StoredSnapshots {
 /** Reads the description of a snapshot called `name`. */
 export async function readMeta(path: string, name: string): Promise<StoredSnapshotMeta> {
   const stored = await readMetaFile(nodeFileSystem, path, name);
-  const { version } = stored.meta;
-  if (version <= SnapshotVersionMax) return stored;
-  throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${version}`);
+  checkMetaVersion(stored.meta.version);
+  return stored;
 }
 
 /** Throws unless length and checksum of a file match its metadata. Returns the checksum. */
@@ -83,12 +85,18 @@ async function namesIn(directory: string | null): Promise<string[]> {
   );
 }
 
+/** Passes over a damaged snapshot. An older one must not take the place of one of a newer release. */
+export function passOverDamage(error: unknown): undefined {
+  if (hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT')) throw error;
+  return throwUnlessDamage(error);
+}
+
 /** The snapshots whose descriptions can be read, newest first. Their states are not checked. */
 export async function listSnapshots(directory: string | null): Promise<SnapshotMeta[]> {
   const metas: SnapshotMeta[] = [];
   for (const name of (await namesIn(directory)).filter((one) => !one.endsWith('.tmp'))) {
     const path = join(directory ?? '', name, 'meta.json');
-    const stored = await readMeta(path, name).catch(throwUnlessDamage);
+    const stored = await readMeta(path, name).catch(passOverDamage);
     if (stored) metas.push(stored.meta);
   }
   return metas.sort(newestFirst);
@@ -98,6 +106,7 @@ export async function listSnapshots(directory: string | null): Promise<SnapshotM
 export async function readSnapshots(directory: string | null): Promise<StoredSnapshots> {
   const good: SnapshotMeta[] = [];
   const bad: BadSnapshot[] = [];
+  const checkpoints = new Set<string>();
   const names = await namesIn(directory);
   const unfinished = names.filter((name) => name.endsWith('.tmp'));
   for (const name of names.filter((one) => !unfinished.includes(one))) {
@@ -106,6 +115,7 @@ export async function readSnapshots(directory: string | null): Promise<StoredSna
       const stored = await readMeta(path, name);
       path = join(directory ?? '', name, 'state.bin');
       await checkState(path, stored);
+      if (await isStoredCheckpoint(dirname(path))) checkpoints.add(name);
       good.push(stored.meta);
     } catch (error) {
       throwUnlessDamage(error);
@@ -113,7 +123,6 @@ export async function readSnapshots(directory: string | null): Promise<StoredSna
     }
   }
   const [newest] = good.sort(newestFirst);
-  const hasCheckpoint =
-    newest !== undefined && (await isStoredCheckpoint(join(directory ?? '', newest.id)));
+  const hasCheckpoint = newest !== undefined && checkpoints.has(newest.id);
   return { good, hasCheckpoint, bad, unfinished };
 }

@@ -1,17 +1,28 @@
 import { bytesEqual, concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
+import { unknownVersion } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Position } from '../ports/durable-fsm.ts';
 
+const NAME = '\0quorate checkpoint ';
+const VERSION = 1;
 /** The first line of a checkpoint. The second has the positions; the state in memory follows. */
-export const CHECKPOINT_MARK = utf8('\0quorate checkpoint 1\n');
+export const CHECKPOINT_MARK = utf8(`${NAME}${VERSION}\n`);
 const NEWLINE = 0x0a;
 
 /** The position of each database that has one, by the name of its state machine. */
 export type Positions = ReadonlyMap<string, Position>;
 
-/** True if these first bytes of a stored snapshot say that it is a checkpoint. */
+/**
+ * True if these first bytes of a stored snapshot say that it is a checkpoint. Throws
+ * `ERR_UNSUPPORTED_SNAPSHOT` for one of a newer release.
+ */
 export function isCheckpoint(beginning: Uint8Array): boolean {
-  return bytesEqual(beginning.subarray(0, CHECKPOINT_MARK.length), CHECKPOINT_MARK);
+  if (!bytesEqual(beginning.subarray(0, NAME.length), utf8(NAME))) return false;
+  const digits = utf8ToString(beginning.subarray(NAME.length, CHECKPOINT_MARK.length));
+  if (digits === `${VERSION}\n`) return true;
+  const version = Number.parseInt(digits, 10);
+  if (!(version > VERSION)) return false;
+  throw unknownVersion('ERR_UNSUPPORTED_SNAPSHOT', 'a checkpoint', VERSION, version);
 }
 
 /** The first two lines of a checkpoint. */

@@ -1,4 +1,5 @@
 import { utf8ToString } from '../../internal/bytes.ts';
+import { unknownVersion } from '../../internal/checks.ts';
 import {
   listOf,
   objectOf,
@@ -113,13 +114,20 @@ export function stableRecord<T>(
   return { name, key: encoder.encode(name), read, initial };
 }
 
-/** The value in the bytes of a record. Throws `ERR_STATE_DAMAGED` if they have anything else. */
+/**
+ * The value in the bytes of a record. Throws `ERR_STATE_DAMAGED` if they have anything else, and
+ * `ERR_STORE_VERSION` for an object with `version`: only later versions of a record name theirs.
+ */
 export function parseRecord<T>({ name, read }: StableRecord<T>, bytes: Uint8Array): T {
+  let version: unknown;
   try {
-    return read(name, JSON.parse(utf8ToString(bytes)));
+    const value: unknown = JSON.parse(utf8ToString(bytes));
+    ({ version } = Object(value));
+    if (version === undefined) return read(name, value);
   } catch (error) {
     throw wrapError('ERR_STATE_DAMAGED', `failed to read ${name} of the stable store`, error);
   }
+  throw unknownVersion('ERR_STORE_VERSION', `${name} in the stable store`, 1, version);
 }
 
 /** Reads a record; see {@link parseRecord}. */

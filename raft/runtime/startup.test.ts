@@ -51,9 +51,9 @@ describe('a node that starts', () => {
     expect(configurations.committed).toEqual(voters('a', 'b'));
   });
 
-  it('ignores a key that it does not know, such as one of an older version', async () => {
+  it('ignores a key that it does not know, such as one of a newer release', async () => {
     const { read, inner } = setUp({ logs: [first], term: 1 });
-    inner.setUint64(new TextEncoder().encode('ConfirmedSnapshot'), 51);
+    inner.setUint64(new TextEncoder().encode('AddedLater'), 51);
     expect(await read()).toMatchObject({ currentTerm: 1, snapshotIndex: 0 });
   });
 

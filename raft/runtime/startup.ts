@@ -30,7 +30,7 @@ import {
   type LogStore,
   type MaybePromise,
 } from '../ports/log.ts';
-import { newestSnapshot, type SnapshotIdentity, type SnapshotMeta } from '../ports/snapshot.ts';
+import type { SnapshotMeta } from '../ports/snapshot.ts';
 import {
   CAMPAIGN_INDEX,
   IDENTITY,
@@ -48,7 +48,11 @@ import {
 } from '../ports/stable.ts';
 import type { DurableState } from './durable/durable-state.ts';
 import { DatabaseStart } from './durable/start-databases.ts';
-import type { ReadableSnapshots, RestoreSources } from './fsm/restore-fsm.ts';
+import {
+  type ReadableSnapshots,
+  type RestoreSources,
+  skippedSnapshots,
+} from './fsm/restore-fsm.ts';
 import { startFsm } from './fsm/start-fsm.ts';
 import { missing, readTermsAtStart } from './log/read-term-index.ts';
 import { scanLog } from './log/scan-log.ts';
@@ -237,17 +241,21 @@ async function syncEverything(
   }
 }
 
+/** The log that continues the snapshot `used`: `stored`, or an empty one if that is replaced. */
+export function continuingLog(used: SnapshotMeta | null, stored: TermIndex): TermIndex {
+  return fitsSnapshot(stored, used?.index ?? 0, used?.term ?? 0) ? stored : new TermIndex();
+}
+
 /**
- * The log that continues the snapshot `used`: `stored`, or an empty one if the snapshot has
- * replaced that. Throws if it lacks something of a newer snapshot that could not be read: this
- * node has acknowledged that, and must not vote as if it had not.
+ * The {@link continuingLog}. Throws if it lacks something of a newer snapshot that could not be
+ * read: this node has acknowledged that, and must not vote as if it had not.
  */
 export async function logAfter(
   used: SnapshotMeta | null,
   stored: TermIndex,
-  snaps: Pick<ReadableSnapshots, 'list'>,
+  snaps: ReadableSnapshots,
 ): Promise<TermIndex> {
-  const terms = fitsSnapshot(stored, used?.index ?? 0, used?.term ?? 0) ? stored : new TermIndex();
+  const terms = continuingLog(used, stored);
   const skipped = await skippedSnapshots(snaps, used);
   const lost = skipped.find(({ index, term }) => terms.termAt(index) !== term);
   if (lost === undefined) return terms;
@@ -278,18 +286,6 @@ async function renewNeededSnapshot(
     );
   }
   await writeRecord(stable, NEEDED_SNAPSHOT, used);
-}
-
-/** The snapshots that are newer than the one that is used, because they could not be read. */
-async function skippedSnapshots(
-  snaps: Pick<ReadableSnapshots, 'list'>,
-  used: SnapshotMeta | null,
-): Promise<SnapshotIdentity[]> {
-  const newest = await newestSnapshot(snaps);
-  if (newest === null || newest.id === used?.id) return [];
-  const listed = await snaps.list();
-  const at = listed.findIndex(({ id }) => id === used?.id);
-  return [newest, ...listed.slice(0, Math.max(at, 0))];
 }
 
 /**

@@ -1,4 +1,5 @@
 import { concatBytes } from '../../internal/bytes.ts';
+import { unknownVersion } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { asError, wrapError } from '../errors.ts';
 import type { FSMSnapshot } from '../ports/fsm.ts';
@@ -37,6 +38,8 @@ export interface ItemFormat {
 
 /** The first byte of a snapshot. */
 const FORMAT = 1;
+/** Later formats begin with a byte up to this one. Any other is that of another state machine. */
+const MAX_FORMAT = 7;
 const HEADER_BYTES = 4;
 /** Bytes collected before they are written to the sink. */
 const CHUNK_BYTES = 64 * 1024;
@@ -175,7 +178,8 @@ export class FrameReader {
 
   /**
    * The items of the next list; the one before must have been read to its end. Iterating throws
-   * `ERR_MALFORMED_SNAPSHOT` for bytes that are no list.
+   * `ERR_MALFORMED_SNAPSHOT` for bytes that are no list, and `ERR_UNSUPPORTED_SNAPSHOT` for a list
+   * of a newer release.
    *
    * @param atEnd is awaited after the last item
    */
@@ -218,6 +222,9 @@ export class FrameReader {
   *#items(): Generator<unknown, undefined> {
     if (this.#lacks(1)) yield new Missing(1);
     const format = this.#bytes[this.#at];
+    if (format !== undefined && format > FORMAT && format <= MAX_FORMAT) {
+      throw unknownVersion('ERR_UNSUPPORTED_SNAPSHOT', 'the items of a snapshot', FORMAT, format);
+    }
     if (format !== FORMAT) throw malformed(`expected format ${FORMAT}, got ${format ?? 'no byte'}`);
     this.#at += 1;
     for (let count = 0; ; count += 1) {

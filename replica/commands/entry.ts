@@ -1,4 +1,5 @@
 import { bytesEqual, copyBytes } from '../../internal/bytes.ts';
+import { unknownVersion } from '../../internal/checks.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { allocate } from '../../internal/slab.ts';
 import type { ServerID } from '../../raft/configuration.ts';
@@ -219,8 +220,7 @@ export function openedFor(data: Uint8Array): ServerID | null {
 export function decodeEntry(data: Uint8Array): Entry {
   const version = data[1];
   if (version !== undefined && version > VERSION) {
-    const text = `expected a command of version ${VERSION}, got ${version}`;
-    throw new RaftError('ERR_NEWER_REPLICA', `${text}: update this replica as well`);
+    throw unknownVersion('ERR_NEWER_REPLICA', 'the commands of replicas', VERSION, version);
   }
   let cause: Error | undefined;
   try {

@@ -1,3 +1,4 @@
+import { unknownVersion } from '../../internal/checks.ts';
 import { HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isBytes } from '../../internal/shapes.ts';
@@ -81,7 +82,10 @@ export async function* encodeSnapshot({
   }
 }
 
-/** Reads what {@link encodeSnapshot} has written; rejects with `ERR_MALFORMED_SNAPSHOT`. */
+/**
+ * Reads what {@link encodeSnapshot} has written; rejects with `ERR_MALFORMED_SNAPSHOT`, or
+ * with `ERR_UNSUPPORTED_SNAPSHOT` for the stream of a newer release.
+ */
 export async function decodeSnapshot(stream: SnapshotStream): Promise<OpenSnapshot> {
   const chunks = chunksOf(stream);
   const buffer = new ReceiveBuffer();
@@ -111,10 +115,15 @@ export async function decodeSnapshot(stream: SnapshotStream): Promise<OpenSnapsh
 }
 
 function metaOf(head: Uint8Array): OpenSnapshot['meta'] {
+  let version: unknown;
   try {
     const fields = msgpackCodec.decode(head);
-    const [version, index, term, configurationIndex, configuration, size, clusterID] =
-      Array.isArray(fields) ? fields : [];
+    const [first, index, term, configurationIndex, configuration, size, clusterID] = Array.isArray(
+      fields,
+    )
+      ? fields
+      : [];
+    version = first;
     const numbers = [index, term, configurationIndex, size];
     const isValid = numbers.every(Number.isSafeInteger) && typeof clusterID === 'string';
     if (version === VERSION && isValid && isBytes(configuration)) {
@@ -125,7 +134,9 @@ function metaOf(head: Uint8Array): OpenSnapshot['meta'] {
   } catch (thrown) {
     throw malformed(asError(thrown).message);
   }
-  throw malformed('other bytes');
+  if (typeof version !== 'number' || version <= VERSION) throw malformed('other bytes');
+  const format = 'the stream of replica.snapshot()';
+  throw unknownVersion('ERR_UNSUPPORTED_SNAPSHOT', format, VERSION, version);
 }
 
 interface Chunks {

@@ -339,7 +339,7 @@ describe('a snapshot directory that was damaged', () => {
     ]);
     expect(await store.newestByName()).toMatchObject({ id: ids[4], index: 5 });
     await expect(store.open(garbage)).rejects.toThrow(/^malformed meta.json: /);
-    await expect(store.open(newer)).rejects.toThrow('unsupported snapshot version 2');
+    await expect(store.open(newer)).rejects.toThrow('expected version 1 of meta.json, got 2');
   });
 
   it('loses an unreadable snapshot when enough newer ones are there (S176)', async () => {

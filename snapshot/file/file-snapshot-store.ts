@@ -13,7 +13,6 @@ import {
   type SnapshotMeta,
   type SnapshotVersion,
   SnapshotVersionMax,
-  SnapshotVersionMin,
   snapshotName,
 } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
@@ -25,7 +24,7 @@ import {
   readMetaFile,
 } from './file-snapshot-reader.ts';
 import { FileSnapshotSink } from './file-snapshot-sink.ts';
-import type { StoredSnapshotMeta } from './snapshot-meta-codec.ts';
+import { checkMetaVersion, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { FileWorkers } from './state-file.ts';
 
 const TEMPORARY_SUFFIX = '.tmp';
@@ -178,9 +177,8 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
   async open(id: string): Promise<OpenSnapshot> {
     const stored = await this.#logging('failed to get meta data to open snapshot', async () => {
       const found = await this.#readMeta(id);
-      if (isUnderstood(found.meta)) return found;
-      const text = `unsupported snapshot version ${found.meta.version}`;
-      throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', text);
+      checkMetaVersion(found.meta.version);
+      return found;
     });
     const path = this.#fileSystem.join(this.#pathOf(id), 'state.bin');
     const file = await this.#logging('failed to open state file', () =>
@@ -296,7 +294,7 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
   async #readMetaOrWarn(name: string): Promise<SnapshotMeta | null> {
     try {
       const { meta } = await this.#readMeta(name);
-      if (isUnderstood(meta)) return meta;
+      if (meta.version <= SnapshotVersionMax) return meta;
       this.#logger.warn({ name, version: meta.version }, 'snapshot version not supported');
     } catch (thrown) {
       this.#logger.warn({ name, error: asError(thrown) }, 'failed to read metadata');
@@ -370,8 +368,4 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
       throw thrown;
     }
   }
-}
-
-function isUnderstood({ version }: SnapshotMeta): boolean {
-  return version >= SnapshotVersionMin && version <= SnapshotVersionMax;
 }

@@ -1,6 +1,6 @@
 import { base64ToBytes, bytesToBase64 } from '../../internal/base64.ts';
 import { utf8 } from '../../internal/bytes.ts';
-import { throwInvalid } from '../../internal/checks.ts';
+import { throwInvalid, unknownVersion } from '../../internal/checks.ts';
 import { crc32 } from '../../internal/checksum/crc32.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import {
@@ -14,7 +14,7 @@ import {
 } from '../../internal/readers.ts';
 import { Configuration, type Server, ServerSuffrage } from '../../raft/configuration.ts';
 import { asError } from '../../raft/errors.ts';
-import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import { type SnapshotMeta, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
 import { ageOf } from '../snapshot-name.ts';
 
 /** What meta.json holds: the metadata and the CRC-64 of state.bin, `null` while unfinished. */
@@ -119,6 +119,12 @@ export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   } catch (cause) {
     throw malformed(asError(cause).message, { cause });
   }
+}
+
+/** Throws `ERR_UNSUPPORTED_SNAPSHOT` if the `Version` of a meta.json is above the known ones. */
+export function checkMetaVersion(version: number): void {
+  if (version <= SnapshotVersionMax) return;
+  throw unknownVersion('ERR_UNSUPPORTED_SNAPSHOT', 'meta.json', SnapshotVersionMax, version);
 }
 
 /** hashicorp/raft 1.0 added these keys together. If one alone is missing, its name is damaged. */

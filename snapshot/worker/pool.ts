@@ -59,7 +59,7 @@ function failed(cause: Error): RaftError {
 
 /** Errors of this package keep their codes; other errors become the cause. */
 function errorOf({ code, message }: Extract<TaskOutcome, { ok: false }>): RaftError {
-  if (code?.startsWith('ERR_SNAPSHOT') || code === 'ERR_MALFORMED_SNAPSHOT') {
+  if (code?.startsWith('ERR_') && code.includes('_SNAPSHOT')) {
     return receivedError(code, message);
   }
   if (code === 'ERR_INVALID_ARGUMENT') return new RaftError(code, message);

@@ -126,12 +126,17 @@ describe('a snapshot of a file store', () => {
 describe('a restore', () => {
   it.each([
     ['nothing', []],
-    ['another format', [Uint8Array.of(2, 0, 0, 0, 0)]],
+    ['another format', [Uint8Array.of(8, 0, 0, 0, 0)]],
     ['what lost its end', [Uint8Array.of(1, 0, 0, 0, 1, 5)]],
     ['what has bytes behind its end', [Uint8Array.of(1, 0, 0, 0, 0, 7)]],
     ['an item that is no msgpack', [Uint8Array.of(1, 0, 0, 0, 1, 0xc1, 0, 0, 0, 0)]],
   ])('refuses %s', async (_, chunks) => {
     expect(await codeOf(restored(bytesOf(...chunks)))).toBe('ERR_MALFORMED_SNAPSHOT');
+  });
+
+  it('refuses the format of a newer release with its own code', async () => {
+    const newer = bytesOf(Uint8Array.of(2, 0, 0, 0, 0));
+    expect(await codeOf(restored(newer))).toBe('ERR_UNSUPPORTED_SNAPSHOT');
   });
 
   it('refuses what only looks compressed', async () => {

@@ -36,7 +36,11 @@ function storeError(code: RaftErrorCode, failure: string, thrown: unknown): Raft
     case 'QuotaExceededError':
       return make('ERR_STORE_FULL', 'the browser gives this site no more space');
     case 'VersionError':
-      return make('ERR_STORE_VERSION', 'it was made by a newer release or another program');
+      return make(
+        'ERR_STORE_VERSION',
+        `expected version ${FORMAT_VERSION} of the database, got a higher one: it was written by ` +
+          'a newer release or another program',
+      );
     case 'InvalidStateError':
     case 'AbortError': {
       const reason = 'the browser has closed it, because its data was deleted or cannot be read';

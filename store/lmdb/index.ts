@@ -32,7 +32,7 @@ export interface LMDBStoreOptions {
  * may have a directory open; a process that was killed leaves nothing that must be cleaned up.
  *
  * Rejects with `ERR_INVALID_ARGUMENT` for bad options, `ERR_STORE_LOCKED` when the directory is
- * open already, `ERR_STORE_FORMAT` when it holds something else, `ERR_STORE_VERSION` when another
+ * open already, `ERR_STORE_FORMAT` when it holds something else, `ERR_STORE_VERSION` when a newer
  * release made it, `ERR_STORE_CORRUPT` or `ERR_STORE_READ` when anything but an entry is
  * damaged, `ERR_PLATFORM` in a bundle or under `--permission`,
  * `ERR_STORE_OPEN` for anything else.

@@ -7,10 +7,16 @@ import { refuseGoFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
 import { checkPlatform } from '../../internal/files/platform.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
-import { QUORATE } from '../../internal/log/advice.ts';
 import { LockedByOther, RaftError } from '../../internal/raft-error.ts';
 import { onDisk } from '../../internal/thread-pool.ts';
-import { checkDirectory, DATA_FILE, growTo, STORE_FORMATS } from '../data-files.ts';
+import {
+  checkDirectory,
+  DATA_FILE,
+  FORMAT_KEY,
+  growTo,
+  refuseNewerStore,
+  STORE_FORMATS,
+} from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
 import type { Pair } from '../entry-codec.ts';
 import { FailureFile, keepRefusal } from '../failure-file.ts';
@@ -19,7 +25,6 @@ import { checkTransaction, type Watermark, WatermarkWriter } from '../watermark.
 import { type BinaryDatabase, openError, readBinary, writeError } from './lmdb-errors.ts';
 import { FILE_ENCODERS, type LMDBFile } from './lmdb-file.ts';
 
-const FORMAT_KEY = utf8('format');
 /** Address space reserved at the start; LMDB extends it, so this is no limit. */
 const RESERVED_MAP_BYTES = 2 ** 30;
 
@@ -96,16 +101,16 @@ export async function openLMDBFile(path: string, noSync = false): Promise<LMDBFi
   }
 }
 
-/** Throws if the environment has an unknown format, or one of another release. */
+/** Throws if another program or the other kind of store has made the environment. */
 async function checkFormat(root: Root, path: string, opener: Opener): Promise<void> {
   const expected = STORE_FORMATS[opener];
-  const found = root.getBinary(FORMAT_KEY);
+  const found = root.getBinary(utf8(FORMAT_KEY));
   if (found === undefined) {
     if (root.getKeysCount({ limit: 1 }) > 0) {
       throw new RaftError('ERR_STORE_FORMAT', 'it holds an LMDB database of another program');
     }
     try {
-      await root.put(FORMAT_KEY, utf8(expected));
+      await root.put(utf8(FORMAT_KEY), utf8(expected));
     } catch (thrown) {
       throw await writeError(thrown, path, expected.length);
     }
@@ -117,14 +122,7 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
     if (format !== name) continue;
     throw new RaftError('ERR_STORE_FORMAT', `it was made by ${other}, which opens it`);
   }
-  if (!format.startsWith('quorate ')) {
-    throw new RaftError('ERR_STORE_FORMAT', `its format is ${JSON.stringify(format)}`);
-  }
-  throw new RaftError(
-    'ERR_STORE_VERSION',
-    `its format is "${format}", made by another release, and this one reads "${expected}": ` +
-      `use the release that wrote it, or run "${QUORATE} reset DIR"`,
-  );
+  throw new RaftError('ERR_STORE_FORMAT', `its format is ${JSON.stringify(format)}`);
 }
 
 /**
@@ -170,6 +168,7 @@ export class LMDBEnvironment implements KeyDatabase {
     let lock: DirectoryLock | null = null;
     try {
       await refuseGoFiles(path, 1);
+      await refuseNewerStore(path);
       await nodeFileSystem.makeDirectory(path);
       lock = await DirectoryLock.take(await realpath(path));
       return await LMDBEnvironment.#open(lock, opener, await checkDirectory(lock.path));

@@ -176,12 +176,8 @@ describe('opening an LMDBStore', () => {
     expect((await readFile(join(path, 'data.mdb'))).equals(before)).toBe(true);
   });
 
-  it('refuses another format by naming both, and says what to do', async () => {
+  it('refuses the format of the other store, or of another program', async () => {
     await (await openStore()).close();
-    await tamper('', (db) => db.put(utf8('format'), utf8('quorate store 3')));
-    // A server that starts empty while it has a vote could vote twice in one term.
-    const other = /"quorate store 3", .* reads "quorate lmdb 2": use .*, or .*quorate reset/;
-    await expect(opening()).rejects.toEqual(coded('ERR_STORE_VERSION', other));
     await tamper('', (db) => db.put(utf8('format'), utf8('quorate wal 3')));
     await expect(opening()).rejects.toEqual(
       coded('ERR_STORE_FORMAT', /it was made by newWALStore, which opens it/),

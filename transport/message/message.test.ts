@@ -31,7 +31,9 @@ describe('a message', () => {
       const damaged = whole.slice();
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       expect(() => decodeMessage(damaged.buffer, 100)).toThrow(
-        bit < 8 ? /^expected version 1, got \d+$/ : 'its checksum is wrong',
+        bit < 8
+          ? /^expected version 1 of the messages of a channel, got \d+/
+          : 'its checksum is wrong',
       );
     }
   });

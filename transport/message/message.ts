@@ -100,7 +100,10 @@ export function decodeMessage(data: unknown, maxBytes: number): ChannelMessage {
   }
   const view = new DataView(bytes.buffer, bytes.byteOffset, length);
   const version = view.getUint8(0);
-  if (version !== VERSION) throw malformed(`expected version ${VERSION}, got ${version}`);
+  if (version !== VERSION) {
+    const text = `expected version ${VERSION} of the messages of a channel, got ${version}`;
+    throw malformed(`${text}: it was written by a newer release or another program`);
+  }
   if (view.getUint32(1) !== crc32(bytes, CHECKED_START)) {
     throw malformed('a message was changed on its way: its checksum is wrong');
   }

@@ -225,7 +225,7 @@ it.each<[Fault, RegExp]>([
   ['lost', /^the channel lost, repeated or reordered messages of [ab]: expected number \d+, got/],
   ['repeated', /^the channel lost, repeated or reordered messages/],
   ['reordered', /^the channel lost, repeated or reordered messages/],
-  ['changed', /^a message was changed on its way|^expected version 1, got/],
+  ['changed', /^a message was changed on its way|^expected version 1 of/],
   ['cut', /^connection refused/],
 ])(
   'a channel on which a message is %s breaks its streams, and changes no byte',

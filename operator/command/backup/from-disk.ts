@@ -13,6 +13,7 @@ import {
   checkState,
   isStoredCheckpoint,
   listSnapshots,
+  passOverDamage,
   readMeta,
 } from '../../stored/read-snapshots.ts';
 import { shownAge } from './inspect.ts';
@@ -40,7 +41,7 @@ async function openNewestWhole(directory: string): Promise<OpenSnapshot> {
   for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
     for (const { id } of await listSnapshots(snapshots)) {
       const snapshot = join(snapshots, id);
-      if (await isStoredCheckpoint(snapshot).catch(throwUnlessDamage)) {
+      if (await isStoredCheckpoint(snapshot).catch(passOverDamage)) {
         throw new NotADataDirectory(`expected a snapshot in ${directory}, got ${A_CHECKPOINT}`);
       }
       try {

@@ -63,7 +63,10 @@ export async function inspect({ state, ...info }: Backup): Promise<Inspected> {
     const machine = { ...rest, items, sizeBytes: info.meta.size };
     return { ...info, isOfReplicas: false, machines: [machine] };
   } catch (error) {
-    if (names !== null || !hasCode(error, 'ERR_MALFORMED_SNAPSHOT')) throw error;
+    // The state of a plain node may begin with any byte, also with that of a later format.
+    const isOther =
+      hasCode(error, 'ERR_MALFORMED_SNAPSHOT') || hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT');
+    if (names !== null || !isOther) throw error;
     await checkBackup({ state });
     const machine = { name: '(bytes of its own format)', items: null, sizeBytes: info.meta.size };
     return { ...info, isOfReplicas: false, machines: [machine] };

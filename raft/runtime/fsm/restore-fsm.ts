@@ -1,14 +1,17 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
 import { type Logger, silentLogger } from '../../../internal/log/logger.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
-import { asError, throwIfError, wrapError } from '../../errors.ts';
+import { asError, hasCause, throwIfError, wrapError } from '../../errors.ts';
 import type { FSM } from '../../ports/fsm.ts';
-import type {
-  CountingReader,
-  OpenSnapshot,
-  ReadCloserWrapper,
-  SnapshotMeta,
-  SnapshotStore,
+import {
+  type CountingReader,
+  newestSnapshot,
+  type OpenSnapshot,
+  type ReadCloserWrapper,
+  type SnapshotIdentity,
+  type SnapshotMeta,
+  type SnapshotStore,
 } from '../../ports/snapshot.ts';
 import { silentTelemetry, type Telemetry } from '../metrics/telemetry.ts';
 import { SnapshotProgress } from './snapshot-progress.ts';
@@ -136,9 +139,15 @@ export async function restoreFsm(
   telemetry.record('raft.fsm.lastRestoreDuration', durationMs);
 }
 
+/** A snapshot of a newer release is not damaged, so no older one may take its place. */
+function refuseNewer(cause: unknown): void {
+  if (!hasCause(cause, ['ERR_UNSUPPORTED_SNAPSHOT'])) return;
+  throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', asError(cause).message, { cause });
+}
+
 /**
  * Restores the FSM from the newest readable snapshot. Returns that one and all older ones: an empty
- * list if the store has none, null if none can be read.
+ * list if the store has none, null if none can be read. Rejects for one of a newer release.
  */
 export async function restoreNewestSnapshot(
   sources: RestoreSources,
@@ -156,8 +165,31 @@ export async function restoreNewestSnapshot(
       return list.slice(at);
     } catch (error) {
       log.error({ ...fields, error: asError(error) }, 'failed to restore snapshot');
+      refuseNewer(error);
       failed(asError(error));
     }
   }
   return list.length === 0 ? list : null;
+}
+
+/**
+ * The snapshots that are newer than the one that is used, because they could not be read. Rejects
+ * if the newest is of a newer release.
+ */
+export async function skippedSnapshots(
+  snaps: ReadableSnapshots,
+  used: SnapshotMeta | null,
+): Promise<SnapshotIdentity[]> {
+  const newest = await newestSnapshot(snaps);
+  if (newest === null || newest.id === used?.id) return [];
+  const listed = await snaps.list();
+  try {
+    // Only `open` says why a store does not list a snapshot.
+    if (newest.id !== listed[0]?.id)
+      await new HeldReader((await snaps.open(newest.id)).reader).release();
+  } catch (error) {
+    refuseNewer(error);
+  }
+  const at = listed.findIndex(({ id }) => id === used?.id);
+  return [newest, ...listed.slice(0, Math.max(at, 0))];
 }

@@ -1,3 +1,4 @@
+import { unknownVersion } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { fillYoungHeap } from '../../../internal/young-heap.ts';
 import type { Position } from '../../../raft/ports/durable-fsm.ts';
@@ -71,9 +72,9 @@ export class DiskStore extends MapStore {
       throw new RaftError('ERR_STORE_FORMAT', 'it holds an LMDB database of another program');
     }
     this.header = JSON.parse(record.toString('utf8', CHECKSUM_BYTES));
-    if (this.header.format === FORMAT) return;
-    const text = `its format is "${this.header.format}", and this release reads "${FORMAT}"`;
-    throw new RaftError('ERR_STORE_VERSION', text);
+    const { format } = this.header;
+    if (format === FORMAT) return;
+    throw unknownVersion('ERR_STORE_VERSION', 'the file of a durableMap', `"${FORMAT}"`, format);
   }
 
   get revision(): number {

@@ -7,6 +7,7 @@ import {
   syncDirectory,
 } from '../../../internal/files/node-file-system.ts';
 import { WatchedFile } from '../../../internal/files/watched-file.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import { checkFile, checkRoom } from '../../../store/data-files.ts';
 import { DirectoryLock } from '../../../store/directory-lock.ts';
 import { openLMDBFile } from '../../../store/lmdb/lmdb-environment.ts';
@@ -53,22 +54,16 @@ export class MapDirectory {
     return new MapDirectory(await DirectoryLock.take(await realpath(path)), failed);
   }
 
-  /** Opens the file in use. A new one is staged first, so that no crash leaves half of it. */
+  /** Opens the file in use. Deletes nothing before it knows the format of that file. */
   async open(): Promise<DiskStore> {
     await this.#lock.claim();
-    await this.unstage();
-    for (const name of await readdir(this.#lock.path)) {
-      if (SCRATCH_FILE.test(name)) await remove(join(this.#lock.path, name));
-    }
     this.#number = await newestMapFile(this.#lock.path);
-    if (this.#number === 0) {
-      const empty = await this.stage();
-      empty.transact(() => {});
-      await empty.records.sync();
-      await this.#renameStaged();
-    }
+    if (this.#number === 0) await this.#create();
     const store = await this.#openNewest();
-    await this.#removeOthers();
+    await this.#removeLeftovers().catch(async (error: unknown) => {
+      await store.records.close();
+      throw error;
+    });
     return store;
   }
 
@@ -106,10 +101,34 @@ export class MapDirectory {
 
   async close(): Promise<void> {
     try {
-      await this.unstage();
+      // After a refused `open`, a staged file may be that of a newer release.
+      if (this.#staged !== null) await this.unstage();
     } finally {
       await this.#lock.release();
     }
+  }
+
+  /** Makes the first file. It is staged, so that no crash leaves half of it. */
+  async #create(): Promise<void> {
+    const other = (await readdir(this.#lock.path)).find(
+      (name) => name.endsWith('.mdb') && name !== STAGED && !SCRATCH_FILE.test(name),
+    );
+    if (other !== undefined) {
+      const text = `expected ${mapFileName(1)} or no database, got ${other}`;
+      throw new RaftError('ERR_STORE_FORMAT', `${text}: another program or release has made it`);
+    }
+    const empty = await this.stage();
+    empty.transact(() => {});
+    await empty.records.sync();
+    await this.#renameStaged();
+  }
+
+  async #removeLeftovers(): Promise<void> {
+    await this.unstage();
+    for (const name of await readdir(this.#lock.path)) {
+      if (SCRATCH_FILE.test(name)) await remove(join(this.#lock.path, name));
+    }
+    await this.#removeOthers();
   }
 
   /** Closes the staged file, and gives it the next number. */
