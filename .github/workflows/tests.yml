@@ -54,6 +54,8 @@ jobs:
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # it builds the last release
       - uses: actions/setup-node@v4
         with:
           node-version: 24

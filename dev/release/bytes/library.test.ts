@@ -1,0 +1,243 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { IDBFactory, IDBKeyRange } from 'fake-indexeddb';
+import { open } from 'lmdb';
+import { describe, it, vi } from 'vitest';
+import { bootstrapCluster, Configuration, defaultConfig, newRaft } from '../../../index.ts';
+import { utf8, utf8ToString } from '../../../internal/bytes.ts';
+import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { isBytes } from '../../../internal/shapes.ts';
+import { Timestamp } from '../../../internal/time/timestamp.ts';
+import { type Log, LogType } from '../../../raft/ports/log.ts';
+import type { ReplicaStore } from '../../../replica/options.ts';
+import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
+import { STORE_FORMATS } from '../../../store/data-files.ts';
+import { newIndexedDBStore } from '../../../store/indexeddb/index.ts';
+import { newLMDBStore } from '../../../store/lmdb/index.ts';
+import { LMDBEnvironment } from '../../../store/lmdb/lmdb-environment.ts';
+import { openSegments, WALStore } from '../../../store/wal/wal-store.ts';
+import { allBytes } from '../../../testing/kit/all-bytes.ts';
+import { MemoryFileSystem } from '../../../testing/kit/memory-file-system.ts';
+import { newInmemTransport } from '../../../transport/inmem-transport.ts';
+import { encodeMessage, Kind } from '../../../transport/message/message.ts';
+import { type TypedDurableFSM, type TypedFSM, typed, typedFSM } from '../../../typed.ts';
+import { hideDefaultLog } from '../../fixtures/hide-log.ts';
+import { TabLocks } from '../../fixtures/indexeddb/tab.ts';
+import { temporaryDirectory } from '../../fixtures/real-world.ts';
+import { MapOnLog } from '../../fixtures/replica/map-on-log.ts';
+import { Receiver } from '../../fixtures/transport/stream.ts';
+import { expectRecorded, outline, show } from './recorded.ts';
+import { TappedNetwork, TappedStore } from './tapped-replicas.ts';
+
+hideDefaultLog();
+
+const BINARY = { encoding: 'binary', keyEncoding: 'binary' } as const;
+
+/** Has every type that a command can have. */
+const VALUE = {
+  texts: ['', 'größe'],
+  numbers: [0, -1, 300, 1.5, 2 ** 40, -0, 2n ** 60n],
+  bytes: Uint8Array.of(0, 255),
+  dates: [new Date(1000), new Date(1001), new Date(-1)],
+  others: [null, undefined, true],
+};
+
+/** The records of an LMDB file that is closed. Its pages are LMDB's, and differ between machines. */
+async function recordsIn(path: string, databases: readonly string[] = []): Promise<string[]> {
+  const root = open<Uint8Array, Uint8Array>({ path, noSubdir: true, ...BINARY });
+  const named = databases.map((name) => [name, root.openDB({ name, ...BINARY })] as const);
+  const lines: string[] = [];
+  for (const [name, database] of [['root', root] as const, ...named]) {
+    for (const key of database.getKeys()) {
+      const text = show(Object(key));
+      if (databases.some((other) => text.startsWith(other))) continue;
+      lines.push(`${name} ${text}: ${show(database.getBinary(key) ?? new Uint8Array())}`);
+    }
+  }
+  await root.close();
+  return lines;
+}
+
+function entry(index: number, type: LogType, more: Partial<Log>): Log {
+  const appendedAt = new Timestamp(1_700_000_000, 123_456_789, index === 1 ? null : 3600);
+  return { index, term: 3, type, data: null, extensions: null, appendedAt, ...more };
+}
+
+async function fill(store: Omit<ReplicaStore, 'snapshots'> & Pick<WALStore, 'stageCommitIndex'>) {
+  await store.setUint64(utf8('CurrentTerm'), 3);
+  await store.set(utf8('LastVoteCand'), utf8('a'));
+  await store.storeLogs([entry(1, LogType.LogConfiguration, { data: utf8('members') })]);
+  store.stageCommitIndex(1);
+  await store.storeLogs([
+    entry(2, LogType.LogNoop, {}),
+    entry(3, LogType.LogCommand, { data: utf8('data'), extensions: utf8('extensions') }),
+    entry(4, LogType.LogBarrier, { data: new Uint8Array() }),
+  ]);
+  await store.close?.();
+}
+
+/** The records of a store, and its watermark, whose numbers are LMDB's. */
+async function storeIn(path: string) {
+  const lines = await recordsIn(join(path, 'data.mdb'), ['logs', 'stable']);
+  const watermark = await readFile(join(path, 'watermark'));
+  const fields = outline(JSON.parse(utf8ToString(watermark.subarray(5))));
+  lines.push(`watermark of ${watermark.length} bytes and version ${watermark[0]}: ${fields}`);
+  return { lines, version: /^root format: (.*)/m.exec(lines.join('\n'))?.[1] };
+}
+
+/** Gives a plain node one command, and returns the node, that entry and the files of its snapshot. */
+async function snapshotOf(
+  fsm: TypedFSM<unknown, null, unknown> | TypedDurableFSM<unknown, null, unknown>,
+) {
+  const network = new TappedNetwork();
+  const { clock } = network;
+  const random = { next: () => 0.75 };
+  const config = { ...defaultConfig(), localID: 'a', clock, random, logger: silentLogger };
+  const [store, fileSystem] = [new TappedStore(), new MemoryFileSystem()];
+  const snapshots = await FileSnapshotStore.open('', 1, {
+    fileSystem,
+    clock,
+    logger: silentLogger,
+  });
+  const [address, transport] = newInmemTransport('a:1', { clock });
+  const members = new Configuration([{ id: 'a', address }]);
+  await bootstrapCluster(config, store, store, snapshots, transport, members);
+  const raft = await newRaft(config, fsm, store, store, snapshots, transport);
+  await network.until(() => raft.leader() !== '');
+  await typed(raft, fsm).apply(VALUE, 0);
+  await raft.snapshot();
+  const id = (await snapshots.list())[0]?.id ?? '';
+  const file = await fileSystem.open(`snapshots/${id}/meta.json`);
+  const meta = new Uint8Array(await file.size());
+  await file.read(meta, 0);
+  const state = await allBytes((await snapshots.open(id)).reader);
+  const [command = new Uint8Array()] = store.commands;
+  return { raft, store, command, state, meta: utf8ToString(meta), open: () => snapshots.open(id) };
+}
+
+function resultOf<T>(request: IDBRequest<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(request.error);
+  });
+}
+
+function newDurableFSM() {
+  let position: string | null = null;
+  return typedFSM<unknown, null, unknown>({
+    position: () => position,
+    applyBatch(commands: readonly unknown[], next: string) {
+      position = next;
+      return commands.map(() => null);
+    },
+    sync() {},
+    snapshot: () => [],
+    async stage() {},
+    swap() {},
+  });
+}
+
+describe('the bytes of the library stay as recorded for their version:', () => {
+  it('the LMDB store', async ({ expect, onTestFinished }) => {
+    const path = await temporaryDirectory(onTestFinished);
+    await fill(await newLMDBStore({ path }));
+    const { version, lines } = await storeIn(path);
+    await expectRecorded(expect, 'store', version, lines);
+  });
+
+  it('the WAL store, with its frames', async ({ expect, onTestFinished }) => {
+    const path = await temporaryDirectory(onTestFinished);
+    // As `newWALStore`, but without the random owner, which is in every checksum.
+    const database = await LMDBEnvironment.open(path, 'newWALStore');
+    const owner = '0123456789abcdef';
+    const parts = { files: nodeFileSystem, database, owner, segmentBytes: 1 << 20 };
+    await fill(new WALStore(database, await openSegments(parts)));
+    const { version, lines } = await storeIn(path);
+    const segment = await readFile(join(path, 'log', `segment-1-${owner}`));
+    // How many zeros are written ahead is no part of the format.
+    const frames = segment.subarray(0, segment.findLastIndex((byte) => byte !== 0) + 1);
+    await expectRecorded(expect, 'store', version, [...lines, `segment: ${show(frames)}`]);
+  });
+
+  it('the database in a browser', async ({ expect, onTestFinished }) => {
+    const factory = new IDBFactory();
+    vi.stubGlobal('indexedDB', factory).stubGlobal('IDBKeyRange', IDBKeyRange);
+    vi.stubGlobal('navigator', { locks: new TabLocks() }).stubGlobal('location', { href: 'page:' });
+    onTestFinished(() => void vi.unstubAllGlobals());
+    const store = await newIndexedDBStore({ name: 'store' });
+    const [, transport] = newInmemTransport('a:1');
+    const sink = await store.snapshots.create(1, 1, 3, new Configuration(), 0, transport);
+    await sink.write(utf8('state'));
+    await sink.close();
+    await fill(store);
+    const database = await resultOf(factory.open('store'));
+    const lines: string[] = [];
+    for (const name of Array.from(database.objectStoreNames)) {
+      const table = database.transaction(name).objectStore(name);
+      const all = await Promise.all([resultOf(table.getAllKeys()), resultOf(table.getAll())]);
+      // The others have the time of day.
+      const isFixed = name === 'logs' || name === 'stable';
+      const exact = JSON.stringify(all, (_, part) => (isBytes(part) ? show(part) : part));
+      lines.push(`${name}: ${isFixed ? exact : outline(all)}`);
+    }
+    await expectRecorded(expect, 'indexeddb', database.version, lines);
+  });
+
+  it('the records of a durableMap', async ({ expect, onTestFinished }) => {
+    const directory = await temporaryDirectory(onTestFinished);
+    const log = new MapOnLog(directory);
+    await log.machine.open();
+    for (const key of [-1.5, 2, 'größe', 'a'.repeat(501)]) await log.apply({ set: [key, 'value'] });
+    await log.apply({ set: ['ends', [1]], ttl: 60_000 });
+    await log.machine.close();
+    const lines = await recordsIn(join(directory, 'map-1.mdb'));
+    await expectRecorded(expect, 'map', /"format":"(.*?)"/.exec(lines.join())?.[1], lines);
+  });
+
+  it('typed commands and snapshots, meta.json, and the keys of a restore', async ({ expect }) => {
+    const machine = {
+      apply: () => null,
+      snapshot: () => [VALUE, 7],
+      async restore(items: AsyncIterable<unknown>) {
+        for await (const _ of items);
+      },
+    };
+    const node = await snapshotOf(typedFSM<unknown, null, unknown>(machine));
+    const { raft, store, command, state, meta } = node;
+    const opened = await node.open();
+    await raft.restore(opened.meta, opened.reader);
+    await raft.shutdown();
+    const keys = new Set(store.keys.map(([name, value]) => `${name}: ${show(value)}`).sort());
+    await expectRecorded(expect, 'stable-keys', STORE_FORMATS.newLMDBStore, keys);
+    await expectRecorded(expect, 'typed', state[0], [show(command), show(state)]);
+    await expectRecorded(expect, 'snapshot-meta', JSON.parse(meta).Version, [show(utf8(meta))]);
+  });
+
+  it('checkpoints', async ({ expect }) => {
+    const { raft, state } = await snapshotOf(newDurableFSM());
+    await raft.shutdown();
+    const text = show(state);
+    await expectRecorded(expect, 'checkpoint', /checkpoint (\d+)/.exec(text)?.[1], [text]);
+  });
+
+  it('messages between pages, workers and servers', async ({ expect }) => {
+    const network = new TappedNetwork();
+    const [a, b] = [network.open('a'), network.open('b')];
+    await network.time.sleep(10);
+    const [near, far] = await Promise.all([a.dial('b', 1000), b.accept()]);
+    for (const stream of [near, far]) new Receiver(stream);
+    near.write(utf8('data'));
+    for (const step of [() => near.end(), () => far.end(), () => a.close(), () => b.close()]) {
+      await network.time.sleep(10);
+      await step();
+    }
+    // The sides have random numbers.
+    const sides = [...new Set([0, ...network.messages.map(({ from }) => from)])];
+    const all = network.messages.map(({ from, to, payload, ...header }) => {
+      const numbers = { from: sides.indexOf(from), to: sides.indexOf(to) };
+      return new Uint8Array(encodeMessage({ ...header, ...numbers }, [payload]));
+    });
+    await expectRecorded(expect, 'messages', all[0]?.[0], [JSON.stringify(Kind), ...all.map(show)]);
+  });
+});

@@ -1,0 +1,216 @@
+import { Readable } from 'node:stream';
+import { gunzipSync } from 'node:zlib';
+import { unpackTar } from 'modern-tar';
+import { beforeAll, describe, it } from 'vitest';
+import { concatBytes, utf8ToString } from '../../../internal/bytes.ts';
+import { seededRandom } from '../../../internal/random.ts';
+import { writeArchive } from '../../../operator/archive/archive.ts';
+import { FrameReader, PROTOCOL_HEADER } from '../../../operator/protocol/frames.ts';
+import type { DurableMachine } from '../../../raft/typed/durable-machine.ts';
+import { restoreStore } from '../../../replica/backup/restore.ts';
+import { decodeEntry } from '../../../replica/commands/entry.ts';
+import { replicatedMap } from '../../../replica/map/replicated-map.ts';
+import { tagsOf } from '../../../replica/membership/discovery.ts';
+import { RequestKind } from '../../../replica/peers/replica-protocol.ts';
+import { STORE_FORMATS } from '../../../store/data-files.ts';
+import { allBytes } from '../../../testing/kit/all-bytes.ts';
+import { Kind } from '../../../transport/message/message.ts';
+import { expectRecorded, outline, show, withoutNames } from './recorded.ts';
+import { startTapped, TappedNetwork, TappedStore } from './tapped-replicas.ts';
+
+const masked = (bytes: Uint8Array): string => show(withoutNames(bytes));
+const kindOf = (command: Uint8Array): string => decodeEntry(command).kind;
+
+/** A state machine that says that it is on disk, so that its replica writes checkpoints. */
+function newDatabase(): DurableMachine<number, null, number> {
+  let position: string | null = null;
+  return {
+    version: 2,
+    position: () => position,
+    applyBatch(commands, next) {
+      position = next;
+      return commands.map(() => null);
+    },
+    sync() {},
+    snapshot: () => [7],
+    async stage(items) {
+      for await (const _ of items);
+    },
+    swap(next) {
+      position = next;
+    },
+  };
+}
+
+const newMachines = () => ({
+  machine: replicatedMap<string | number, unknown>(),
+  machines: { database: newDatabase() },
+});
+
+/** One replica gets each kind of command. Nothing else happens, so all its bytes are fixed. */
+async function runAlone() {
+  const network = new TappedNetwork();
+  // It leads before its first tick, whatever the dice say.
+  const config = { heartbeatTimeout: 10, electionTimeout: 10, leaderLeaseTimeout: 10 };
+  const options = { id: 'a', peers: { a: 'a' }, config, ...newMachines() };
+  const { replica, store, backups } = await startTapped(network, options);
+  await replica.apply({ set: ['key', { list: [1, 'two'] }] });
+  await replica.apply({ set: [1.5, true], ttl: 60_000, expected: undefined });
+  await replica.apply({ set: ['gone', 1] });
+  await replica.apply({ delete: 'gone', expected: 1 });
+  await replica.apply({
+    checks: [
+      { key: 'gone', revision: 0 },
+      { key: 1.5, value: true },
+    ],
+    changes: [{ set: ['other', null], ttl: 60_000 }, { delete: 'gone' }],
+  });
+  await replica.once('job', () => {});
+  const lock = await replica.lock('held', { ttl: 3000 });
+  await replica.machines.database.apply(1, { lock });
+  await replica.locks.request('held', { mode: 'shared', ifAvailable: true }, () => {});
+  const waiting = replica.locks.request('held', { ttl: 3000 }, () => {});
+  await network.until(() => store.commands.some((one) => show(one).includes('renew')));
+
+  const stream = await allBytes(await replica.snapshot());
+  const [meta] = await store.snapshots.list();
+  const checkpoint = await allBytes((await store.snapshots.open(meta?.id ?? '')).reader);
+  await allBytes(await replica.backup());
+  await lock.release();
+  await waiting;
+  await replica.close();
+  const [backup] = backups;
+  if (backup === undefined) throw new Error('expected a backup');
+  return { store, stream, checkpoint, backup };
+}
+
+/** Restores a backup; other replicas join, write, lose a disk and leave. */
+async function runCluster({ backup }: Awaited<ReturnType<typeof runAlone>>) {
+  const network = new TappedNetwork();
+  const restored = new TappedStore();
+  await restoreStore(
+    restored,
+    { ...backup, state: Readable.from([backup.state]) },
+    seededRandom(1),
+  );
+  const config = { maxCommandSize: 4096, trailingLogs: 1 };
+  const peers = { a: 'a', b: 'b' };
+  const first = { id: 'a', peers, priority: 1, config, ...newMachines() };
+  const a = await startTapped(network, first, restored);
+  const start = (id: string, join: string[]) =>
+    startTapped(network, { id, join, ...newMachines() });
+  const b = await startTapped(network, { id: 'b', peers, ...newMachines() });
+  await network.until(() => b.replica.ready && a.replica.status().role === 'Leader');
+  await b.replica.apply({ set: ['key', 2] });
+  await b.replica.apply({ set: ['too large for the leader', 'x'.repeat(5000)] }).catch(() => {});
+  await b.replica.sync();
+  const c = await start('c', []);
+  await b.replica.join('c');
+  await network.until(() => c.replica.ready);
+  await c.replica.close();
+  const emptied = await start('c', ['a']);
+  await network.until(() => emptied.replica.ready);
+  const d = await startTapped(network, { id: 'd', join: ['a'], voter: false, ...newMachines() });
+  await network.until(() => d.replica.ready);
+  await b.replica.leave('d');
+  for (const { replica } of [d, emptied, b, a]) await replica.close();
+  return { network, stores: [a, b, c, emptied].map(({ store }) => store) };
+}
+
+/** What each connection has carried, in both directions. */
+function connectionsOf({ messages }: TappedNetwork): { sent: Uint8Array; back: Uint8Array }[] {
+  const data = messages.filter(({ kind }) => kind === Kind.Data);
+  const bytesOf = (from: number, to: number, stream: number): Uint8Array => {
+    const own = data.filter((one) => one.from === from && one.to === to && one.stream === stream);
+    return concatBytes(own.map(({ payload }) => payload));
+  };
+  const opened = messages.filter(({ kind }) => kind === Kind.Open);
+  return opened.map(({ from, to, stream }) => ({
+    sent: bytesOf(from, to, stream),
+    back: bytesOf(to, from, -stream),
+  }));
+}
+
+function framesIn(bytes: Uint8Array) {
+  const reader = new FrameReader(() => Number.POSITIVE_INFINITY);
+  reader.push(bytes);
+  return [...reader.take()];
+}
+
+describe('the bytes of replicas stay as recorded for their version:', () => {
+  let alone: Awaited<ReturnType<typeof runAlone>>;
+  let cluster: Awaited<ReturnType<typeof runCluster>>;
+  beforeAll(async () => {
+    alone = await runAlone();
+    cluster = await runCluster(alone);
+  });
+
+  it('commands, with those of the locks and of the map', async ({ expect }) => {
+    const { commands } = alone.store;
+    const later = cluster.stores.flatMap((store) => store.commands);
+    const lines = commands.filter((one) => kindOf(one) !== 'tick').map(masked);
+    for (const kind of ['tick', 'nothing', 'replacing']) {
+      const command = [...commands, ...later].find((one) => kindOf(one) === kind);
+      lines.push(masked(command ?? expect.fail(`expected an entry of the kind ${kind}`)));
+    }
+    await expectRecorded(expect, 'replica-commands', commands[0]?.[1], lines);
+  });
+
+  it('snapshots', async ({ expect }) => {
+    const { stream, checkpoint } = alone;
+    const headBytes = 4 + Buffer.from(stream).readUint32BE();
+    const [head, state] = [stream.subarray(0, headBytes), stream.subarray(headBytes)];
+    await expectRecorded(expect, 'replica-snapshot-stream', head[5], [masked(head)]);
+    await expectRecorded(expect, 'replica-snapshot', state[0], [masked(state)]);
+    // The checksum in a position covers the random name of a session.
+    const text = masked(checkpoint).replace(/ [\da-f]+"\]\]/, ' CRC"]]');
+    await expectRecorded(expect, 'replica-checkpoint', /checkpoint (\d+)/.exec(text)?.[1], [text]);
+  });
+
+  it('the files of a backup', async ({ expect }) => {
+    const { backup } = alone;
+    const meta = { ...backup.meta, id: 'name', clusterID: '0123456789abcdef' };
+    const state = Readable.from([withoutNames(backup.state)]);
+    const archive = await allBytes(writeArchive({ ...backup, meta, state, isStale: true }));
+    const files = await unpackTar(gunzipSync(archive));
+    const lines = files.map(
+      ({ header, data = new Uint8Array() }) => `${header.name}: ${show(data)}`,
+    );
+    await expectRecorded(expect, 'backup', /"Version":(\d+)/.exec(lines.join())?.[1], lines);
+  });
+
+  it('stable keys, whose version is that of the store', async ({ expect }) => {
+    const lines = [alone.store, ...cluster.stores]
+      .flatMap(({ keys }) => keys)
+      .filter(([name]) => name !== 'LastVoteCand')
+      .map(([name, value]) => `${name}: ${outline(JSON.parse(utf8ToString(value)))}`);
+    const version = STORE_FORMATS.newWALStore;
+    await expectRecorded(expect, 'stable-keys', version, new Set(lines.toSorted()));
+  });
+
+  it('the protocol between them', async ({ expect }) => {
+    const all = connectionsOf(cluster.network).filter(({ sent }) => sent.length > 0);
+    const own = all.filter(({ sent }) => sent[0] === PROTOCOL_HEADER);
+    const lines = all.map(({ sent }) => `a connection begins with ${sent[0]}`);
+    const kinds = new Set<number>();
+    for (const { sent, back } of own) {
+      const answers = framesIn(back);
+      for (const { id, kind, body, sizeBytes } of framesIn(sent.subarray(2))) {
+        const answer = answers.find((one) => one.id === id);
+        const [cluster, clusterID, to, ...rest]: unknown[] = Object(body);
+        // How many commands share a request depends on the timing.
+        const items = kind === RequestKind.Propose ? rest.slice(0, 1) : rest;
+        lines.push(`request ${kind}: ${outline([cluster, clusterID, to, ...items])}`);
+        if (answer?.kind === 0) lines.push(`result of ${kind}: ${outline(answer.body)}`);
+        else if (answer) lines.push(`answer ${answer.kind}: ${outline(answer.body)}`);
+        if (kinds.size === 0) lines.push(`first bytes: ${show(sent.subarray(0, 2 + sizeBytes))}`);
+        kinds.add(kind);
+      }
+    }
+    expect([...kinds], 'each kind was sent').toEqual(
+      expect.arrayContaining(Object.values(RequestKind)),
+    );
+    lines.push(`tags of gossip: ${JSON.stringify(tagsOf('a:1', 3))}`);
+    await expectRecorded(expect, 'replica-protocol', own[0]?.sent[1], new Set(lines.toSorted()));
+  });
+});

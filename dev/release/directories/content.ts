@@ -1,0 +1,55 @@
+/** What the fixtures contain. Those of earlier releases stay as they are, so only add to this. */
+
+import { startReplica } from 'quorate/replica';
+import { newInmemTransport } from 'quorate/transport';
+import { silentLogger } from '../../../internal/log/logger.ts';
+import { GENEROUS_MS, until } from '../../fixtures/real-world.ts';
+import { newMachines, type Settings, startPlain } from '../service/service.ts';
+
+/** The journal: a snapshot is taken between the two. */
+export const LINES = ['in the snapshot', 'in the log'] as const;
+
+/** A value with every type that can be stored. */
+export const VALUE = {
+  texts: ['', 'größe 😀'],
+  numbers: [0, -1, 1.5, 2 ** 40, -0],
+  big: 2n ** 60n,
+  bytes: Uint8Array.of(0, 255),
+  date: new Date(1_700_000_000_123),
+  others: [null, undefined, true],
+};
+
+/** A map on disk stores the end of such a key apart. */
+export const LONG_KEY = 'é'.repeat(501);
+
+/** A cluster of one has nobody to wait for. */
+const config: Settings = {
+  heartbeatTimeout: 20,
+  electionTimeout: 20,
+  leaderLeaseTimeout: 20,
+  logLevel: 'ERROR',
+};
+/** Nothing listens there: a member does not call itself. */
+const place = { id: 'a', peers: { a: '127.0.0.1:7400' }, config };
+
+/** Starts the plain node of a directory, and waits until it has applied its log. */
+export async function openPlain(data: string, store: 'wal' | 'lmdb') {
+  const [, transport] = newInmemTransport(place.peers.a);
+  const node = await startPlain({ ...place, data, store, transport });
+  await until(() => node.raft.leader() !== '' || node.raft.fatal !== null);
+  await node.raft.barrier(GENEROUS_MS);
+  return node;
+}
+
+/** Starts the replica of a directory, and waits until it has applied its log. */
+export async function openReplica(data: string) {
+  const { machine, machines } = newMachines(data);
+  const options = { ...place, cluster: 'fixtures', listen: '127.0.0.1:0', data };
+  const replica = await startReplica({ ...options, machine, machines, logger: silentLogger });
+  await replica.sync(GENEROUS_MS);
+  const maps = (['memory', 'disk'] as const).map((name) => ({
+    map: machines[name],
+    writer: replica.machines[name],
+  }));
+  return { replica, lines: machine.lines, maps };
+}

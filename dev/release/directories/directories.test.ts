@@ -1,0 +1,93 @@
+import { createReadStream, readdirSync, readFileSync } from 'node:fs';
+import { endianness } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+import { unpackTar } from 'modern-tar/fs';
+import { restoreReplica } from 'quorate/replica';
+import { describe, expect, it, type TestContext } from 'vitest';
+import { temporaryDirectory, until } from '../../fixtures/real-world.ts';
+import { ROOT } from '../../root.ts';
+import { RELEASES } from '../history.ts';
+import { LINES, LONG_KEY, openPlain, openReplica, VALUE } from './content.ts';
+
+const releases = readdirSync(join(ROOT, RELEASES));
+
+/** LMDB takes the size of its pages from the file, but not the order of its bytes. */
+async function unpack(context: TestContext, file: string): Promise<string> {
+  context.skip(endianness() !== 'LE', 'needs a little-endian machine');
+  const data = await temporaryDirectory(context.onTestFinished);
+  await pipeline(createReadStream(file), createGunzip(), unpackTar(data));
+  return data;
+}
+
+/** Checks what was written with `written`, writes on, and finds that after another start. */
+async function checkReplica(data: string, written: readonly string[], hasLocks: boolean) {
+  const { replica, lines, maps } = await openReplica(data);
+  await using _ = replica;
+  expect(lines).toEqual(written);
+  const { held } = await replica.locks.query();
+  expect(held.map(({ name }) => name)).toEqual(hasLocks ? written : []);
+  const newToken = await replica.locks.request('new', ({ token }) => token);
+  for (const line of written) {
+    expect(await replica.once(line, () => 'ran again')).toBeUndefined();
+    for (const { map, writer } of maps) {
+      expect(map.get(`value ${line}`)).toEqual(VALUE);
+      const token = Number(map.get(`token ${line}`));
+      expect(newToken).toBeGreaterThan(token);
+      const fenced = writer.apply({ set: ['fenced', 1] }, { lock: token });
+      if (hasLocks) await fenced;
+      else await expect(fenced).rejects.toMatchObject({ cause: { code: 'ERR_LOCK_LOST' } });
+    }
+  }
+  for (const { map, writer } of maps) {
+    const last = written.at(-1);
+    expect([map.get(-1.5), map.get(LONG_KEY), map.has('deleted')]).toEqual([last, last, false]);
+    await writer.apply({ set: ['new', 1] });
+    expect(map.revision('new')).toBeGreaterThan(map.revision(LONG_KEY));
+    await until(() => map.list({ prefix: 'ends ' }).length === 0);
+    expect(map.list({ prefix: 'value ' })).toHaveLength(written.length);
+  }
+  await replica.raft?.snapshot();
+  await replica.apply('new');
+  await replica.close();
+
+  const again = await openReplica(data);
+  await using __ = again.replica;
+  expect(again.lines).toEqual([...written, 'new']);
+  expect(again.maps.map(({ map }) => map.get('new'))).toEqual([1, 1]);
+}
+
+it('the version in package.json has fixtures: "npm run release:fixtures" writes them', () => {
+  const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  expect(releases).toContain(version);
+});
+
+// They run side by side, as each waits a second for the owner of a copied directory.
+describe.for(releases)("today's code reads and continues, of release %s,", (release) => {
+  const file = (name: string): string => join(ROOT, RELEASES, release, `${name}.tar.gz`);
+
+  it.concurrent.for(['wal', 'lmdb'] as const)('a plain node on %s', async (store, context) => {
+    const data = await unpack(context, file(store));
+    for (const added of [[], ['new']]) {
+      const node = await openPlain(data, store);
+      try {
+        expect(node.lines).toEqual([...LINES, ...added]);
+        await node.raft.snapshot();
+        await node.apply('new');
+      } finally {
+        await node.close();
+      }
+    }
+  });
+
+  it.concurrent('a replica with both maps, locks and jobs', async (context) => {
+    await checkReplica(await unpack(context, file('replica')), LINES, true);
+  });
+
+  it.concurrent('a backup', async ({ onTestFinished }) => {
+    const data = await temporaryDirectory(onTestFinished);
+    await restoreReplica({ backup: file('backup'), data });
+    await checkReplica(data, [LINES[0]], false);
+  });
+});

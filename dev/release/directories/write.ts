@@ -1,0 +1,70 @@
+/** Writes the fixtures of the version in package.json: `npm run release:fixtures`. */
+import { createWriteStream } from 'node:fs';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGzip } from 'node:zlib';
+import { packTar } from 'modern-tar/fs';
+import { ROOT } from '../../root.ts';
+import { git, RELEASES } from '../history.ts';
+import { LINES, LONG_KEY, openPlain, openReplica, VALUE } from './content.ts';
+
+const DAY_MS = 24 * 3_600_000;
+
+async function writePlain(data: string, store: 'wal' | 'lmdb'): Promise<void> {
+  const node = await openPlain(data, store);
+  await node.apply(LINES[0]);
+  await node.raft.snapshot();
+  await node.apply(LINES[1]);
+  await node.close();
+}
+
+/** Everything is written twice: before a snapshot, and after it. */
+async function writeReplica(data: string): Promise<Uint8Array[]> {
+  const { replica, maps } = await openReplica(data);
+  const backup: Uint8Array[] = [];
+  for (const line of LINES) {
+    const lock = await replica.lock(line, { ttl: DAY_MS });
+    await replica.apply(line, { lock });
+    await replica.once(line, () => {});
+    for (const { writer } of maps) {
+      await writer.apply({ set: [`token ${line}`, lock.token] });
+      await writer.apply({ set: [`value ${line}`, VALUE], ttl: DAY_MS });
+      await writer.apply({ set: [`ends ${line}`, 1], ttl: 1000 });
+      await writer.apply({ changes: [{ set: [-1.5, line] }, { set: [LONG_KEY, line] }] });
+      await writer.apply({ set: ['deleted', 1] });
+      await writer.apply({ delete: 'deleted' });
+    }
+    if (line !== LINES[0]) continue;
+    for await (const chunk of await replica.backup()) backup.push(chunk);
+    await replica.raft?.snapshot();
+  }
+  if (!maps.every(({ map }) => map.has(`ends ${LINES[0]}`))) {
+    throw new Error('expected to finish before an entry ends: try again when the machine is idle');
+  }
+  // It gives up waiting for the locks, which stay taken.
+  await replica.close(1);
+  return backup;
+}
+
+const { version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'));
+if (git(['tag', '--list', `v${version}`]) !== '') {
+  throw new Error(`expected a new version in package.json, got ${version}, which is released`);
+}
+const scratch = await mkdtemp(join(tmpdir(), 'quorate-'));
+try {
+  await writePlain(join(scratch, 'wal'), 'wal');
+  await writePlain(join(scratch, 'lmdb'), 'lmdb');
+  const backup = await writeReplica(join(scratch, 'replica'));
+  const folder = join(ROOT, RELEASES, version);
+  await mkdir(folder, { recursive: true });
+  await writeFile(join(folder, 'backup.tar.gz'), backup);
+  for (const name of ['wal', 'lmdb', 'replica']) {
+    const file = createWriteStream(join(folder, `${name}.tar.gz`));
+    await pipeline(packTar(join(scratch, name)), createGzip({ level: 9 }), file);
+  }
+  console.log(`wrote ${folder}`);
+} finally {
+  await rm(scratch, { recursive: true });
+}

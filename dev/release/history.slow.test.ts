@@ -1,0 +1,33 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, it } from 'vitest';
+import { needs } from '../fixtures/needs.ts';
+import { temporaryDirectory } from '../fixtures/real-world.ts';
+import { git, lastRelease, RELEASES } from './history.ts';
+
+it('finds the last release by its tag, or else by its fixtures', async (context) => {
+  needs(context, 'git');
+  const directory = await temporaryDirectory(context.onTestFinished);
+  const commit = (file: string): string => {
+    writeFileSync(join(directory, file), '');
+    git(['add', '.'], directory);
+    const settings = ['user.name=a', 'user.email=a@example.com', 'commit.gpgSign=false'];
+    git([...settings.flatMap((one) => ['-c', one]), 'commit', '-m', file], directory);
+    return git(['rev-parse', 'HEAD'], directory);
+  };
+  git(['init'], directory);
+  mkdirSync(join(directory, RELEASES), { recursive: true });
+  commit('first');
+  expect(() => lastRelease(directory)).toThrow('got neither');
+
+  const fixtures = commit(`${RELEASES}/1.0.0`);
+  const [candidate, final] = [commit('candidate'), commit('final'), commit('later')];
+  expect(lastRelease(directory).commit).toBe(fixtures);
+  git(['update-ref', 'refs/tags/v1.0.0-rc.1', candidate], directory);
+  git(['update-ref', 'refs/tags/v1.0.0', final], directory);
+  expect(lastRelease(directory).commit).toBe(final);
+
+  git(['clone', '--depth=1', pathToFileURL(directory).href, 'shallow'], directory);
+  expect(() => lastRelease(join(directory, 'shallow'))).toThrow('got a shallow clone');
+});

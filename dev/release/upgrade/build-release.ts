@@ -1,0 +1,24 @@
+import { execFile } from 'node:child_process';
+import { cp, readFile, symlink } from 'node:fs/promises';
+import { join } from 'node:path';
+import process from 'node:process';
+import { promisify } from 'node:util';
+import { ROOT } from '../../root.ts';
+import { git } from '../history.ts';
+
+/** The server program, relative to a build. */
+export const SERVER = 'dist/dev/release/service/server.js';
+
+/** Builds a commit in an empty directory, and gives it today's server program. */
+export async function buildRelease(commit: string, directory: string): Promise<void> {
+  const run = (command: string, ...args: string[]) =>
+    promisify(execFile)(command, args, { cwd: directory });
+  git(['archive', '--output', join(directory, 'sources.tar'), commit]);
+  await run('tar', '-xf', 'sources.tar');
+  const lockOf = (root: string) => readFile(join(root, 'package-lock.json'), 'utf8');
+  if ((await lockOf(directory)) !== (await lockOf(ROOT))) await run('npm', 'ci');
+  else await symlink(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+  await run(process.execPath, 'dev/scripts/build-if-stale.mjs');
+  // There, "quorate" is the package of that commit.
+  await cp(join(ROOT, SERVER, '..'), join(directory, SERVER, '..'), { recursive: true });
+}

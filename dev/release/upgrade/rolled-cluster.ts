@@ -1,0 +1,150 @@
+import { join } from 'node:path';
+import process from 'node:process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { PeerProcess } from '../../processes/cluster/peer-process.ts';
+import { freeAddress } from '../../processes/cluster/ports.ts';
+import { waitFor } from '../../processes/cluster/wait.ts';
+import type { ServerOptions } from '../service/server.ts';
+import { SERVER } from './build-release.ts';
+
+/** A build of the package. */
+export interface Build {
+  readonly name: string;
+  readonly root: string;
+}
+
+/** What a member has applied. Only replicas have more than `lines`. */
+export interface State {
+  readonly lines: readonly string[];
+  readonly memory?: readonly { readonly key: string }[];
+  readonly disk?: readonly { readonly key: string }[];
+  /** Whether it could have taken the lock of the holder. */
+  readonly isFree?: boolean;
+}
+
+/** More than a member can miss without needing a snapshot. */
+const WRITES = 8;
+const PAUSE_MS = 100;
+
+/** Processes of the server program. Each is asked to write all the time. */
+export class RolledCluster {
+  /** The lines whose writes were acknowledged; each begins with the id of its member. */
+  readonly acknowledged: string[] = [];
+  readonly #directory: string;
+  readonly #kinds: Readonly<Record<string, ServerOptions['kind']>>;
+  readonly #peers: Record<string, string> = {};
+  readonly #running = new Map<string, PeerProcess>();
+  /** Rejects when a member has ended by itself. */
+  readonly #failure: Promise<never>;
+  #fail: (error: Error) => void = () => {};
+  #isWriting = true;
+  #written = 0;
+
+  constructor(directory: string, kinds: Readonly<Record<string, ServerOptions['kind']>>) {
+    this.#directory = directory;
+    this.#kinds = kinds;
+    this.#failure = new Promise((_, reject) => {
+      this.#fail = reject;
+    });
+    this.#failure.catch(() => {});
+  }
+
+  async startAll(build: Build): Promise<void> {
+    const ids = Object.keys(this.#kinds);
+    for (const id of ids) if (this.#kinds[id] !== 'holder') this.#peers[id] = await freeAddress();
+    await Promise.all(ids.map((id) => this.#start(id, build)));
+  }
+
+  /** Restarts a member with a build, and makes it the leader. */
+  async roll(id: string, build: Build, needsSnapshot: boolean): Promise<void> {
+    await this.#stop(id);
+    await this.#writes('');
+    if (needsSnapshot) await this.#snapshots();
+    const member = await this.#start(id, build);
+    const hasInstalled = async () => member.log.includes('Installed remote snapshot');
+    if (needsSnapshot) await this.#until(`${id} to install a snapshot`, hasInstalled);
+    await this.#until(`${id} to lead`, async () => {
+      const leader = String(await this.#ask(id, 'leader'));
+      if (leader !== id) await this.#ask(leader, 'transfer', id);
+      return leader === id;
+    });
+    // A plain node takes writes only while it leads.
+    for (const writer of this.#kinds[id] === 'replica' ? this.#running.keys() : [id]) {
+      await this.#writes(`${writer} `);
+    }
+    // Its next start reads a snapshot of this build, and entries after it.
+    await this.#snapshots();
+    await this.#writes('');
+  }
+
+  /** The state of each member, once it has all writes that were acknowledged before the call. */
+  states(): Promise<State[]> {
+    const last = this.acknowledged.at(-1) ?? '';
+    const stateOf = (id: string) =>
+      this.#until(`${id} to apply "${last}"`, async () => {
+        const state: State = Object(await this.#ask(id, 'state'));
+        return state.lines.includes(last) && state;
+      });
+    return Promise.all([...this.#running.keys()].map(stateOf));
+  }
+
+  /** Writes that are under way may still be applied. */
+  stopWriting(): void {
+    this.#isWriting = false;
+  }
+
+  async #start(id: string, { name, root }: Build): Promise<PeerProcess> {
+    const options = { id, kind: this.#kinds[id], peers: this.#peers };
+    const text = JSON.stringify({ ...options, data: join(this.#directory, id) });
+    const member = new PeerProcess([process.execPath, join(root, SERVER), text]);
+    this.#running.set(id, member);
+    void member.ended.then((code) => {
+      if (code === 0 && this.#running.get(id) !== member) return;
+      this.#fail(new Error(`${id} has stopped with ${name}:\n${member.log.slice(-3000)}`));
+    });
+    await this.#until(`${id} to be ready with ${name}`, () => this.#ask(id, 'isReady'));
+    void this.#keepWriting(id, member);
+    return member;
+  }
+
+  async #stop(id: string): Promise<void> {
+    const member = this.#running.get(id);
+    this.#running.delete(id);
+    member?.closeInput();
+    await this.#until(`${id} to close`, async () => member?.hasEnded);
+  }
+
+  async #keepWriting(id: string, member: PeerProcess): Promise<void> {
+    while (this.#isWriting && this.#running.get(id) === member && !member.hasEnded) {
+      this.#written += 1;
+      const text = `${id} ${this.#written}`;
+      // A write that fails may be applied or not, and is not repeated.
+      await member.ask('write', { text }).then(() => this.acknowledged.push(text), String);
+      await sleep(PAUSE_MS);
+    }
+  }
+
+  /** Waits for some more acknowledged writes of lines with a prefix. */
+  async #writes(prefix: string): Promise<void> {
+    const { length } = this.acknowledged;
+    const count = () => this.acknowledged.slice(length).filter((one) => one.startsWith(prefix));
+    const wanted = prefix === '' ? WRITES : 1;
+    await this.#until(`writes of "${prefix}..."`, async () => count().length >= wanted);
+  }
+
+  async #snapshots(): Promise<void> {
+    const take = (id: string) => this.#ask(id, 'snapshot').then(() => true);
+    const ids = [...this.#running.keys()];
+    await Promise.all(ids.map((id) => this.#until(`a snapshot of ${id}`, () => take(id))));
+  }
+
+  async #ask(id: string, op: string, text = ''): Promise<unknown> {
+    const member = this.#running.get(id);
+    if (member === undefined) throw new Error(`expected a running member, got "${id}"`);
+    return (await member.ask(op, { text })).value;
+  }
+
+  #until<T>(what: string, look: () => Promise<T | undefined | false>): Promise<T> {
+    return Promise.race([this.#failure, waitFor(what, look)]);
+  }
+}

@@ -1,0 +1,97 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { GENEROUS_MS } from '../../fixtures/real-world.ts';
+import { buildFirst, killChildren } from '../../processes/cluster/program.ts';
+import { ROOT } from '../../root.ts';
+import { lastRelease } from '../history.ts';
+import { buildRelease } from './build-release.ts';
+import { RolledCluster, type State } from './rolled-cluster.ts';
+
+const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
+const released = { name: 'the last release', root: directory };
+const today = { name: "today's code", root: ROOT };
+
+/**
+ * Who is restarted with which build, and whether it must install a snapshot. The first step in each
+ * direction gets that from the other build, and the second step gets entries.
+ */
+const STEPS = [
+  ['a', today, true],
+  ['b', today, false],
+  ['c', today, true],
+  ['c', released, true],
+  ['b', released, false],
+  ['a', released, true],
+] as const;
+
+beforeAll(async () => {
+  const { commit, why } = lastRelease();
+  console.log(`the last release is commit ${commit}: ${why}`);
+  await buildFirst();
+  await buildRelease(commit, directory);
+});
+afterAll(async () => {
+  await killChildren();
+  await rm(directory, { recursive: true, force: true });
+});
+
+const isJob = (line: string): boolean => line.startsWith('job ');
+
+/** Rolls forward and back, and checks every member after each step. */
+async function rollAll(cluster: RolledCluster, check: (state: State) => void): Promise<void> {
+  await cluster.startAll(released);
+  for (const [id, build, needsSnapshot] of STEPS) {
+    await cluster.roll(id, build, needsSnapshot);
+    const states = await cluster.states();
+    const longest = states
+      .map(({ lines }) => lines)
+      .reduce((a, b) => (a.length > b.length ? a : b));
+    for (const state of states) {
+      expect(state.lines).toEqual(longest.slice(0, state.lines.length));
+      check(state);
+    }
+  }
+  cluster.stopWriting();
+  const lost = (lines: readonly string[]) => cluster.acknowledged.filter((a) => !lines.includes(a));
+  const finalStates = async () =>
+    (await cluster.states()).map(({ lines, ...maps }) => ({
+      ...maps,
+      lines: lines.filter((line) => !isJob(line)),
+    }));
+  const haveAgreed = async () => {
+    const states = await finalStates();
+    for (const state of states) expect(state).toEqual(states[0]);
+    for (const { lines, memory, disk } of states) {
+      expect(lost(lines)).toEqual([]);
+      expect(lines.filter((line, at) => lines.indexOf(line) !== at)).toEqual([]);
+      for (const map of [memory, disk]) if (map) expect(lost(map.map((e) => e.key))).toEqual([]);
+    }
+  };
+  await vi.waitFor(haveAgreed, { timeout: GENEROUS_MS });
+  console.log(`${cluster.acknowledged.length} writes were acknowledged`);
+}
+
+// Side by side, as both mostly wait.
+describe.concurrent('from the last release to this code and back, under writes', () => {
+  it('three plain nodes lose no write, and apply none twice', async () => {
+    const kinds = { a: 'wal', b: 'lmdb', c: 'wal' } as const;
+    await rollAll(new RolledCluster(join(directory, 'plain'), kinds), () => {});
+  });
+
+  it('three replicas do the same, and a worker of the last release keeps its lock', async () => {
+    // Each write of the holder names its token, and each step waits for such a write.
+    const kinds = { a: 'replica', b: 'replica', c: 'replica', holder: 'holder' } as const;
+    let tokens: number[] = [];
+    await rollAll(new RolledCluster(join(directory, 'replicas'), kinds), ({ lines, isFree }) => {
+      expect(isFree).toBe(false);
+      expect(lines.filter((line) => line === 'once')).toHaveLength(1);
+      tokens = lines.filter(isJob).map((line) => Number(line.split(' ')[1]));
+      expect(tokens, 'no earlier holder of the job writes').toEqual(
+        tokens.toSorted((a, b) => a - b),
+      );
+    });
+    expect(new Set(tokens).size, 'the job was handed on').toBeGreaterThan(2);
+  });
+});
