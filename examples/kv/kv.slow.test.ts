@@ -19,7 +19,9 @@ afterEach(killChildren);
 
 describe('examples/kv', () => {
   it('is used by hand as examples/README.md says', async () => {
-    const lines = blocksOf('examples/README.md', 'sh').flatMap((text) => text.trimEnd().split('\n'));
+    const lines = blocksOf('examples/README.md', 'sh').flatMap((text) =>
+      text.trimEnd().split('\n'),
+    );
     for (const name of 'abc') expect(lines).toContain(`node dist/examples/kv/server.js ${name}`);
     await using servers = await startService(example('examples/kv/server.js'));
     const answers: string[] = [];
