@@ -10,7 +10,7 @@ import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.t
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { utf8 } from '../../internal/bytes.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
-import { asError, hasCause } from '../../raft/errors.ts';
+import { asError } from '../../raft/errors.ts';
 import { LogType } from '../../raft/ports/log.ts';
 import { IDENTITY } from '../../raft/ports/stable.ts';
 import { decodeSnapshot, encodeSnapshot } from '../../replica/events/snapshot-stream.ts';
@@ -159,9 +159,12 @@ it('a command of a newer version in the log stops the replica', async () => {
     ]);
   });
   const error = await (await start(false)).stopped;
-  expect(hasCause(error, ['ERR_NEWER_REPLICA'])).toBe(true);
+  expect(error).toMatchObject({ code: 'ERR_NEWER_REPLICA' });
   expect(error?.message).toContain(`version 1 of the commands of replicas, got 2: ${NEWER}`);
   expect(needsReset(error)).toBe(false);
+  const { text } = await quorate('status', data);
+  expect(text).toContain('ERR_NEWER_REPLICA');
+  expect(text).not.toMatch(/skipEntries|reset/);
 });
 
 it('a durableMap does not begin empty beside a database of another name', async () => {

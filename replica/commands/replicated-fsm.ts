@@ -21,6 +21,7 @@ import type { CommandOutcome, MachineVersions } from './client-session.ts';
 import { CommandRun } from './command-run.ts';
 import {
   decodeEntry,
+  type Entry,
   isMarked,
   type Nothing,
   type OpenSession,
@@ -182,7 +183,7 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
     for (const log of logs) {
       run.workOn(log);
       const isEntry = log.type === LogType.LogCommand && isMarked(log.data);
-      const entry = isEntry ? decodeEntry(log.data) : null;
+      const entry = isEntry ? this.#decode(log.data) : null;
       if (run.machine !== null && (entry?.kind !== 'command' || entry.machine !== run.machine)) {
         yield* run.flush();
         run.workOn(log);
@@ -205,6 +206,16 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
       }
     }
     yield* run.flush();
+  }
+
+  /** An entry of a newer release is no fault of the state machine, and nobody should skip it. */
+  #decode(data: Uint8Array): Entry {
+    try {
+      return decodeEntry(data);
+    } catch (error) {
+      if (error instanceof RaftError && error.code === 'ERR_NEWER_REPLICA') this.#refuse(error);
+      throw error;
+    }
   }
 
   /** Adds a command that has its turn to the run. Otherwise returns what has become of it. */
