@@ -1,13 +1,29 @@
 import type { Operation, SequentialModel } from './history.ts';
 
-/**
- * What a client may ask of a key-value store of texts. `append` adds to the end of what is there,
- * and `cas` writes only if the key has the value `from`, where `null` stands for no value.
- */
-export type KeyValueInput =
-  | Readonly<{ op: 'set' | 'append'; key: string; value: string }>
-  | Readonly<{ op: 'cas'; key: string; from: string | null; to: string }>
-  | Readonly<{ op: 'get' | 'delete'; key: string }>;
+/** What a client may ask of a key-value store of texts. */
+export type KeyValueInput = {
+  /** The key that is read or written. */
+  readonly key: string;
+} & (
+  | {
+      /** `append` adds to the end of what is there. */
+      readonly op: 'set' | 'append';
+      /** What is written. */
+      readonly value: string;
+    }
+  | {
+      /** Compare and set. */
+      readonly op: 'cas';
+      /** What must be there; `null` stands for no value. */
+      readonly from: string | null;
+      /** What is there afterwards. */
+      readonly to: string;
+    }
+  | {
+      /** Reads the value, or removes it. */
+      readonly op: 'get' | 'delete';
+    }
+);
 
 /**
  * What the store answered: `get` the value, `null` when there is none; `set` and `delete` the value
