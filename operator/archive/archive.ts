@@ -7,13 +7,9 @@ import { ReadableStream } from 'node:stream/web';
 import { createGunzip, createGzip } from 'node:zlib';
 import { RaftError } from '../../internal/raft-error.ts';
 import { Configuration } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
-import {
-  checkMetaVersion,
-  decodeSnapshotMeta,
-  encodeSnapshotMeta,
-} from '../../snapshot/file/snapshot-meta-codec.ts';
+import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
 
 /** What a backup says of itself. */
 export interface BackupInfo {
@@ -154,7 +150,6 @@ async function backupIn(files: Files): Promise<Backup> {
   const text = small.get(META);
   if (file === null || text === undefined) throw badArchive(`no ${META} and then ${STATE}`);
   const info = decodeInfo(text.toString());
-  checkMetaVersion(info.meta.version);
   if (file.header.size !== info.meta.size) {
     throw badArchive(`a ${STATE} of ${file.header.size} bytes in place of ${info.meta.size}`);
   }
@@ -195,6 +190,7 @@ function decodeInfo(text: string): BackupInfo {
       return { meta, cluster, time, ...(Stale === true && { isStale: true }) };
     }
   } catch (error) {
+    if (hasCode(error, 'ERR_UNSUPPORTED_SNAPSHOT')) throw error;
     throw badArchive(asError(error).message, error);
   }
   throw badArchive(`a ${META} with a wrong ClusterName or Time`);

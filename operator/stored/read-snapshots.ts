@@ -7,10 +7,7 @@ import { CHECKPOINT_MARK, isCheckpoint } from '../../raft/durable/checkpoint-for
 import { asError, hasCode } from '../../raft/errors.ts';
 import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { checksumOf, readMetaFile } from '../../snapshot/file/file-snapshot-reader.ts';
-import {
-  checkMetaVersion,
-  type StoredSnapshotMeta,
-} from '../../snapshot/file/snapshot-meta-codec.ts';
+import type { StoredSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
 import { newestFirst } from '../../snapshot/snapshot-name.ts';
 import { throwUnlessDamage } from './findings.ts';
 import { LOST_AND_FOUND } from './places.ts';
@@ -36,10 +33,8 @@ export interface StoredSnapshots {
 }
 
 /** Reads the description of a snapshot called `name`. */
-export async function readMeta(path: string, name: string): Promise<StoredSnapshotMeta> {
-  const stored = await readMetaFile(nodeFileSystem, path, name);
-  checkMetaVersion(stored.meta.version);
-  return stored;
+export function readMeta(path: string, name: string): Promise<StoredSnapshotMeta> {
+  return readMetaFile(nodeFileSystem, path, name);
 }
 
 /** Throws unless length and checksum of a file match its metadata. Returns the checksum. */
@@ -92,11 +87,14 @@ export function passOverDamage(error: unknown): undefined {
 }
 
 /** The snapshots whose descriptions can be read, newest first. Their states are not checked. */
-export async function listSnapshots(directory: string | null): Promise<SnapshotMeta[]> {
+export async function listSnapshots(
+  directory: string | null,
+  failed = passOverDamage,
+): Promise<SnapshotMeta[]> {
   const metas: SnapshotMeta[] = [];
   for (const name of (await namesIn(directory)).filter((one) => !one.endsWith('.tmp'))) {
     const path = join(directory ?? '', name, 'meta.json');
-    const stored = await readMeta(path, name).catch(passOverDamage);
+    const stored = await readMeta(path, name).catch(failed);
     if (stored) metas.push(stored.meta);
   }
   return metas.sort(newestFirst);

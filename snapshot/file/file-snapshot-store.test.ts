@@ -323,7 +323,7 @@ describe('a snapshot directory that was damaged', () => {
     const [garbage = '', newer = '', renamed = '', missing = ''] = ids;
     await writeFile(pathOf(garbage, 'meta.json'), '{');
     const meta = await readFile(pathOf(newer, 'meta.json'), 'utf8');
-    await writeFile(pathOf(newer, 'meta.json'), meta.replace('"Version":1', '"Version":2'));
+    await writeFile(pathOf(newer, 'meta.json'), meta.replace(/1,"ID":"[^"]*"/, '2,"ID":[]'));
     await writeFile(pathOf(renamed, 'meta.json'), meta.replace(newer, '../../elsewhere'));
     await rm(pathOf(missing, 'meta.json'));
     await writeFile(pathOf('a-file'), '');
@@ -340,6 +340,15 @@ describe('a snapshot directory that was damaged', () => {
     expect(await store.newestByName()).toMatchObject({ id: ids[4], index: 5 });
     await expect(store.open(garbage)).rejects.toThrow(/^malformed meta.json: /);
     await expect(store.open(newer)).rejects.toThrow('expected version 1 of meta.json, got 2');
+  });
+
+  it('never reaps a snapshot of a newer release', async () => {
+    const store = await openStore(1);
+    const newer = await take(store, 1);
+    await writeFile(pathOf(newer, 'meta.json'), '{"Version":2,"Index":"1"}');
+    const next = await take(store, 2);
+    await store.reapSnapshots();
+    expect((await readdir(pathOf())).sort()).toEqual([newer, next]);
   });
 
   it('loses an unreadable snapshot when enough newer ones are there (S176)', async () => {

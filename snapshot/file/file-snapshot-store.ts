@@ -5,14 +5,13 @@ import { PartLogger, type WithLogger } from '../../internal/log/part-logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import type { Configuration } from '../../raft/configuration.ts';
-import { asError, performStep } from '../../raft/errors.ts';
+import { asError, hasCode, performStep } from '../../raft/errors.ts';
 import {
   type DamageAwareSnapshotStore,
   type OpenSnapshot,
   type SnapshotIdentity,
   type SnapshotMeta,
   type SnapshotVersion,
-  SnapshotVersionMax,
   snapshotName,
 } from '../../raft/ports/snapshot.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
@@ -24,7 +23,7 @@ import {
   readMetaFile,
 } from './file-snapshot-reader.ts';
 import { FileSnapshotSink } from './file-snapshot-sink.ts';
-import { checkMetaVersion, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
+import type { StoredSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { FileWorkers } from './state-file.ts';
 
 const TEMPORARY_SUFFIX = '.tmp';
@@ -175,11 +174,9 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
    * disk's error. Go: `FileSnapshotStore.Open`.
    */
   async open(id: string): Promise<OpenSnapshot> {
-    const stored = await this.#logging('failed to get meta data to open snapshot', async () => {
-      const found = await this.#readMeta(id);
-      checkMetaVersion(found.meta.version);
-      return found;
-    });
+    const stored = await this.#logging('failed to get meta data to open snapshot', () =>
+      this.#readMeta(id),
+    );
     const path = this.#fileSystem.join(this.#pathOf(id), 'state.bin');
     const file = await this.#logging('failed to open state file', () =>
       this.#fileSystem.open(path),
@@ -196,8 +193,9 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
   }
 
   /**
-   * Removes all snapshots that are older than those of `list`, also damaged ones. On Windows, one
-   * that is being read stays until the next time. Rejects with the disk's error.
+   * Removes all snapshots that are older than those of `list`, also damaged ones, but none of an
+   * unknown version. On Windows, one that is being read stays until the next time. Rejects with the
+   * disk's error.
    * Go: `ReapSnapshots`, which never removes a snapshot with damaged metadata.
    */
   reapSnapshots(): Promise<void> {
@@ -278,26 +276,29 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
     return ages.filter((age) => age !== null).sort(newestFirst);
   }
 
-  async #allSnapshots(): Promise<SnapshotMeta[]> {
+  /** @param newer gets the names of those that a newer release has written */
+  async #allSnapshots(newer = new Set<string>()): Promise<SnapshotMeta[]> {
     const entries = await this.#logging('failed to scan snapshot directory', () =>
       this.#fileSystem.list(this.#path),
     );
     const found: SnapshotMeta[] = [];
     for (const { name, isDirectory } of entries) {
       if (!isDirectory || name.endsWith(TEMPORARY_SUFFIX)) continue;
-      const meta = await this.#readMetaOrWarn(name);
+      const meta = await this.#readMetaOrWarn(name, newer);
       if (meta !== null) found.push(meta);
     }
     return found.sort(newestFirst);
   }
 
-  async #readMetaOrWarn(name: string): Promise<SnapshotMeta | null> {
+  async #readMetaOrWarn(name: string, newer: Set<string>): Promise<SnapshotMeta | null> {
     try {
-      const { meta } = await this.#readMeta(name);
-      if (meta.version <= SnapshotVersionMax) return meta;
-      this.#logger.warn({ name, version: meta.version }, 'snapshot version not supported');
+      return (await this.#readMeta(name)).meta;
     } catch (thrown) {
-      this.#logger.warn({ name, error: asError(thrown) }, 'failed to read metadata');
+      const error = asError(thrown);
+      if (hasCode(thrown, 'ERR_UNSUPPORTED_SNAPSHOT') && 'version' in error) {
+        newer.add(name);
+        this.#logger.warn({ name, version: error.version }, 'snapshot version not supported');
+      } else this.#logger.warn({ name, error }, 'failed to read metadata');
     }
     return null;
   }
@@ -341,13 +342,14 @@ export class FileSnapshotStore implements DamageAwareSnapshotStore, WithLogger {
   }
 
   async #reap(): Promise<void> {
-    const oldestKept = (await this.#allSnapshots())[this.#retain - 1];
+    const newer = new Set<string>();
+    const oldestKept = (await this.#allSnapshots(newer))[this.#retain - 1];
     if (oldestKept === undefined) return;
     // By name: otherwise a snapshot with damaged metadata would stay forever.
     const old = (await this.#allByName()).filter((age) => newestFirst(oldestKept, age) < 0);
     for (const { id } of old) {
       const path = this.#pathOf(id);
-      if (this.#fileSystem.isHeld?.(path)) continue;
+      if (newer.has(id) || this.#fileSystem.isHeld?.(path)) continue;
       this.#logger.info({ path }, 'reaping snapshot');
       await this.#logging('failed to reap snapshot', async () => {
         // After a crash, a half-deleted snapshot must not be listed; leftovers of this name are

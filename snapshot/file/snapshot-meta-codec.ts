@@ -13,7 +13,7 @@ import {
   readString,
 } from '../../internal/readers.ts';
 import { Configuration, type Server, ServerSuffrage } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import { type SnapshotMeta, SnapshotVersionMax } from '../../raft/ports/snapshot.ts';
 import { ageOf } from '../snapshot-name.ts';
 
@@ -87,10 +87,18 @@ const readConfiguration: Reader<Configuration> = (name, value) =>
 
 const readMeta: Reader<StoredSnapshotMeta> = (name, value) => {
   const field = readGoObject(name, value);
+  // First, as the other fields of a later version may have any type.
+  const version = field('Version', readIndex, 0);
+  if (version > SnapshotVersionMax) {
+    const code = 'ERR_UNSUPPORTED_SNAPSHOT';
+    throw Object.assign(unknownVersion(code, 'meta.json', SnapshotVersionMax, version), {
+      version,
+    });
+  }
   const clusterID = field('ClusterID', readString, '');
   return {
     meta: {
-      version: field('Version', readIndex, 0),
+      version,
       id: field('ID', readString, ''),
       index: field('Index', readIndex, 0),
       term: field('Term', readIndex, 0),
@@ -107,7 +115,8 @@ const readMeta: Reader<StoredSnapshotMeta> = (name, value) => {
 /**
  * What meta.json says. Keys may be in any case, unknown ones are skipped, absent ones are zero (an
  * absent Version is version 0), as in Go. Throws a `RaftError` (`ERR_MALFORMED_SNAPSHOT_META`),
- * also for a server that lacks a key, and for numbers above 2^53-1, which are not exact.
+ * also for a server that lacks a key, and for numbers above 2^53-1, which are not exact. For a
+ * later version it throws `ERR_UNSUPPORTED_SNAPSHOT`, with that `version`.
  */
 export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   const checksum = CHECKSUM.exec(text);
@@ -117,14 +126,9 @@ export function decodeSnapshotMeta(text: string): StoredSnapshotMeta {
   try {
     return readMeta('meta', JSON.parse(text));
   } catch (cause) {
+    if (hasCode(cause, 'ERR_UNSUPPORTED_SNAPSHOT')) throw cause;
     throw malformed(asError(cause).message, { cause });
   }
-}
-
-/** Throws `ERR_UNSUPPORTED_SNAPSHOT` if the `Version` of a meta.json is above the known ones. */
-export function checkMetaVersion(version: number): void {
-  if (version <= SnapshotVersionMax) return;
-  throw unknownVersion('ERR_UNSUPPORTED_SNAPSHOT', 'meta.json', SnapshotVersionMax, version);
 }
 
 /** hashicorp/raft 1.0 added these keys together. If one alone is missing, its name is damaged. */
