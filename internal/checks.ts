@@ -25,7 +25,14 @@ export function invalidArgument(text: string): RaftError {
   return new RaftError('ERR_INVALID_ARGUMENT', text);
 }
 
-/** The error for data in a version of one of our formats that this release does not read. */
+/** True if `found` is the name of a format, such as `quorate wal 3`, with a higher number. */
+export function isLaterFormat(found: string, known: string): boolean {
+  const at = known.lastIndexOf(' ') + 1;
+  if (!found.startsWith(known.slice(0, at)) || !/^\d+$/.test(found.slice(at))) return false;
+  return Number(found.slice(at)) > Number(known.slice(at));
+}
+
+/** The error for data in a higher version of one of our formats than this release reads. */
 export function unknownVersion(
   code: RaftErrorCode,
   format: string,

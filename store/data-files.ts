@@ -1,7 +1,7 @@
 import { access, constants, readdir, stat, statfs, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { utf8ToString } from '../internal/bytes.ts';
-import { unknownVersion } from '../internal/checks.ts';
+import { isLaterFormat, unknownVersion } from '../internal/checks.ts';
 import { QUORATE } from '../internal/log/advice.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { hasCode } from '../raft/errors.ts';
@@ -25,7 +25,6 @@ export const STORE_FORMATS = {
   newLMDBStore: 'quorate lmdb 2',
 } as const;
 
-const OUR_FORMAT = /^quorate [a-z]+ \d+$/;
 const MIN_FREE_BYTES = 1 << 20;
 /** A record of a third of a page may get a whole one. */
 const PAGE_BYTES_PER_BYTE = 3;
@@ -79,7 +78,7 @@ async function readFormat(path: string): Promise<string> {
 export async function refuseNewerStore(directory: string): Promise<void> {
   const format = await readFormat(join(directory, DATA_FILE)).catch(() => '');
   const known: readonly string[] = Object.values(STORE_FORMATS);
-  if (!OUR_FORMAT.test(format) || known.includes(format)) return;
+  if (!known.some((one) => isLaterFormat(format, one))) return;
   const expected = `"${known.join('" or "')}"`;
   throw unknownVersion('ERR_STORE_VERSION', 'the directory of a store', expected, format);
 }

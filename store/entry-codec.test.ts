@@ -115,7 +115,7 @@ describe('encodeLog and decodeRecord', () => {
     );
   });
 
-  it('refuse a newer record by naming both versions, before looking at its checksum', () => {
+  it('refuse a newer record by naming both versions', () => {
     const newer = recordOf(SAMPLE);
     newer[0] = 2;
     expect(() => decodeRecord(7, newer)).toThrow(
@@ -207,7 +207,7 @@ describe('decodeValue', () => {
     record[7] = 0;
     expect(() => decodeValue(key, record, 'k')).toThrow(/^k is damaged on disk: expected checksum/);
     record[0] = 3;
-    expect(() => decodeValue(key, record, 'k')).toThrow(/^k has record version 3/);
+    expect(() => decodeValue(key, record, 'k')).toThrow(/^k is damaged on disk: expected checksum/);
     expect(() => decodeValue(key, new Uint8Array(0), 'k')).toThrow(/record version 0 does not/);
   });
 });

@@ -100,14 +100,7 @@ function seal(record: Uint8Array, view: DataView, offset: number, end: number, k
  */
 function checkEnvelope(record: Uint8Array, keySum: number, what: string | number): void {
   const version = record[0] ?? 0;
-  if (version > RECORD_VERSION) {
-    throw new RaftError(
-      'ERR_STORE_VERSION',
-      `${nameOf(what)} has record version ${version}, written by a newer release; ` +
-        `this one understands version ${RECORD_VERSION}`,
-    );
-  }
-  if (version !== RECORD_VERSION) throw corrupt(what, `record version ${version} does not exist`);
+  if (version < RECORD_VERSION) throw corrupt(what, `record version ${version} does not exist`);
   if (record.length < ENVELOPE_BYTES) {
     throw corrupt(what, `expected ${ENVELOPE_BYTES} bytes or more, got ${record.length}`);
   }
@@ -116,6 +109,14 @@ function checkEnvelope(record: Uint8Array, keySum: number, what: string | number
   if (stored !== actual) {
     const [is, ought] = [actual.toString(16), stored.toString(16)];
     throw corrupt(what, `expected checksum ${ought}, its bytes have ${is}`);
+  }
+  // Last, as nearly all garbage begins with a higher byte. Later versions keep the checksum.
+  if (version > RECORD_VERSION) {
+    throw new RaftError(
+      'ERR_STORE_VERSION',
+      `${nameOf(what)} has record version ${version}, written by a newer release; ` +
+        `this one understands version ${RECORD_VERSION}`,
+    );
   }
 }
 

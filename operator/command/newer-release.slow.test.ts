@@ -9,6 +9,7 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { crc32 } from '../../internal/checksum/crc32.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { asError } from '../../raft/errors.ts';
 import { LogType } from '../../raft/ports/log.ts';
@@ -18,7 +19,6 @@ import { durableMap, needsReset, replicatedMap, startReplica } from '../../repli
 import { HEADER } from '../../replica/map/disk/map-records.ts';
 import { CHECKSUM_BYTES, checksumOf } from '../../replica/map/disk/records.ts';
 import { openDirectory } from '../../replica/open-directory.ts';
-import { decodeSnapshotMeta, encodeSnapshotMeta } from '../../snapshot/file/snapshot-meta-codec.ts';
 import { openLMDBFile } from '../../store/lmdb/lmdb-environment.ts';
 import { addressTransport } from '../../testing/conformance/snapshot-store.ts';
 import { writeArchive } from '../archive/archive.ts';
@@ -83,10 +83,14 @@ async function quorate(...args: string[]) {
   return { exit, text: lines.join('\n') };
 }
 
-async function raiseStore(): Promise<void> {
+async function setFormat(format: string): Promise<void> {
   const file = open({ path: join(data, 'raft'), encoding: 'binary', keyEncoding: 'binary' });
-  await file.put(utf8('format'), utf8('quorate wal 4'));
+  await file.put(utf8('format'), utf8(format));
   await file.close();
+}
+
+async function raiseStore(): Promise<void> {
+  await setFormat('quorate wal 4');
   // The other files of such a store may mean anything.
   await rename(join(data, 'raft', 'log'), join(data, 'raft', 'entries'));
   await writeFile(join(data, 'raft', 'failure'), 'of another shape');
@@ -99,8 +103,11 @@ async function raiseKey(): Promise<void> {
 async function raiseMeta(): Promise<void> {
   const [newest] = await withStore(async ({ snapshots }) => snapshots.list());
   const path = join(data, 'snapshots', newest?.id ?? '', 'meta.json');
-  const { meta, crc } = decodeSnapshotMeta(await readFile(path, 'utf8'));
-  await writeFile(path, encodeSnapshotMeta({ meta: { ...meta, version: 2 }, crc }));
+  const text = '{"Version":2,"Index":"of another type","ClusterID":"0123456789abcdef"';
+  await writeFile(
+    path,
+    `${text},"MetaCRC":"${crc32(utf8(text)).toString(16).padStart(8, '0')}"}\n`,
+  );
 }
 
 /** Stores the newest snapshot once more, with another version at `at`. */
@@ -117,9 +124,9 @@ async function raiseState(at: number): Promise<void> {
   });
 }
 
-async function raiseMap(): Promise<void> {
+async function raiseMap(format = 'quorate map 3'): Promise<void> {
   const file = await openLMDBFile(join(data, 'map', 'map-1.mdb'));
-  const record = Buffer.from(`${' '.repeat(CHECKSUM_BYTES)}{"format":"quorate map 3"}`);
+  const record = Buffer.from(`${' '.repeat(CHECKSUM_BYTES)}{"format":"${format}"}`);
   record.writeUInt32BE(checksumOf(HEADER, record));
   await file.batch(() => file.put(HEADER, record));
   await file.close();
@@ -179,8 +186,9 @@ it('a durableMap does not begin empty beside a database of another name', async 
 it.each([
   ['store', false, raiseStore, 'status verify log recover reset backup restore'],
   ['meta.json', false, raiseMeta, 'verify recover reset backup'],
-  ['checkpoint', true, raiseCheckpoint, 'verify recover backup'],
-])('the verbs refuse a newer %s', async (_, isDurable, raise, verbs) => {
+  ['checkpoint', true, raiseCheckpoint, 'verify recover reset backup'],
+  ['stable key', false, raiseKey, 'verify recover reset'],
+])('the verbs refuse a newer %s, until it is given up', async (_, isDurable, raise, verbs) => {
   const [saved, next] = [join(root, 'saved.tgz'), join(root, 'next.tgz')];
   await fill(isDurable);
   await quorate('backup', data, saved);
@@ -193,6 +201,33 @@ it.each([
     expect(exit, verb).not.toBe(0);
   }
   expect(await hashes()).toEqual(before);
+  const { text } = await quorate('reset', data);
+  const [, id = ''] = /no newer release has ever run here.*--give-up (\w+)/s.exec(text) ?? [];
+  expect(await quorate('reset', data, '--give-up', id)).toMatchObject({ exit: 0 });
+  expect(await readdir(join(data, 'snapshots'))).toEqual([]);
+});
+
+it.each([
+  ['quorate wal 2', setFormat],
+  ['quorate wam 3', setFormat],
+  ['quorate map 0', raiseMap],
+])('"%s" is not taken for a newer format', async (format, change) => {
+  await fill(change === raiseMap);
+  await change(format);
+  const message = expect.stringContaining(`its format is "${format}"`);
+  await expect(start(change === raiseMap)).rejects.toMatchObject({
+    code: 'ERR_STORE_FORMAT',
+    message,
+  });
+  for (const verb of ['verify', 'reset']) {
+    expect((await quorate(verb, data)).text).not.toContain('newer release');
+  }
+});
+
+it('a stable key with a lower version is damaged', async () => {
+  await fill();
+  await withStore(async (store) => store.set(IDENTITY.key, utf8('{"version":0}')));
+  await expect(start(false)).rejects.toMatchObject({ code: 'ERR_STATE_DAMAGED' });
 });
 
 it.each([

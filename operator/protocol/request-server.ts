@@ -190,6 +190,10 @@ class AnsweringConnection implements StreamHandler, LimitedConnection {
     this.#isGreeted = true;
     if (chunk[0] === PROTOCOL_VERSION) return chunk.subarray(1);
     const format = 'the protocol of requests';
+    if ((chunk[0] ?? 0) < PROTOCOL_VERSION) {
+      const text = `expected version ${PROTOCOL_VERSION} of ${format}, got ${chunk[0]}`;
+      throw new RaftError('ERR_MALFORMED_MESSAGE', text);
+    }
     throw unknownVersion('ERR_MALFORMED_MESSAGE', format, PROTOCOL_VERSION, chunk[0]);
   }
 

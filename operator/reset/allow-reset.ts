@@ -3,7 +3,7 @@ import { printable } from '../../internal/log/printable.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { isError } from '../../internal/shapes.ts';
 import type { ServerAddress, ServerID } from '../../raft/configuration.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import type { NodeStatus } from '../../raft/node-status.ts';
 import { CONFIRM_RESET } from '../requests/confirm-reset.ts';
 import { CHANGE_MEMBERS } from '../requests/members.ts';
@@ -90,6 +90,16 @@ function noLeader({ clusterID }: Owner, heard: Heard): RaftError {
   );
 }
 
+/** A damaged version looks like that of a newer release, and only the operator can tell. */
+function newerRelease(what: string, name: string): RaftError {
+  const giveUp = `if the other servers take writes without this one, add --give-up ${name}`;
+  return refusal(
+    what,
+    'install that release, and keep the data. Only if no newer release has ever run here, the ' +
+      `version itself is damaged: ${giveUp}`,
+  );
+}
+
 /** A plain node is removed, too: it would start with its vote, and without what it has promised. */
 async function confirm({ id, clusterID }: Owner, leader: NodeStatus, ask: Ask): Promise<string> {
   const { term, configurationIndex, members, isReplica } = leader;
@@ -131,11 +141,16 @@ export async function allowReset(
       'check the directory',
     );
   }
+  const unknown = await data.unknownVersion();
+  if (unknown !== null) throw newerRelease(unknown, name);
   if (clusterID === '') {
     const advice = `if the other servers take writes without this one, add --give-up ${UNKNOWN}`;
     throw refusal('the data do not name their cluster, so no leader can confirm', advice);
   }
-  if ((await isClosed(data)) && (await data.isIntact())) {
+  const hasNeverOpened = await isClosed(data).catch((error: unknown) => {
+    throw hasCode(error, 'ERR_NEWER_REPLICA') ? newerRelease(asError(error).message, name) : error;
+  });
+  if (hasNeverOpened && (await data.isIntact())) {
     return `the cluster ${clusterID} has never opened here, so this server has no write`;
   }
   if (id === '') throw refusal('the data do not name their server', 'give its name as --id');

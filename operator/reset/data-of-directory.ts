@@ -1,7 +1,9 @@
 import { createReadStream } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { asError } from '../../raft/errors.ts';
+import { refuseNewerStore } from '../../store/data-files.ts';
 import { PageReader } from '../../store/lmdb/page-reader.ts';
-import { throwUnlessDamage } from '../stored/findings.ts';
+import { remedyFor, throwUnlessDamage } from '../stored/findings.ts';
 import { readLog } from '../stored/read-log.ts';
 import { listSnapshots, readSnapshots } from '../stored/read-snapshots.ts';
 import { readStoredEntries, readStoredRecord } from '../stored/read-store.ts';
@@ -18,7 +20,7 @@ export async function dataOfDirectory(
   stores: readonly string[],
   snapshots: string | null,
 ): Promise<StoredData> {
-  const [snapshot = null] = await listSnapshots(snapshots);
+  const [snapshot = null] = await listSnapshots(snapshots, throwUnlessDamage);
   return {
     snapshot,
     open: ({ id }) => createReadStream(join(snapshots ?? '', id, 'state.bin')),
@@ -32,6 +34,18 @@ export async function dataOfDirectory(
           await file?.close();
         }
       }
+    },
+    async unknownVersion() {
+      const found: string[] = [];
+      for (const path of stores) {
+        await refuseNewerStore(dirname(path)).catch((error) => found.push(asError(error).message));
+        await readLog(path, ({ what, remedy }) => {
+          if (remedy === 'newer-release') found.push(what);
+        }).catch(throwUnlessDamage);
+      }
+      const { bad } = await readSnapshots(snapshots);
+      const newer = bad.find(({ error }) => remedyFor(error) === 'newer-release');
+      return found[0] ?? newer?.error.message ?? null;
     },
     async isIntact() {
       let findings = (await readSnapshots(snapshots)).bad.length;

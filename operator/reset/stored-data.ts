@@ -3,6 +3,7 @@
 import { HeldReader } from '../../internal/held-reader.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
+import { asError, hasCode } from '../../raft/errors.ts';
 import { type Log, type LogStore, LogType } from '../../raft/ports/log.ts';
 import {
   newestSnapshot,
@@ -28,6 +29,8 @@ export interface StoredData {
   record<T>(record: StableRecord<T>): Promise<T>;
   /** The entries that can be read, oldest first. */
   entries(): AsyncIterable<Log>;
+  /** Names something that seems to be of a newer release; `null` if nothing does. */
+  unknownVersion(): Promise<string | null>;
   /** Reads everything. False if something is damaged. */
   isIntact(): Promise<boolean>;
 }
@@ -75,11 +78,13 @@ export async function dataOfStore(
   snapshots: SnapshotStore,
 ): Promise<StoredData> {
   let isIntact = true;
+  let unknownVersion: string | null = null;
   async function attempt<T>(read: () => T | Promise<T>): Promise<T | null> {
     try {
       return await read();
-    } catch {
+    } catch (error) {
       isIntact = false;
+      if (hasCode(error, 'ERR_STORE_VERSION')) unknownVersion ??= asError(error).message;
       return null;
     }
   }
@@ -103,6 +108,7 @@ export async function dataOfStore(
         if (entry !== null) yield entry;
       }
     },
+    unknownVersion: async () => unknownVersion,
     async isIntact() {
       const newest = await attempt(async () => {
         for await (const _ of data.entries());

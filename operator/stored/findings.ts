@@ -36,7 +36,8 @@ export const REMEDIES: Readonly<Record<Remedy, string>> = {
     'place. Check the disk.',
   'newer-release':
     'Install the release that wrote it, or a later one, and keep the data. Only if no newer ' +
-    `release has ever run here, the version itself is damaged: ${REPLACE}.`,
+    'release has ever run here, the version itself is damaged: if the others take writes, run ' +
+    `"${QUORATE} reset DIR --give-up ID". Without that flag, it names the ID.`,
 };
 
 /** The remedy for an error: data of a newer release is not damaged. */

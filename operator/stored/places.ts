@@ -65,14 +65,10 @@ async function find(
   return found;
 }
 
-/**
- * The data files in a directory or below it; also missing ones beside other files of a store. Every
- * verb finds its stores here, so none reads or moves one of a newer release (`ERR_STORE_VERSION`).
- */
+/** The data files in a directory or below it; also missing ones beside other files of a store. */
 export async function findStores(directory: string, unreadable: unknown[]): Promise<string[]> {
   if (!(await isThere(directory, 'directory'))) return [];
   const stores = await find(directory, DATA_FILE, 'file', unreadable);
-  for (const file of stores) await refuseNewerStore(dirname(file));
   if (stores.length > 0) return stores;
   for (const log of await find(directory, LOG_DIRECTORY, 'directory', unreadable)) {
     if (await hasSegments(dirname(log))) stores.push(join(dirname(log), DATA_FILE));
@@ -86,7 +82,8 @@ export async function findStores(directory: string, unreadable: unknown[]): Prom
  * Finds store and snapshots of one node. They lie in its data directory or one level below; it also
  * takes the directory of the store or of the snapshots alone, and finds the other one beside it.
  *
- * @throws NotADataDirectory when there is neither, or more than one
+ * @throws NotADataDirectory when there is neither, or more than one; `ERR_STORE_VERSION` for a
+ *   store of a newer release
  */
 export async function findPlaces(directory: string): Promise<Places> {
   if (!(await isThere(directory, 'directory'))) {
@@ -97,6 +94,7 @@ export async function findPlaces(directory: string): Promise<Places> {
   const home = isSnapshots ? dirname(path) : path;
   const unreadable: unknown[] = [];
   let stores = await findStores(home, unreadable);
+  for (const file of stores) await refuseNewerStore(dirname(file));
   let snapshots = isSnapshots ? [path] : await find(path, SNAPSHOTS, 'directory', unreadable);
   // These snapshots do not belong to any of several stores.
   if (isSnapshots && stores.length > 1) stores = [];

@@ -6,7 +6,12 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { decodeConfiguration } from '../../raft/configuration-codec.ts';
 import { asError } from '../../raft/errors.ts';
 import { LogType } from '../../raft/ports/log.ts';
-import { NEEDED_SNAPSHOT, parseRecord, type SnapshotEnd } from '../../raft/ports/stable.ts';
+import {
+  NEEDED_SNAPSHOT,
+  parseRecord,
+  type SnapshotEnd,
+  stableRecord,
+} from '../../raft/ports/stable.ts';
 import {
   checkNothingLost,
   FORMAT_KEY,
@@ -36,6 +41,18 @@ import {
 import { checkTransaction, readWatermark, type Watermark } from '../../store/watermark.ts';
 import { type Finding, remedyFor, throwUnlessDamage } from './findings.ts';
 import { NotADataDirectory } from './places.ts';
+
+/** Our other stable keys whose JSON may have a version. An application's may mean anything. */
+const VERSIONED_KEYS = [
+  'CampaignIndex',
+  'ClusterID',
+  'ClusterName',
+  'Databases',
+  'FormerMembers',
+  'MachineVersions',
+  'Recovery',
+  'Restoring',
+].map((name) => stableRecord(name, () => null, null));
 
 /** Indexes of one term without a gap, both ends included. */
 export interface Run {
@@ -222,6 +239,8 @@ async function readNumbers(file: PageReader, report: Report) {
     const what = `stable key ${JSON.stringify(name)}`;
     try {
       const bytes = decodeValue(key, record, what);
+      const versioned = VERSIONED_KEYS.find((one) => one.name === name);
+      if (versioned !== undefined && bytes.length > 0) parseRecord(versioned, bytes);
       if (name === NEEDED_SNAPSHOT.name) neededSnapshot = parseRecord(NEEDED_SNAPSHOT, bytes);
       if (name === 'CurrentTerm' || name === 'LastVoteTerm' || name === 'LogSegmentCount') {
         numbers[name] = decodeUint64(bytes, what);

@@ -116,14 +116,14 @@ export function stableRecord<T>(
 
 /**
  * The value in the bytes of a record. Throws `ERR_STATE_DAMAGED` if they have anything else, and
- * `ERR_STORE_VERSION` for an object with `version`: only later versions of a record name theirs.
+ * `ERR_STORE_VERSION` for an object with a `version` above 1: the first does not name its own.
  */
 export function parseRecord<T>({ name, read }: StableRecord<T>, bytes: Uint8Array): T {
   let version: unknown;
   try {
     const value: unknown = JSON.parse(utf8ToString(bytes));
     ({ version } = Object(value));
-    if (version === undefined) return read(name, value);
+    if (typeof version !== 'number' || version <= 1) return read(name, value);
   } catch (error) {
     throw wrapError('ERR_STATE_DAMAGED', `failed to read ${name} of the stable store`, error);
   }

@@ -1,4 +1,4 @@
-import { unknownVersion } from '../../../internal/checks.ts';
+import { isLaterFormat, unknownVersion } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { fillYoungHeap } from '../../../internal/young-heap.ts';
 import type { Position } from '../../../raft/ports/durable-fsm.ts';
@@ -74,6 +74,10 @@ export class DiskStore extends MapStore {
     this.header = JSON.parse(record.toString('utf8', CHECKSUM_BYTES));
     const { format } = this.header;
     if (format === FORMAT) return;
+    if (!isLaterFormat(String(format), FORMAT)) {
+      const text = `its format is ${JSON.stringify(format)}, expected "${FORMAT}"`;
+      throw new RaftError('ERR_STORE_FORMAT', text);
+    }
     throw unknownVersion('ERR_STORE_VERSION', 'the file of a durableMap', `"${FORMAT}"`, format);
   }
 
