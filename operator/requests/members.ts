@@ -50,7 +50,8 @@ export const TRANSFER = adminRequest(41, 'transfer', readTransfer, readNothing);
 /** Throws for a request that was meant for another cluster, which had this address before. */
 export function expectCluster(status: NodeStatus, clusterID: string): void {
   if (status.clusterID === clusterID) return;
-  const text = `expected a request of cluster ${status.clusterID}, got one of cluster ${clusterID}`;
+  const [own, other] = [status.clusterID, clusterID].map((id) => id || 'unknown');
+  const text = `expected a request of cluster ${own}, got one of cluster ${other}`;
   throw new RaftError('ERR_OTHER_CLUSTER', text);
 }
 

@@ -63,9 +63,12 @@ async function expectFitting(
   }
   const { clusterID } = leader.status;
   if (origin === clusterID || (await connection.call(leader, IS_UNUSED, null))) return;
+  const reason =
+    clusterID === ''
+      ? 'This cluster has data but no ID, so the origin of the backup cannot be checked.'
+      : `The backup is of cluster ${origin}. This is cluster ${clusterID}, which has data.`;
   throw refusal(
-    `The backup is of cluster ${origin}. This is cluster ${clusterID}, which has data.\n` +
-      `do: check file and address; if both are right, add --from-cluster ${origin}`,
+    `${reason}\ndo: check file and address; if both are right, add --from-cluster ${origin}`,
   );
 }
 
@@ -162,7 +165,8 @@ export async function restoreCluster(
   }
   const { clusterID, members } = leader.status;
   const ids = members.map(({ id }) => id).join(', ');
-  terminal.print(`This backup replaces ALL data of cluster ${clusterID} (${ids}):`);
+  const cluster = clusterID === '' ? 'this cluster' : `cluster ${clusterID}`;
+  terminal.print(`This backup replaces ALL data of ${cluster} (${ids}):`);
   for (const line of originOf(backup)) terminal.print(`  ${line}`);
   terminal.print(
     `The present state is saved to ${saveTo} first. Writes during the upload are lost.`,

@@ -159,6 +159,20 @@ it("another cluster's backup needs its ID, unless nothing was written", async ()
   expect(await restore('2', '--from-cluster', raft.clusterID())).toMatchObject({ code: 0 });
 });
 
+it('a cluster without an ID, as Go founds it, says so and names the flag', async () => {
+  const cluster = await plainCluster();
+  const leader = await cluster.leader();
+  await cluster.server(leader).raft.apply(utf8('kept'));
+  const address = cluster.addresses[leader];
+  await quorate('backup', address, file);
+  intercept('status', async (send) => ({ ...Object(await send()), clusterID: '' }));
+  const { code, err } = await quorate('restore', file, address);
+  expect([code, err]).toEqual([1, expect.stringMatching(/has data but no ID.*\ndo: .* add --/)]);
+  const flag = err.split('add ')[1]?.split(' ') ?? [];
+  const { out } = await quorate('restore', file, address, ...flag);
+  expect(out).toContain('ALL data of this cluster (a, b, c)');
+});
+
 it('replicas are saved through a pipe, and restored only into a new cluster', async () => {
   const cluster = await replicaCluster();
   const [, follower] = await cluster.roles();

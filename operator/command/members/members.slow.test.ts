@@ -115,6 +115,7 @@ describe('on plain nodes', () => {
         open.call(raft.status(), CHANGE_MEMBERS, { ...change, action: 'remove', ...wrong }),
       );
     await expect(send({ clusterID: 'x' })).rejects.toMatchObject({ code: 'ERR_OTHER_CLUSTER' });
+    await expect(send({ clusterID: '' })).rejects.toThrow('got one of cluster unknown');
     await expect(send({ term: 1 })).rejects.toMatchObject({ code: 'ERR_NOT_LEADER' });
     await expect(send({ id: 'x' })).rejects.toMatchObject({ code: 'ERR_NOT_MEMBER' });
     expect(raft.status().members).toHaveLength(3);
