@@ -8,6 +8,7 @@ import { BARRIER, END_STREAM, OPEN_BACKUP, READ_BACKUP } from '../../requests/ba
 import { STATUS } from '../../requests/status.ts';
 import { STREAM_EXPIRY_MS } from '../../requests/stream-slot.ts';
 import type { Connection, Recipient } from '../connection.ts';
+import { refuseRaftOnly } from '../members/view.ts';
 import { survey } from '../survey.ts';
 import { Exit, Failure } from '../terminal/exit.ts';
 import { PIPE, saveBackup, withProgress } from './pipes.ts';
@@ -27,15 +28,17 @@ export async function reach(connection: Connection, to: Recipient): Promise<Reac
   return { id: status.id, address: to.address, status };
 }
 
-/** The leader that a server knows. */
+/** The leader that a server knows. Throws with the advice `instead` if it takes no requests. */
 export async function leaderKnownTo(
   connection: Connection,
   server: Reached,
+  instead: string,
 ): Promise<Recipient | undefined> {
   const { leader, members } = server.status;
   if (leader === server.id) return server;
   // From this the connection learns who can pass requests on to the leader.
-  await survey(connection, server.address);
+  const found = await survey(connection, server.address);
+  refuseRaftOnly(found, leader, instead);
   return members.find(({ id }) => id === leader);
 }
 
@@ -54,14 +57,16 @@ export async function withStream<T>(
   }
 }
 
+const staleAdvice = (id: string): string => `add --stale to save what ${id} has applied`;
+
 function notCurrent(exit: Exit, { id }: Reached, reason: string): Failure {
-  const advice = `do: ask another server, or add --stale to save what ${id} has applied`;
+  const advice = `do: ask another server, or ${staleAdvice(id)}`;
   return new Failure(exit, `No backup was taken: ${id} may lack writes. ${reason}\n${advice}`);
 }
 
 /** The index of an entry that follows all writes so far. */
 async function commitBarrier(connection: Connection, server: Reached): Promise<number> {
-  const leader = await leaderKnownTo(connection, server);
+  const leader = await leaderKnownTo(connection, server, staleAdvice(server.id));
   if (leader === undefined) throw notCurrent(Exit.NoWrites, server, 'It knows no leader.');
   try {
     return await connection.call(leader, BARRIER, server.status.clusterID, STREAM_EXPIRY_MS);

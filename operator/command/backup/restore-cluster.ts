@@ -44,7 +44,7 @@ function refusal(reason: string, exit: Exit = Exit.Problem): Failure {
 async function findLeader(connection: Connection, address: string): Promise<Reached> {
   const server = await reach(connection, { id: '', address });
   if (server.status.isReplica) throw refusal(STEPS_FOR_REPLICAS);
-  const leader = await leaderKnownTo(connection, server);
+  const leader = await leaderKnownTo(connection, server, 'restore in its program');
   if (leader !== undefined) return reach(connection, leader);
   throw refusal(`${server.id} knows no leader.\ndo: ${QUORATE} status ${address}`, Exit.NoWrites);
 }

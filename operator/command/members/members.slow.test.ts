@@ -141,7 +141,7 @@ describe('on plain nodes', () => {
     expect(await said(true, 'members', 'demote', at, follower, '--timeout', timeout)).toMatch(text);
   });
 
-  it('under a leader that speaks only Raft, only a snapshot works', async () => {
+  it('under a leader that speaks only Raft, only a snapshot and a stale backup work', async () => {
     const cluster = await plainCluster((id) => ({ operator: id !== 'a' }));
     const { a, b } = cluster.addresses;
     await waitFor('a to lead', async () => {
@@ -155,6 +155,12 @@ describe('on plain nodes', () => {
     await cluster.server('a').raft.apply(Uint8Array.of(1));
     await until(() => cluster.server('b').fsm.applied.length > 0);
     expect(await said(true, 'snapshot', b)).toMatch(/^0: .*b has a snapshot/s);
+    const file = `${cluster.directories.b}.tar.gz`;
+    const backup = await said(true, 'backup', b, file);
+    expect(backup).toMatch(refusal);
+    expect(backup).toContain('do: add --stale');
+    expect(await said(true, 'backup', b, file, '--stale')).toMatch(/^0: saved/);
+    expect(await said(true, 'restore', file, b)).toMatch(refusal);
   });
 });
 

@@ -42,14 +42,18 @@ export function leaderOf(survey: Survey, clusterID: string): NodeStatus | undefi
     .sort((a, b) => b.term - a.term)[0];
 }
 
+/** Throws if the leader speaks only Raft. `instead` is what the operator can do under it. */
+export function refuseRaftOnly({ servers }: Survey, leader: ServerID, instead: string): void {
+  if (!servers.some(({ id, answer }) => id !== '' && id === leader && answer.kind === 'raft'))
+    return;
+  const advice = `${instead}, or let a quorate server lead`;
+  throw refusal(`the leader ${leader} ${ONLY_RAFT}, so it takes no such request`, advice);
+}
+
 function withoutLeader(survey: Survey, address: string, contact: NodeStatus): Failure {
   const named = survey.servers.find(({ id }) => id !== '' && id === contact.leader);
-  if (named?.answer.kind === 'raft') {
-    const advice = `make the change in the program of ${named.id}, or let a quorate server lead`;
-    return refusal(`the leader ${named.id} ${ONLY_RAFT}, so it takes no such request`, advice);
-  }
   const advice = `${QUORATE} status ${address}`;
-  if (named === undefined || named.answer.kind === 'status') {
+  if (named === undefined || !('error' in named.answer)) {
     return refusal('there is no leader, and only a leader can do this', advice, Exit.NoWrites);
   }
   const reason = `the leader ${named.id} does not answer: ${named.answer.error}`;
@@ -60,7 +64,10 @@ function withoutLeader(survey: Survey, address: string, contact: NodeStatus): Fa
 export function viewOf(survey: Survey, address: string): View {
   const contact = contactOf(survey, address);
   const leader = leaderOf(survey, contact.clusterID);
-  if (leader === undefined) throw withoutLeader(survey, address, contact);
+  if (leader === undefined) {
+    refuseRaftOnly(survey, contact.leader, `make the change in the program of ${contact.leader}`);
+    throw withoutLeader(survey, address, contact);
+  }
   const answering = survey.servers.filter(({ id, answer }) => {
     if (answer.kind !== 'status') return answer.kind === 'raft';
     const { status } = answer;
