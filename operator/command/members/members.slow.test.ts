@@ -190,3 +190,16 @@ it('lets a server lead that answers the command, before it removes the leader', 
   const { code } = await quorate('members', 'remove', cluster.addresses.a, 'a', '--yes');
   expect([code, cluster.server('c').raft.status().role]).toEqual([0, 'Leader']);
 });
+
+it('transfers to a server that speaks only Raft, but begins no change that needs it', async () => {
+  const cluster = await plainCluster((id) => ({ operator: id === 'a' }));
+  const { a } = cluster.addresses;
+  await waitFor('a to lead', async () => {
+    const leader = await cluster.leader();
+    if (leader !== 'a') await cluster.server(leader).raft.leadershipTransferToServer('a', a);
+    return leader === 'a';
+  });
+  expect(await said(true, 'members', 'remove', a, 'a')).toMatch(/^1: \nrefused: another voter/);
+  expect(await said(true, 'transfer', a, 'b')).toMatch(/^0: .*done: b leads/s);
+  expect(await cluster.leader()).toBe('b');
+});

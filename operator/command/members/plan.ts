@@ -1,3 +1,4 @@
+import { QUORATE } from '../../../internal/log/advice.ts';
 import {
   Configuration,
   ConfigurationChangeCommand,
@@ -64,7 +65,14 @@ export function planOf(view: View, wish: Wish): Plan {
     const advice = `start or remove ${down.join(', ')} first`;
     throw refusal(`writes would stop: only ${count}, which is no majority`, advice);
   }
-  return { action, id, address, view, after };
+  const plan = { action, id, address, view, after };
+  const takesRequests = (one: Server): boolean => running.has(one.id) && !view.mute.has(one.id);
+  if (needsTransfer(plan) && !after.filter(isVoter).some(takesRequests)) {
+    const reason = `another voter must lead first, and none but ${id} answers this command`;
+    const advice = `run "${QUORATE} transfer", and make the change in the program of the new leader`;
+    throw refusal(reason, advice);
+  }
+  return plan;
 }
 
 /** True if `members` have the server of the plan as the plan wants it. */

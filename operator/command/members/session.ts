@@ -6,11 +6,11 @@ import { asError, codeOf } from '../../../raft/errors.ts';
 import type { NodeStatus } from '../../../raft/node-status.ts';
 import type { Shown } from '../../requests/members.ts';
 import type { AdminRequest } from '../../requests/request.ts';
-import type { Survey } from '../../verdict/survey.ts';
+import { isForeign, type Survey, statusesOf } from '../../verdict/survey.ts';
 import type { Connection, Recipient } from '../connection.ts';
 import { survey } from '../survey.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
-import { leaderOf } from './view.ts';
+import { leaderOf, type View } from './view.ts';
 
 const LOOK_EVERY_MS = 100;
 /** After these errors, or a lost connection, a request may have had its effect, or may still have it. */
@@ -75,10 +75,13 @@ export class Session {
    * Waits for a leader that `isDecisive` accepts; `null` if none comes in time. Only a leader
    * counts that has committed its members and an entry of its own term: before that, another one
    * could be elected that has other members.
+   *
+   * @param mute servers that give no status: if one leads, the status of a follower stands for it
    */
   async untilLeader(
     before: NodeStatus,
     isDecisive: (leader: NodeStatus) => boolean,
+    mute: View['mute'] = new Set(),
   ): Promise<NodeStatus | null> {
     const endMs = systemClock.monotonicMs() + this.#timeoutMs;
     /** For each term, an entry of that term. */
@@ -87,6 +90,8 @@ export class Session {
     const addresses = [this.address, ...before.members.map(({ address }) => address)];
     for (let turn = 0; systemClock.monotonicMs() < endMs; ) {
       const found = await this.survey(addresses[turn % addresses.length]);
+      const follower = statusesOf(found).find((one) => mute.has(one.leader) && isDecisive(one));
+      if (follower !== undefined && !isForeign(before, follower)) return follower;
       const leader = leaderOf(found, before.clusterID);
       if (leader === undefined) turn += 1;
       else if (leader.lastTerm === leader.term) {

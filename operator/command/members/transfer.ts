@@ -16,17 +16,21 @@ export function successorIn({ leader, running, mute }: View): string {
   return others.find(({ id }) => running.has(id) && !mute.has(id))?.id ?? '';
 }
 
-/** Lets `id` lead, or any other voter if it is empty. Returns the new leader. */
+/**
+ * Lets `id` lead, or any other voter if it is empty. Returns the status of the new leader, or of a
+ * follower if the leader is one of `mute`.
+ */
 export async function moveLeadership(
   session: Session,
   leader: NodeStatus,
   id: string,
+  mute?: View['mute'],
 ): Promise<NodeStatus> {
   const error = await session.send(leader, TRANSFER, { ...shownOf(leader), id });
-  const next = await session.untilLeader(leader, ({ term }) => term > leader.term);
+  const next = await session.untilLeader(leader, ({ term }) => term > leader.term, mute);
   if (next === null) throw session.unknown('no new leader has answered yet', error);
-  if (id === '' ? next.id !== leader.id : next.id === id) return next;
-  throw new Failure(Exit.Problem, `not done: ${next.id} has won the election`);
+  if (id === '' ? next.leader !== leader.id : next.leader === id) return next;
+  throw new Failure(Exit.Problem, `not done: ${next.leader} has won the election`);
 }
 
 /** `quorate transfer`. */
@@ -50,5 +54,5 @@ export async function transfer(session: Session, dialogue: Dialogue, given = '')
     dialogue.print(`${names} does not answer this command, which can then change nothing more.`);
   }
   await dialogue.expectYes('Transfer the leadership?');
-  dialogue.print(`done: ${(await moveLeadership(session, leader, id)).id} leads`);
+  dialogue.print(`done: ${(await moveLeadership(session, leader, id, mute)).leader} leads`);
 }
