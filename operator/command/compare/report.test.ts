@@ -4,7 +4,7 @@ import { processTerminal } from '../terminal/terminal.ts';
 import { reportComparison } from './report.ts';
 
 /** The report on servers in groups of equal states; capitals are voters. */
-function reportOn(...states: string[]): string {
+function reportOn(states: string[], flags = {}): string {
   const groups = states.map((state) => [...state]);
   const members = groups.flat().map((id) => {
     const suffrage = id < 'a' ? ServerSuffrage.Voter : ServerSuffrage.Nonvoter;
@@ -15,15 +15,21 @@ function reportOn(...states: string[]): string {
   reportComparison(
     { ...none, index: 9, isReplica: true, leader: 'A', members, groups },
     { ...processTerminal, print: (line) => void lines.push(line) },
+    flags,
   );
   return lines.join('\n');
 }
 
 it('never advises to empty a majority of the voters', () => {
-  expect(reportOn('Cde', 'AB').match(/stop \w,/g)).toEqual(['stop C,', 'stop d,', 'stop e,']);
-  expect(reportOn('Acd', 'B')).not.toContain('quorate reset');
+  expect(reportOn(['Cde', 'AB']).match(/stop \w,/g)).toEqual(['stop C,', 'stop d,', 'stop e,']);
+  expect(reportOn(['Acd', 'B'])).not.toContain('quorate reset');
+});
+
+it('says that the advised commands need the flags that were given', () => {
+  expect(reportOn(['AB', 'C'], { tlsCert: 'cert.pem' })).toContain('needs your --tls flags');
+  expect(reportOn(['AB', 'C'])).not.toContain('--tls');
 });
 
 it.each([[['AB', 'C']], [['A', 'B', 'C']]])('restores no backup older than a write: %j', (all) => {
-  expect(reportOn(...all)).toMatch(/stop all clients.*backup \S+ right.snap.*restore right.snap/s);
+  expect(reportOn(all)).toMatch(/stop all clients.*backup \S+ right.snap.*restore right.snap/s);
 });

@@ -29,6 +29,6 @@ export function addCompare({ command, terminal, exit }: Program): void {
       const comparison = await Connection.use(flags, (connection) =>
         compareWhenFree(connection, address, flags.wait * 1000),
       );
-      exit(reportComparison(comparison, terminal));
+      exit(reportComparison(comparison, terminal, flags));
     });
 }
