@@ -4,6 +4,7 @@ import { isBytes } from '../../../internal/shapes.ts';
 import { hasCode } from '../../../raft/errors.ts';
 import { type Codec, FrameReader } from '../../../raft/typed/item-frames.ts';
 import { readHeader } from '../../../replica/commands/snapshot-format.ts';
+import { parseItem } from '../../../replica/map/map-snapshot.ts';
 import { msgpackCodec } from '../../../snapshot/msgpack-codec.ts';
 import { ageOf } from '../../../snapshot/snapshot-name.ts';
 import type { Backup, BackupInfo } from '../../archive/archive.ts';
@@ -16,7 +17,7 @@ const ENCODED: Codec = { encode: msgpackCodec.encode, decode: (bytes) => bytes }
 /** The size of one state machine. */
 interface Machine {
   readonly name: string;
-  /** `null` for a state that is no list of items. */
+  /** `null` for a state that is no list of items, and for a map: its items hold many keys each. */
   readonly items: number | null;
   readonly sizeBytes: number;
 }
@@ -27,9 +28,19 @@ export interface Inspected extends BackupInfo {
   readonly machines: readonly Machine[];
 }
 
-async function measure(name: string, list: AsyncIterable<unknown>): Promise<Machine> {
-  const machine = { name, items: 0, sizeBytes: 0 };
+function isOfMap(item: Uint8Array): boolean {
+  try {
+    parseItem(msgpackCodec.decode(item));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+async function measure(name: string, list: AsyncIterable<unknown>) {
+  const machine = { name, items: 0, sizeBytes: 0, isMap: false };
   for await (const item of list) {
+    if (machine.items === 0) machine.isMap = isBytes(item) && isOfMap(item);
     machine.items += 1;
     machine.sizeBytes += isBytes(item) ? item.length : 0;
   }
@@ -56,10 +67,13 @@ export async function inspect({ state, ...info }: Backup): Promise<Inspected> {
     const rest = await measure('(plain node)', list);
     if (rest.items === 0) names = await namesIn(first.value);
     const machines: Machine[] = [];
-    for (const name of names ?? []) machines.push(await measure(name, frames.list()));
+    for (const name of names ?? []) {
+      const { isMap, ...machine } = await measure(name, frames.list());
+      machines.push(isMap ? { ...machine, items: null } : machine);
+    }
     await frames.expectEnd();
     if (names !== null) return { ...info, isOfReplicas: true, machines };
-    const items = first.done === true ? 0 : 1 + Number(rest.items);
+    const items = first.done === true ? 0 : 1 + rest.items;
     const machine = { ...rest, items, sizeBytes: info.meta.size };
     return { ...info, isOfReplicas: false, machines: [machine] };
   } catch (error) {

@@ -190,7 +190,7 @@ it('replicas are saved through a pipe, and restored only into a new cluster', as
   await writeFile(file, Buffer.concat(chunks));
   pipeIn(file);
   expect((await quorate('inspect', '-')).out).toMatch(
-    /backup of replicas.*\(the machine\) +2 +\d+ B/s,
+    /backup of replicas.*\(the machine\) +\? +\d+ B/s,
   );
   const refused = await quorate('restore', file, address, '-y');
   expect([refused.code, refused.err]).toEqual([1, expect.stringContaining('stop every replica')]);
