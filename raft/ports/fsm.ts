@@ -85,7 +85,8 @@ export interface FSMSnapshot {
   /**
    * Writes the state to the sink, while `apply` continues. It may close the sink, but need not.
    * The snapshot fails if this throws, rejects, returns an error, or cancels the sink before it is
-   * closed. `sink` is a proxy for the sink of the store. Go: `FSMSnapshot.Persist`.
+   * closed, and if a write fails. `sink` is a proxy for the sink of the store.
+   * Go: `FSMSnapshot.Persist`.
    */
   persist(sink: SnapshotSink): MaybePromise<void>;
   /**

@@ -144,6 +144,24 @@ describe('a requested snapshot', () => {
     expect([snaps.list().length, taken]).toEqual([expected.length, expected]);
   });
 
+  const text: Uint8Array = Object('no bytes');
+  it.each<[string, (sink: SnapshotSink) => unknown]>([
+    ['does not await', (sink) => void sink.write(text)],
+    ['ignores', (sink) => Promise.allSettled([(async () => sink.write(text))()])],
+    [
+      'ignores before it closes the sink',
+      async (sink) => {
+        await Promise.allSettled([(async () => sink.write(text))()]);
+        await Promise.allSettled([sink.close()]);
+      },
+    ],
+  ])('fails with the error of a write that the FSM %s', async (_, write) => {
+    const { loop, fsm, snaps, taken } = setUp();
+    fsm.snapshot = () => ({ persist: async (sink) => void (await write(sink)), release: () => {} });
+    expect((await loop.take().error())?.message).toMatch(/^failed to persist .*Uint8Array/);
+    expect([snaps.list(), taken]).toEqual([[], []]);
+  });
+
   it.each([
     ['create', 'failed to create snapshot: no'],
     ['close', 'failed to close snapshot: no'],
