@@ -57,6 +57,11 @@ const mistakes: [keyof Raft, unknown[], string][] = [
     servers({ ...voter, suffrage: 3 }),
     'configuration.servers[0].suffrage must be a ServerSuffrage, got 3',
   ],
+  [
+    'barrier',
+    [10e9],
+    'timeout must be at most 2147483647 milliseconds, 0 to wait for ever, got 10000000000',
+  ],
   ['readIndex', [-1], 'timeout must be a number of milliseconds, 0 to wait for ever, got -1'],
   [
     'barrier',

@@ -11,6 +11,7 @@ import {
   readString,
   wholeNumber,
 } from '../internal/readers.ts';
+import { MAX_TIMER_DELAY_MS } from '../internal/time/clock.ts';
 import {
   Configuration,
   type ConfigurationChange,
@@ -27,10 +28,15 @@ export function invalidAnswer(call: string, expected: string, answer: unknown): 
   return new RaftError('ERR_STORE_ANSWER', text);
 }
 
-/** Throws unless `timeout` is a valid number of milliseconds. */
+/**
+ * Throws unless `timeout` is a valid number of milliseconds. One that no timer can wait for is
+ * something else: a date, Go's nanoseconds, or the token of a lock that the caller thinks is checked.
+ */
 export function checkTimeout(timeout: unknown): asserts timeout is number {
-  if (typeof timeout === 'number' && timeout >= 0 && timeout < Number.POSITIVE_INFINITY) return;
-  throwInvalid('timeout', 'a number of milliseconds, 0 to wait for ever', timeout);
+  const isNumber = typeof timeout === 'number' && timeout >= 0;
+  if (isNumber && timeout <= MAX_TIMER_DELAY_MS) return;
+  const amount = isNumber ? `at most ${MAX_TIMER_DELAY_MS}` : 'a number of';
+  throwInvalid('timeout', `${amount} milliseconds, 0 to wait for ever`, timeout);
 }
 
 /** Reads the option `unchecked`; throws unless it is a boolean. */

@@ -62,6 +62,10 @@ describe('validateConfig', () => {
     [{ snapshotInterval: 4.9 }, 'SnapshotInterval is too low'],
     [{ leaderLeaseTimeout: 4.9 }, 'LeaderLeaseTimeout is too low'],
     [{ diskTimeout: 4.9 }, 'DiskTimeout is too low'],
+    [
+      { electionTimeout: 1e9 },
+      'expected ElectionTimeout in milliseconds, up to 86400000, got 1000000000: only Go counts nanoseconds',
+    ],
     [{ slowApplyThreshold: -1 }, 'SlowApplyThreshold is too low'],
     [
       { leaderLeaseTimeout: 1500 },

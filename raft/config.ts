@@ -276,6 +276,9 @@ const READERS: Readonly<Record<keyof Config, Reader<unknown>>> = {
   random: withMethods('next'),
 };
 
+/** A day. Go's durations are a million times larger, so 100 ms in Go's unit is above it. */
+const MAX_ELECTION_TIMEOUT_MS = 86_400_000;
+
 /** The keys that a config may have. */
 const CONFIG_KEYS: readonly string[] = Object.keys(READERS);
 
@@ -298,6 +301,10 @@ export function validateConfig(config: Config): void {
   if (config.localID === '') throw invalidConfig('LocalID cannot be empty');
   if (config.heartbeatTimeout < 5) throw invalidConfig('HeartbeatTimeout is too low');
   if (config.electionTimeout < 5) throw invalidConfig('ElectionTimeout is too low');
+  if (config.electionTimeout > MAX_ELECTION_TIMEOUT_MS) {
+    const text = `expected ElectionTimeout in milliseconds, up to ${MAX_ELECTION_TIMEOUT_MS}`;
+    throw invalidConfig(`${text}, got ${config.electionTimeout}: only Go counts nanoseconds`);
+  }
   if (config.commitTimeout < 1) throw invalidConfig('CommitTimeout is too low');
   if (config.maxAppendEntries <= 0) throw invalidConfig('MaxAppendEntries must be positive');
   if (config.maxAppendEntries > 1024) throw invalidConfig('MaxAppendEntries is too large');

@@ -26,7 +26,7 @@ import { checkTimeout } from './arguments.ts';
  * ```
  */
 export interface TimeoutOptions {
-  /** Milliseconds, 0 or more; 0 means no limit. Default: 0 for a node, 10,000 for a replica. */
+  /** Milliseconds, below 2^31; 0 means no limit. Default: 0 for a node, 10,000 for a replica. */
   readonly timeout?: number | undefined;
   /** When it is aborted, the call fails with `ERR_ABORTED`; the signal's reason is the `cause`. */
   readonly signal?: AbortSignal | undefined;
