@@ -12,7 +12,8 @@ import { BuiltInMachine } from './built-in.ts';
 
 /**
  * Your data, and how a command changes it. All replicas apply the same commands in the same order.
- * Until its first command, a state machine is in no snapshot.
+ * Until its first command, a state machine is in no snapshot. Write `satisfies StateMachine` after
+ * yours: as the type of a variable, this hides the types of your commands and responses.
  */
 export interface StateMachine {
   /**

@@ -163,6 +163,7 @@ it.each([
   ['lock', ['x', { ifAvailable: true }], /^options has no key "ifAvailable"/],
   ['singleton', [() => {}, undefined, {}], /^name must be .* got a function/],
   ['singleton', ['x', Promise.resolve(), {}], /^job must be a function/],
+  ['once', ['x', async function* () {}, {}], /^job must be .* got a generator function/],
   ['once', ['x', () => {}, { keep: -1 }], /^keep must be/],
   ['once', ['x', () => {}, { interrupted: 'never' }], /^interrupted must be/],
 ] as const)('%s refuses %j', async (method, given, message) => {

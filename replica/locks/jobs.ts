@@ -1,4 +1,4 @@
-import { describe, readOptions, throwInvalid } from '../../internal/checks.ts';
+import { describe, invalidArgument, readOptions, throwInvalid } from '../../internal/checks.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { Clock } from '../../internal/time/clock.ts';
@@ -111,6 +111,10 @@ export class Jobs {
 
 function checkJob(job: unknown): void {
   if (typeof job !== 'function') throwInvalid('job', 'a function', job);
+  // Its call would run none of its code, and the job would count as done.
+  if (/GeneratorFunction$/.test(Object(job)[Symbol.toStringTag] ?? '')) {
+    throw invalidArgument('job must be a plain or async function, got a generator function');
+  }
 }
 
 /** A job whose signal is aborted may have returned with half of its work done. */
