@@ -137,7 +137,11 @@ describe('a replica with damaged data', () => {
     expect(await quorate('recover', dataOf('a'), '--yes')).toMatchObject({ code: 0 });
     await start('a');
     const [, giveUp = ''] = /--give-up (\w+)/.exec((await quorate('reset', dataOf('b'))).err) ?? [];
-    expect(await quorate('reset', dataOf('b'), '--give-up', giveUp)).toMatchObject({ code: 0 });
+    const out = expect.stringMatching(/restore FILE DIR" before you start/);
+    expect(await quorate('reset', dataOf('b'), '--give-up', giveUp)).toMatchObject({
+      code: 0,
+      out,
+    });
     const b = await start('b');
     await waitFor('ready', async () => b.replica.ready);
     expect(b.map.get('second')).toBe('abc');

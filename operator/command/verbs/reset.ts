@@ -23,6 +23,9 @@ interface ResetFlags extends ConnectionFlags {
 }
 
 const START_REPLICA = 'do: start the replica: it joins, and gets everything from the others';
+const RESTORE_FIRST =
+  `do: if you restore a backup of replicas, run "${QUORATE} restore FILE DIR" before you start ` +
+  'any of them. Otherwise they begin an empty cluster';
 const START_ANY =
   'do: a replica (startReplica): start it, and it joins by itself. A plain node: start it only ' +
   `when it is no member ("${QUORATE} members remove"), then "${QUORATE} members add"`;
@@ -72,6 +75,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
       : error;
   });
   const moved = movedTo.map((path) => `moved: to ${path}`);
+  if (giveUp !== '') steps = [RESTORE_FIRST, ...steps];
   for (const line of [`ok: ${reason}`, ...moved, ...steps]) terminal.print(printable(line));
   await noteOwner(directory, terminal);
 }
