@@ -97,6 +97,7 @@ async function perform(server: Server, op: string, text: string): Promise<unknow
   const raft = server.raft();
   if (raft === null) throw new Error('expected a node that has started');
   if (op === 'leader') return raft.leaderWithID().id;
+  if (op === 'lastIndex') return raft.lastIndex();
   if (op === 'snapshot') return void (await raft.snapshot());
   if (op === 'transfer') return await raft.leadershipTransferToServer(text, peers[text] ?? '');
   throw new Error(`expected a known op, got ${op}`);

@@ -59,7 +59,7 @@ export class RolledCluster {
   async roll(id: string, build: Build, needsSnapshot: boolean): Promise<void> {
     await this.#stop(id);
     await this.#writes('');
-    if (needsSnapshot) await this.#snapshots();
+    if (needsSnapshot) await this.#compact();
     const member = await this.#start(id, build);
     const hasInstalled = async () => member.log.includes('Installed remote snapshot');
     if (needsSnapshot) await this.#until(`${id} to install a snapshot`, hasInstalled);
@@ -136,6 +136,19 @@ export class RolledCluster {
     const take = (id: string) => this.#ask(id, 'snapshot').then(() => true);
     const ids = [...this.#running.keys()];
     await Promise.all(ids.map((id) => this.#until(`a snapshot of ${id}`, () => take(id))));
+  }
+
+  /** Deletes the entries that a stopped member lacks. A leader keeps them for a while. */
+  async #compact(): Promise<void> {
+    for (const [id, member] of this.#running) {
+      if (this.#kinds[id] === 'holder') continue;
+      const lacked = Number(await this.#ask(id, 'lastIndex'));
+      await this.#until(`${id} to compact its log beyond ${lacked}`, async () => {
+        await this.#ask(id, 'snapshot');
+        const compacted = [...member.log.matchAll(/compacting logs: from=\d+ to=(\d+)/g)];
+        return Number(compacted.at(-1)?.[1]) > lacked;
+      });
+    }
   }
 
   async #ask(id: string, op: string, text = ''): Promise<unknown> {
