@@ -10,9 +10,11 @@ it('does not take pages that a running server has used again for damage', async 
   const store = await newLMDBStore({ path });
   onTestFinished(() => store.close());
   await store.storeLog(logOf(1, 1));
-  const openedEarlier = await PageReader.open(`${path}/data.mdb`);
+  // The command opens the file three times: twice for its format, and then for its entries.
+  const openedEarlier = await Promise.all([1, 2, 3].map(() => PageReader.open(`${path}/data.mdb`)));
   for (let index = 2; index <= 20; index += 1) await store.storeLog(logOf(index, 1));
-  vi.spyOn(PageReader, 'open').mockResolvedValueOnce(openedEarlier);
+  const open = vi.spyOn(PageReader, 'open');
+  for (const reader of openedEarlier) open.mockResolvedValueOnce(reader);
   const damaged = vi.fn();
   const selected = selectFromDirectory(path, { from: null, count: 5 }, damaged);
   await expect(selected).rejects.toThrow(/^a node writes to .*: give its address/);
