@@ -73,7 +73,7 @@ describe('quorate recover', () => {
     // A server stores the cluster ID only when it knows that its entry is committed.
     for (const { fsm } of [a, b, c]) await expect.poll(() => fsm.applied, SOON).toContain('kept');
     const oldID = a.raft.clusterID();
-    expect(await run('a', ['--yes'])).toMatch(/^2: .*(already open|stop it first)/s);
+    expect(await run('a', ['--yes'])).toMatch(/^1: refused: .*do: stop the server first/s);
     await a.stop();
     expect(await run('a', ['--yes'])).toMatch(/^1: .*refused: .*start this server as it is/s);
     await Promise.all([b.stop(), c.stop()]);
@@ -85,12 +85,19 @@ describe('quorate recover', () => {
     const unchanged = await startNode('a');
     expect(unchanged.raft.clusterID()).toBe(oldID);
     await unchanged.stop();
-    expect(await run('a', [], 'c, b')).toMatch(/^0: /);
+    const steps = new RegExp(`^0: .*reset DIR --give-up ${oldID}".*without bootstrapCluster`, 's');
+    expect(await run('a', [], 'c, b')).toMatch(steps);
     const recovered = await startNode('a');
     expect(recovered.fsm.applied).toContain('kept');
     expect(await run('b', ['--yes'])).toMatch(/^1: .*a belongs to another cluster/s);
     await truncate(join(directory, 'c', 'raft', 'data.mdb'), 100);
     expect(await run('c', ['--yes'])).toMatch(/^1: .*the data are damaged/s);
+    await recovered.stop();
+    const reset = (id: Name) =>
+      quorateAnswering([], 'reset', join(directory, id), '--give-up', oldID);
+    expect((await reset('a')).err).toMatch(/^refused: .*needs no reset: start it/s);
+    expect((await reset('b')).code).toBe(0);
+    expect((await reset('b')).out).toMatch(/empty already.*--map.*without bootstrapCluster/s);
   });
 
   it('refuses a directory without data', async () => {

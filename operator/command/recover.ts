@@ -34,10 +34,15 @@ const WITH_DATABASE = [
   'do: keep the database of this server; the others get new ones after their reset',
 ];
 
-const NEXT_STEPS = [
-  `do: start this server. Then run "${QUORATE} reset DIR" for the others, and start them: replicas join by themselves; without startReplica, call addVoter() for each`,
-  'do: never start a server on the data of the old cluster again',
-];
+/** With the old ID, the reset refuses a server that has joined the new cluster meanwhile. */
+function nextSteps(oldID: string): string[] {
+  const reset = `${QUORATE} reset DIR${oldID === '' ? '' : ` --give-up ${oldID}`}`;
+  return [
+    'do: start this server. Empty replicas may keep running: they join by themselves, and need no reset',
+    `do: only where a server still has OLD data, stop it and run "${reset}". Never start a server on that data again`,
+    'do: start the servers that are down. Start plain nodes without bootstrapCluster, and call addVoter() for each',
+  ];
+}
 
 function describe({ member: { id, address, suffrage }, status }: Answer): string {
   if (isError(status)) {
@@ -94,7 +99,7 @@ async function request(
   await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
   const hasDatabase = (await readRecord(stores.stable, DATABASES)).length > 0;
   const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
-  for (const line of [...outcome, ...NEXT_STEPS]) terminal.print(line);
+  for (const line of [...outcome, ...nextSteps(survivor.clusterID)]) terminal.print(line);
 }
 
 /**

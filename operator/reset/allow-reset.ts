@@ -84,7 +84,7 @@ function noLeader({ clusterID }: Owner, heard: Heard): RaftError {
       `server (${answers.join('; ') || 'the data name no member: give an --address'})`,
     // Servers that start with their old data would go on as the old cluster.
     other === undefined
-      ? `${start}. Only if this data may be lost, as after one of those two, ${giveUp}`
+      ? `${start}. Only if this data is from BEFORE one of those two, or may be lost, ${giveUp}`
       : `if ${other.id} was recovered or restored, start no server with old data, and ${giveUp}. ` +
           `Otherwise ${start}`,
   );
@@ -138,7 +138,7 @@ export async function allowReset(
   if (giveUp !== '') {
     throw refusal(
       `expected data of the cluster ${giveUp}, got those of ${name}`,
-      'check the directory',
+      'check the directory. A server that has joined the new cluster needs no reset: start it',
     );
   }
   const unknown = await data.unknownVersion();

@@ -32,10 +32,11 @@ export function replacement({ leader, reference }: ClusterView, server: ServerVi
   if (leader === null) return [];
   const restart = `stop ${id}, run ${command('reset', 'DIR')} there, and start it`;
   if (reference?.isReplica) return [`${restart}: it joins by itself`];
-  if (leader.status === null) return [`remove ${id} on ${leader.id}`, restart, 'add it again'];
+  const start = `${restart} without bootstrapCluster`;
+  if (leader.status === null) return [`remove ${id} on ${leader.id}`, start, 'add it again'];
   return [
     command('members', 'remove', leader.address, id),
-    restart,
+    start,
     addCommand(leader.address, server),
   ];
 }

@@ -40,12 +40,15 @@ function recovery({ servers, clusterID }: ClusterView): string[] {
   const { id, address } = survivor;
   const others = servers.filter((one) => one.isMember && one !== survivor);
   const adds = others.map((other) => addCommand(address, other)).join(' and ');
+  // Empty replicas have joined by then, and have votes: stopping them would end the writes again.
+  const rejoin = newest.isReplica
+    ? 'Empty replicas may keep running, and join by themselves; start those that are down'
+    : `Start ${namesOf(others)} without bootstrapCluster; then run ${adds}`;
   // One step, so that nobody follows a part of it without its condition.
   return [
     `ONLY if they are gone for good: stop ${id}, run ${command('recover', 'DIR')} there with its ` +
-      `data directory, and start it. Then stop ${namesOf(others)}, run ` +
-      `${command('reset', 'DIR')} for any old data, and start them` +
-      `${newest.isReplica ? '' : `; then run ${adds}`}. ${id} has ` +
+      `data directory, and start it. Reset only servers that still have OLD data, as recover ` +
+      `says. ${rejoin}. ${id} has ` +
       `the newest log, up to entry ${shownCount(newest.lastIndex)}; later writes are lost`,
   ];
 }

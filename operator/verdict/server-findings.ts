@@ -84,7 +84,9 @@ function otherCluster(cluster: ClusterView, { id, address, answer }: ServerView)
       'otherwise choose one, send your clients only there, and stop the servers of the other. ' +
         'Their data may have writes that the chosen one lacks',
       `then run ${command('reset', 'DIR')} for those servers, and start them` +
-        (cluster.reference?.isReplica ? '' : `, and add them by ${command('members', 'add')}`),
+        (cluster.reference?.isReplica
+          ? ''
+          : ` without bootstrapCluster, and add them by ${command('members', 'add')}`),
     ],
   };
 }

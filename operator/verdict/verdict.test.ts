@@ -224,6 +224,15 @@ it('advises to start no server with old data beside a recovered cluster', () => 
   expect(finding?.advice.join('\n')).toMatch(/recovered.*reset DIR.* b and c\nstart b and c/);
 });
 
+it('stops no empty replica after a recovery, and lets no plain node bootstrap', () => {
+  const replicas = adviceOf({ a: LEADERLESS, b: NO_DATA, c: NO_DATA });
+  expect(replicas).toMatch(/only servers that still have OLD data.*may keep running/);
+  expect(replicas).not.toMatch(/stop [bc]/);
+  const majority = { a: { ...LEADERLESS, ...PLAIN }, b: SILENT, c: SILENT };
+  expect(adviceOf(majority)).toContain('Start b, c without bootstrapCluster');
+  expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toContain('start it without bootstrapCluster');
+});
+
 it('lets replicas join by themselves, and has plain nodes removed and added', () => {
   expect(adviceOf({ c: NO_DATA })).toMatch(/^wait: it joins by itself/);
   expect(adviceOf({ all: PLAIN, c: PLAIN_EMPTY })).toMatch(/remove \S+ c`\n.*\n.*members add/);

@@ -48,11 +48,8 @@ it('two of three disks lost', async () => {
   await drill.cluster.stop('a', 'SIGTERM');
   expect(await drill.quorate('recover', drill.data('a'), '--yes')).toMatchObject({ code: 0 });
   await drill.cluster.start('a');
-  expect(said).toMatch(
-    /stop (b, c|c, b), run `npx --no-install quorate reset DIR` for any old data/,
-  );
-  await drill.loseDisk('b');
-  for (const name of ['b', 'c']) await drill.cluster.start(name);
+  expect(said).toContain('Empty replicas may keep running, and join by themselves');
+  await drill.cluster.start('c');
   expect(await drill.lostKeys()).toEqual([]);
 });
 

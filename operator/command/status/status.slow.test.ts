@@ -103,6 +103,8 @@ it('watches until Ctrl-C, with one line of JSON each time', async () => {
 });
 
 it('refuses what is neither an address nor a directory', async () => {
-  const err = 'expected host:port or a data directory, got nowhere, which does not exist';
+  const err = expect.stringMatching(
+    /^expected .*nowhere, which does not exist\ndo: .*disk is lost/,
+  );
   expect(await quorate('status', 'nowhere')).toEqual({ code: 2, out: '', err });
 });

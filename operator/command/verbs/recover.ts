@@ -1,5 +1,7 @@
+import { asError, hasCode } from '../../../raft/errors.ts';
 import { withConnectionFlags } from '../connection.ts';
 import { recover } from '../recover.ts';
+import { refusal } from '../terminal/exit.ts';
 import { noteOwner } from './owner.ts';
 import { addVerb, type Program } from './verb.ts';
 
@@ -10,7 +12,10 @@ export function addRecover({ command, terminal }: Program): void {
     .option('-y, --yes', 'silent members are lost for good')
     .option('--cancel', 'take the request back before the next start')
     .action(async (directory, flags) => {
-      await recover(directory, flags, terminal);
+      await recover(directory, flags, terminal).catch((error: unknown) => {
+        if (!hasCode(error, 'ERR_STORE_LOCKED')) throw error;
+        throw refusal(asError(error).message, 'stop the server first');
+      });
       await noteOwner(directory, terminal);
     });
 }

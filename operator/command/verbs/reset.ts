@@ -28,7 +28,9 @@ const RESTORE_FIRST =
   'any of them. Otherwise they begin an empty cluster';
 const START_ANY =
   'do: a replica (startReplica): start it, and it joins by itself. A plain node: start it only ' +
-  `when it is no member ("${QUORATE} members remove"), then "${QUORATE} members add"`;
+  `when it is no member ("${QUORATE} members remove") and without bootstrapCluster, then ` +
+  `"${QUORATE} members add"`;
+const OTHER_MAPS = 'do: if it has a durableMap outside of this directory, repeat this with --map';
 
 /** The state machines that have a database, as far as the newest checkpoint names them. */
 async function durableMachines(data: StoredData): Promise<string[]> {
@@ -56,7 +58,7 @@ async function reset(directory: string, flags: ResetFlags, terminal: Terminal): 
     if ((await filledOf([map])).length > 0) continue;
     throw refusal(`expected the directory of a durableMap, got ${map}`);
   }
-  let steps = [START_ANY];
+  let steps = maps.length === 0 ? [OTHER_MAPS, START_ANY] : [START_ANY];
   const { reason, movedTo } = await Connection.use(flags, (connection) => {
     const ask: Ask = (address, ...rest) => connection.call({ id: '', address }, ...rest);
     return resetDirectory(

@@ -15,6 +15,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 import { addVerb, type Program } from './verb.ts';
 
 const WATCH_INTERVAL_MS = 1000;
+const IF_LOST = 'do: check the path, or see "A disk is lost" in docs/when-things-go-wrong.md';
 const EXITS: Record<Health, Exit> = {
   HEALTHY: Exit.Good,
   'AT RISK': Exit.Problem,
@@ -79,7 +80,7 @@ export function addStatus({ command, terminal, exit }: Program): void {
       const found = isAddress(target) ? null : await stat(target).catch(nullIfMissing);
       const isDirectory = found?.isDirectory() === true;
       if (!isDirectory && !isAddress(target)) {
-        const what = found === null ? 'does not exist' : 'is a file';
+        const what = found === null ? `does not exist\n${IF_LOST}` : 'is a file';
         const text = `expected host:port or a data directory, got ${target}, which ${what}`;
         throw new Failure(Exit.CouldNotAsk, text);
       }
