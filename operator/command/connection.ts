@@ -41,6 +41,12 @@ export interface ConnectionFlags {
   readonly header?: string;
 }
 
+/** Advice does not repeat the flags: their files may be pipes, and it may run on another machine. */
+export function flagsReminder({ tlsCert, header }: ConnectionFlags): string[] {
+  if ((tlsCert ?? header) === undefined) return [];
+  return ['Each of these commands needs your --tls flags or --header too.'];
+}
+
 /** Adds the {@link ConnectionFlags} to a verb. */
 export function withConnectionFlags(verb: Command): Command {
   return verb

@@ -4,7 +4,7 @@ import { shownCount } from '../../../internal/log/units.ts';
 import { type Server, type ServerID, ServerSuffrage } from '../../../raft/configuration.ts';
 import { nameOfMachine } from '../../../replica/commands/version-table.ts';
 import type { Digest } from '../../compare/digest.ts';
-import type { ConnectionFlags } from '../connection.ts';
+import { type ConnectionFlags, flagsReminder } from '../connection.ts';
 import { Exit } from '../terminal/exit.ts';
 import { tableOf } from '../terminal/format.ts';
 import type { Terminal } from '../terminal/terminal.ts';
@@ -147,16 +147,14 @@ function findingOf(comparison: Comparison): Finding {
 export function reportComparison(
   comparison: Comparison,
   terminal: Terminal,
-  { tlsCert, header }: ConnectionFlags,
+  flags: ConnectionFlags,
 ): Exit {
   const { word, text, exit, details } = findingOf(comparison);
   const at = `Compared at entry ${shownCount(comparison.index)}.`;
   terminal.print(`${terminal.style(['bold', COLOURS[word]], word)}  ${text} ${at}`);
   for (const [id, reason] of comparison.skipped) terminal.print(`${id} not compared: ${reason}`);
   for (const line of details) terminal.print(line);
-  // The flags are not repeated: their files may be pipes, and a reset runs on another machine.
-  if (word === 'DIFFERENT' && (tlsCert ?? header) !== undefined)
-    terminal.print('Each of these commands needs your --tls flags or --header too.');
+  if (word === 'DIFFERENT') for (const line of flagsReminder(flags)) terminal.print(line);
   if (word === 'INCOMPLETE')
     terminal.print('do: compare again when all servers answer, and are up to date');
   return exit;

@@ -102,6 +102,11 @@ it('watches until Ctrl-C, with one line of JSON each time', async () => {
   expect(lines.map((line) => JSON.parse(line).health)).toEqual(['UNKNOWN', 'UNKNOWN']);
 });
 
+it('says that the advised commands need the flags that were given', async () => {
+  expect((await quorate('status', '127.0.0.1:1', '--header', '1')).out).toMatch(/--header too/);
+  expect((await quorate('status', '127.0.0.1:1')).out).not.toMatch(/--header too/);
+});
+
 it('refuses what is neither an address nor a directory', async () => {
   const err = expect.stringMatching(
     /^expected .*nowhere, which does not exist\ndo: .*disk is lost/,

@@ -1,11 +1,17 @@
 import { stat } from 'node:fs/promises';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { QUORATE } from '../../../internal/log/advice.ts';
 import { nullIfMissing } from '../../../store/data-files.ts';
 import { isAddress } from '../../stored/places.ts';
 import { verdictOf } from '../../verdict/verdict.ts';
 import type { Health } from '../../verdict/verdict-types.ts';
-import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';
+import {
+  Connection,
+  type ConnectionFlags,
+  flagsReminder,
+  withConnectionFlags,
+} from '../connection.ts';
 import { directoryFinding, NO_FAILURE } from '../status/directory.ts';
 import { findingLines, statusLines } from '../status/lines.ts';
 import { examine } from '../survey.ts';
@@ -58,6 +64,8 @@ function showCluster(address: string, flags: Flags, terminal: Terminal): Promise
     const show = async (): Promise<Exit> => {
       const verdict = verdictOf(await examine(connection, address));
       const lines = flags.json ? [jsonOf(verdict)] : statusLines(verdict, terminal.style);
+      const advice = verdict.findings.flatMap((finding) => finding.advice).join();
+      if (!flags.json && advice.includes(QUORATE)) lines.push(...flagsReminder(flags));
       if (flags.watch && !flags.json) {
         terminal.clear?.();
         lines.push('', terminal.style('dim', new Date(verdict.timeMs).toISOString()), '');
