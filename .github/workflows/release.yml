@@ -15,6 +15,8 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
       - uses: actions/setup-node@v4
         with:
           node-version: 24
@@ -26,6 +28,7 @@ jobs:
           go-version: stable
           cache-dependency-path: dev/interop/go/*/*.sum
       - run: .ci/run
+      - run: npx vitest run --mode=built dev/release/upgrade
       - uses: actions/upload-pages-artifact@v3
         with:
           path: docs/api

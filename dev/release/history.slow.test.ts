@@ -27,6 +27,8 @@ it('finds the last release by its tag, or else by its fixtures', async (context)
   git(['update-ref', 'refs/tags/v1.0.0-rc.1', candidate], directory);
   git(['update-ref', 'refs/tags/v1.0.0', final], directory);
   expect(lastRelease(directory).commit).toBe(final);
+  git(['tag', 'v1.1.0'], directory);
+  expect(lastRelease(directory).commit, 'a release is not compared with itself').toBe(final);
 
   git(['clone', '--depth=1', pathToFileURL(directory).href, 'shallow'], directory);
   expect(() => lastRelease(join(directory, 'shallow'))).toThrow('got a shallow clone');

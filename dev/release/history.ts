@@ -17,8 +17,8 @@ export function lastRelease(cwd = ROOT): { readonly commit: string; readonly why
   if (git(['rev-parse', '--is-shallow-repository'], cwd) === 'true') {
     throw new Error('expected the whole history, got a shallow clone: run "git fetch --unshallow"');
   }
-  if (git(['tag', '--merged', 'HEAD', '--list', 'v[0-9]*'], cwd) !== '') {
-    const tag = git(['describe', '--tags', '--abbrev=0', '--match', 'v[0-9]*'], cwd);
+  if (git(['tag', '--merged', 'HEAD', '--no-contains', 'HEAD', '--list', 'v[0-9]*'], cwd) !== '') {
+    const tag = git(['describe', '--tags', '--abbrev=0', '--match', 'v[0-9]*', 'HEAD^'], cwd);
     return { commit: git(['rev-parse', `${tag}^{commit}`], cwd), why: `it has the tag ${tag}` };
   }
   const commit = git(['log', '-1', '--format=%H', '--', RELEASES], cwd);
