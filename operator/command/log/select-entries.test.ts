@@ -10,8 +10,8 @@ it('does not take pages that a running server has used again for damage', async 
   const store = await newLMDBStore({ path });
   onTestFinished(() => store.close());
   await store.storeLog(logOf(1, 1));
-  // The command opens the file three times: twice for its format, and then for its entries.
-  const openedEarlier = await Promise.all([1, 2, 3].map(() => PageReader.open(`${path}/data.mdb`)));
+  // The command opens the file twice: for its format, and then for its entries.
+  const openedEarlier = await Promise.all([1, 2].map(() => PageReader.open(`${path}/data.mdb`)));
   for (let index = 2; index <= 20; index += 1) await store.storeLog(logOf(index, 1));
   const open = vi.spyOn(PageReader, 'open');
   for (const reader of openedEarlier) open.mockResolvedValueOnce(reader);
