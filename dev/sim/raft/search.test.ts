@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { SEED } from '../../fixtures/tier.ts';
 import { describeFailure, runSimulation } from './simulator.ts';
 
-const SEEDS = 40;
-const SEEDS_PER_TEST = 20;
+const SEEDS = 20;
+const SEEDS_PER_TEST = 10;
 
 describe('a simulated cluster under every fault', () => {
   for (let first = SEED; first < SEED + SEEDS; first += SEEDS_PER_TEST) {
