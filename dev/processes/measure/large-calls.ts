@@ -16,6 +16,8 @@ export interface LargeCalls {
   fill(keys: number): Promise<void>;
   /** Answers with its milliseconds. */
   checkpoint(none: null): Promise<number>;
+  /** Takes a checkpoint, and leaves a short log until the next start. */
+  compact(none: null): Promise<void>;
   /** Starts writers on random keys. With `reports`, each acknowledgement is a message. */
   beginWrites(writers: { count: number; pauseMs: number; reports: boolean }): Promise<void>;
   /** Answers with the number of writes. */

@@ -53,6 +53,11 @@ async function checkpoint(): Promise<number> {
   return performance.now() - fromMs;
 }
 
+async function compact(): Promise<void> {
+  replica.raft?.reloadConfig({ ...replica.raft.reloadableConfig(), trailingLogs: 16 });
+  await checkpoint();
+}
+
 async function fill(from: number, to: number): Promise<void> {
   let next = from;
   const filler = async (): Promise<void> => {
@@ -70,15 +75,15 @@ async function fill(from: number, to: number): Promise<void> {
 
 const calls: LargeCalls = {
   checkpoint,
+  compact,
   async ready() {
     await replica.sync(NO_LIMIT_MS);
     return { startMs, readyMs: performance.now() - beginMs, keys: map.size, installed };
   },
   async fill(keys) {
-    replica.raft?.reloadConfig({ ...replica.raft.reloadableConfig(), trailingLogs: 16 });
     for (let from = map.size; from < keys; from = map.size) {
       await fill(from, Math.min(keys, from + KEYS_PER_CHECKPOINT));
-      await checkpoint();
+      await compact();
       print({ event: 'filled', value: map.size });
     }
   },

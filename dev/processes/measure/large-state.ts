@@ -153,6 +153,8 @@ async function withProgress<T>(what: string, work: Promise<T>): Promise<T> {
 }
 
 async function fillNew(old: LargeReplica, args: readonly string[]): Promise<void> {
+  // A stop right after a checkpoint ends its compaction, so the log may still be whole.
+  await old.call('compact', null);
   const fromMs = performance.now();
   await old.call('beginWrites', STEADY);
   const added = start(args);
