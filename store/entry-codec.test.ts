@@ -97,7 +97,7 @@ describe('encodeLog and decodeRecord', () => {
     for (let bit = 0; bit < record.length * 8; bit += 1) {
       const damaged = copyBytes(record);
       damaged[bit >> 3] = (damaged[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-      expect(() => decodeRecord(7, damaged)).toThrow(/^log 7 /);
+      expect(() => decodeRecord(7, damaged)).toThrow(/^log 7 is damaged on disk/);
     }
     for (let length = 0; length < record.length; length += 1) {
       expect(() => decodeRecord(7, record.subarray(0, length))).toThrow(
@@ -118,6 +118,7 @@ describe('encodeLog and decodeRecord', () => {
   it('refuse a newer record by naming both versions', () => {
     const newer = recordOf(SAMPLE);
     newer[0] = 2;
+    newer[4] = (newer[4] ?? 0) ^ 1;
     expect(() => decodeRecord(7, newer)).toThrow(
       expect.objectContaining({
         code: 'ERR_STORE_VERSION',

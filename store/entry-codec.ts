@@ -105,12 +105,12 @@ function checkEnvelope(record: Uint8Array, keySum: number, what: string | number
     throw corrupt(what, `expected ${ENVELOPE_BYTES} bytes or more, got ${record.length}`);
   }
   const stored = getUint32(record, CHECKSUM);
-  const actual = crc32(record, ENVELOPE_BYTES, record.length, keySum);
+  // A later version goes into the checksum, so that a damaged version is not taken for a newer one.
+  const actual = (crc32(record, ENVELOPE_BYTES, record.length, keySum) ^ (version - 1)) >>> 0;
   if (stored !== actual) {
     const [is, ought] = [actual.toString(16), stored.toString(16)];
     throw corrupt(what, `expected checksum ${ought}, its bytes have ${is}`);
   }
-  // Last, as nearly all garbage begins with a higher byte. Later versions keep the checksum.
   if (version > RECORD_VERSION) {
     throw new RaftError(
       'ERR_STORE_VERSION',
