@@ -48,9 +48,9 @@ async function firstOfLastWrite(file: string): Promise<number> {
 
 /**
  * Every live record of the log that is known to be acknowledged, and the term: not what stale pages
- * still have of them.
+ * still have of them, and no entry after `lastIndex`.
  */
-export async function recordsOf(directory: string): Promise<DamageTarget[]> {
+export async function recordsOf(directory: string, lastIndex = Infinity): Promise<DamageTarget[]> {
   const covered = await newestSnapshot(directory);
   const path = join(directory, DATABASE);
   const file = await PageReader.open(path);
@@ -59,8 +59,9 @@ export async function recordsOf(directory: string): Promise<DamageTarget[]> {
   try {
     for await (const { file: where, key, record } of entriesOnDisk(file, refuseAt)) {
       const index = decodeUint64(key, 'a key of the log');
-      const bytes = record.slice();
       newest = where;
+      if (index > lastIndex) continue;
+      const bytes = record.slice();
       targets.push({ name: `log ${index}`, file: where, bytes, isNeeded: index > covered });
     }
     for await (const { key, record } of file.database('stable', refuse)) {

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { randomInteger } from '../../../internal/random.ts';
 import { asError } from '../../../raft/errors.ts';
+import { numberIn } from '../cluster/peer-process.ts';
 import type { ProcessCluster } from '../cluster/process-cluster.ts';
 import { waitFor } from '../cluster/wait.ts';
 import { type DamageTarget, flipBit, recordsOf, runVerify, snapshotsOf } from './damage.ts';
@@ -19,6 +20,7 @@ import {
 } from './fault-context.ts';
 import { checkDamage } from './rules.ts';
 import { bytesBelow, SmallDisk } from './small-disk.ts';
+import { FREQUENT_SNAPSHOTS } from './under-load.ts';
 
 /** What a small disk has beside room for what a node has already. */
 const SPARE_DISK_BYTES = 16 * 1024 * 1024;
@@ -27,6 +29,7 @@ const FILL_LIMIT_MS = 30_000;
 const FILE_LIMIT_BYTES = 2 * 1024 * 1024;
 const APPLY_LIMIT_MS = 2000;
 const STOP_LIMIT_MS = 30_000;
+const WHOLE_LOG = 1_000_000;
 
 /** Lets no file of a node grow: as a disk without room, where nobody may mount a small one. */
 async function limitFiles({ cluster }: FaultContext, id: string): Promise<void> {
@@ -151,12 +154,23 @@ async function damage(context: FaultContext, id: string, target: DamageTarget): 
   return verify.out;
 }
 
-/** The log, or what a node knows of terms and votes: each kind as often as the others. */
+async function setTrailingLogs(cluster: ProcessCluster, trailingLogs: number): Promise<void> {
+  for (const id of cluster.running()) await cluster.ask(id, 'reload', { config: { trailingLogs } });
+}
+
+/**
+ * The log, or what a node knows of terms and votes: each kind as often as the others.
+ * A node never reads an entry that its leader replaces, by a snapshot or by another entry. So the
+ * others keep their logs meanwhile, and only committed entries are damaged.
+ */
 async function damagedRecord(context: FaultContext): Promise<void> {
   const { cluster, random } = context;
   const id = await ofOurs(context);
+  await setTrailingLogs(cluster, WHOLE_LOG);
+  await cluster.catchUp(id, await cluster.leader());
+  const commitIndex = numberIn(await cluster.ask(id, 'state'), 'commitIndex');
   await cluster.stop(id);
-  const targets = await recordsOf(cluster.node(id).directory);
+  const targets = await recordsOf(cluster.node(id).directory, commitIndex);
   const kinds = [
     targets.filter(({ name, isNeeded }) => name.startsWith('log ') && isNeeded),
     targets.filter(({ isNeeded }) => !isNeeded),
@@ -167,6 +181,7 @@ async function damagedRecord(context: FaultContext): Promise<void> {
   if (target === undefined) throw new Error(`${id} has no records`);
   await damage(context, id, target);
   await replaceMember(context, id);
+  await setTrailingLogs(cluster, FREQUENT_SNAPSHOTS.trailingLogs);
 }
 
 async function damagedSnapshot(context: FaultContext): Promise<void> {
