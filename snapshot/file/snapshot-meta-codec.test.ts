@@ -28,6 +28,15 @@ function stateBytes(length: number): Uint8Array {
   });
 }
 
+function isRaised(text: string): boolean {
+  try {
+    JSON.parse(text);
+  } catch {
+    return false;
+  }
+  return /^\{"Version":[2-9],/i.test(text);
+}
+
 describe('meta.json', () => {
   it('is read and written as Go wrote it, byte for byte', () => {
     for (const text of [GOLDEN, GOLDEN_EMPTY]) {
@@ -153,13 +162,17 @@ describe('meta.json', () => {
     const property = fc.property(damage, (changes) => {
       const damaged = bytes.slice();
       for (const [at, byte] of changes) damaged[at] = byte;
+      const text = new TextDecoder().decode(damaged);
       try {
-        decodeSnapshotMeta(new TextDecoder().decode(damaged));
+        decodeSnapshotMeta(text);
       } catch (error) {
         expect(error).toBeInstanceOf(RaftError);
-        expect(error).toMatchObject({ code: 'ERR_MALFORMED_SNAPSHOT_META' });
+        // Go's file has no checksum that could tell a damaged version from a higher one.
+        const code = isRaised(text) ? 'ERR_UNSUPPORTED_SNAPSHOT' : 'ERR_MALFORMED_SNAPSHOT_META';
+        expect(error).toMatchObject({ code });
       }
     });
-    fc.assert(property, runs(2000));
+    const raised: [number, number][] = [[GOLDEN.indexOf('1'), '2'.charCodeAt(0)]];
+    fc.assert(property, { ...runs(2000), examples: [[raised]] });
   });
 });
