@@ -122,6 +122,20 @@ const scenarios: Scenarios = {
     },
   ),
 
+  'a commit that was counted before a configuration was written, and is seen after it': keeps(
+    (fixture) => {
+      fixture.elect(2);
+      const [a, , c] = members.servers;
+      if (a === undefined || c === undefined) throw new Error('there are three members');
+      fixture.step('a', { commit: 2 });
+      for (const id of ['a', 'b']) fixture.store(id, entry(3, 1));
+      fixture.acknowledge('b', 1, 3);
+      fixture.store('a', configured(4, 1, [a, c]));
+      fixture.step('a', { servers: new Configuration([a, c]), serversAt: 4, last: 4 });
+      fixture.step('a', { commit: 3 });
+    },
+  ),
+
   'an acknowledged entry that is deleted': breaks('acknowledged-is-kept', (fixture) => {
     fixture.elect(3);
     fixture.write('b', { kind: 'delete', min: 3, max: 3 });

@@ -1,6 +1,7 @@
 import { LogType } from '../../../../raft/ports/log.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
+import { reachedByMajority } from '../../checker/plain-rules.ts';
 
 /**
  * A leader commits what a majority has acknowledged to it, in its own term. What a server had
@@ -14,35 +15,41 @@ export const committedByAnswers: Invariant = {
     'server always uses the latest configuration in its log")',
   watch(facts, violated) {
     let newest: { readonly node: NodeView; readonly index: number } | null = null;
-    /** The node that wrote a configuration in this event, and may have committed before that. */
-    let changing: NodeView | null = null;
+    /** What the old voters had acknowledged when a node last wrote a configuration. */
+    const counted = new Map<NodeView, { readonly term: number; readonly index: number }>();
+    const heldBy = (leader: NodeView, term: number, id: string): number => {
+      if (id !== leader.id) return facts.answers.of(term, id).heldUpTo;
+      return Math.max(leader.disk.durable.lastIndex, leader.disk.durable.snapshotIndex);
+    };
     return {
       writeIssued(node, write) {
         if (write.kind !== 'store' && write.kind !== 'replace') return;
-        if (write.logs.some(({ type }) => type === LogType.LogConfiguration)) changing = node;
+        const entry = write.logs.findLast(({ type }) => type === LogType.LogConfiguration);
+        if (entry === undefined) return;
+        const { term } = entry;
+        const old = facts.configurationsOf(node).find(({ index }) => index < entry.index);
+        if (old === undefined) return;
+        const index = reachedByMajority(old.configuration, (id) => heldBy(node, term, id));
+        counted.set(node, { term, index });
       },
       committed(node, index) {
         newest = { node, index };
       },
       stepped(node) {
-        const isChanging = changing === node;
-        changing = null;
         if (newest === null) return;
         const { node: leader, index } = newest;
         newest = null;
         if (leader !== node) return;
-        const { durable } = node.disk;
         const term = facts.committedIn(index);
-        const holds = (id: string): boolean =>
-          id === node.id
-            ? Math.max(durable.lastIndex, durable.snapshotIndex) >= index
-            : facts.answers.of(term, id).heldUpTo >= index;
+        // The leader counts an answer, writes a configuration, and only then shows the commit.
+        const before = counted.get(node);
+        if (before?.term === term && index <= before.index) return;
+        const holds = (id: string): boolean => heldBy(node, term, id) >= index;
         const complain = (): void =>
           violated(
             `${node.id} commits ${index} in term ${term}, which no majority acknowledged to it`,
           );
-        const written = facts.configurationsOf(node).slice(0, isChanging ? 2 : 1);
-        facts.requireMajority(node, holds, complain, written);
+        facts.requireMajority(node, holds, complain, facts.configurationsOf(node, 1));
       },
     };
   },
