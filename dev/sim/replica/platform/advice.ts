@@ -17,6 +17,8 @@ import { EXPECT } from './walks.ts';
 const ROUND_MS = 4000;
 /** So many rounds without a step that can be taken last longer than the removal of the dead. */
 const MAX_IDLE_ROUNDS = 6;
+/** Gossip takes a killed replica at a new address up to a minute after it has declared it dead. */
+const MAX_IDLE_ROUNDS_WITH_GOSSIP = 30;
 const MAX_STEPS = 12;
 
 /** Does what a host has advised. Returns false if that changes nothing. */
@@ -150,7 +152,8 @@ async function takeOneStep(fleet: Fleet, said: ReadonlyMap<Host, string>): Promi
 
 /** Follows the advice of the replicas until all of them are ready. */
 export async function followAdvice(fleet: Fleet): Promise<void> {
-  const { service, count } = fleet.operator.site;
+  const { service, count, discovers } = fleet.operator.site;
+  const maxIdleRounds = discovers ? MAX_IDLE_ROUNDS_WITH_GOSSIP : MAX_IDLE_ROUNDS;
   const join = fleet.all.map(({ address }) => address);
   for (const host of fleet.all) {
     // The members that it has named may all be gone.
@@ -158,7 +161,7 @@ export async function followAdvice(fleet: Fleet): Promise<void> {
   }
   let [steps, idleRounds] = [0, 0];
   for (let said = await listen(fleet); said !== null; said = await listen(fleet)) {
-    if (steps === MAX_STEPS || idleRounds === MAX_IDLE_ROUNDS) {
+    if (steps === MAX_STEPS || idleRounds === maxIdleRounds) {
       const text = [`${steps} steps have not helped`, ...said.values()].join('\n  ');
       service.cluster.world.checker.violated('a-wait-names-its-step', text);
       return;
