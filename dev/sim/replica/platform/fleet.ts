@@ -12,8 +12,6 @@ export class Fleet {
   /** Machines that were removed, replaced or presumed lost, but still have their disks. */
   readonly retired = new Set<Host>();
   readonly backups: Backup[] = [];
-  /** The IDs of the clusters that the operator created from a backup. */
-  readonly restoredClusterIDs = new Set<string>();
 
   constructor(operator: Operator) {
     this.operator = operator;
@@ -39,6 +37,7 @@ export class Fleet {
   }
 
   start(host: Host): void {
+    this.#abandonIfReplaced();
     if (this.stopped.delete(host)) this.operator.powerOn(host);
     else this.operator.start(host);
   }
@@ -61,18 +60,20 @@ export class Fleet {
     this.stop(host);
     this.stopped.delete(host);
     if (keepsDisk) this.retired.add(host);
+    this.#abandonIfReplaced();
   }
 
   /**
-   * Abandons the active cluster once its last disk is lost and the operator has restored a backup,
-   * in either order. A replacement that bootstraps on its own still counts as split brain.
+   * Abandons the active cluster once its last disk is lost and the operator has created another
+   * cluster, in either order. A replacement that bootstraps on its own still counts as split brain.
    */
-  abandonIfReplacedByBackup(): void {
-    const { ledger } = this.operator.site.monitor;
-    const { activeClusterID } = ledger;
+  #abandonIfReplaced(): void {
+    const { createdClusterIDs, site } = this.operator;
+    const { activeClusterID } = site.monitor.ledger;
     const clusterIDs = this.all.map(storedClusterID);
     if (activeClusterID === null || clusterIDs.includes(activeClusterID)) return;
-    if (clusterIDs.some((id) => this.restoredClusterIDs.has(id))) ledger.abandon(activeClusterID);
+    if (clusterIDs.some((id) => createdClusterIDs.has(id)))
+      site.monitor.ledger.abandon(activeClusterID);
   }
 
   /**

@@ -35,6 +35,8 @@ export interface Site {
 
 /** The basic actions that make up procedures. The operator can observe only replica readiness. */
 export class Operator {
+  /** The IDs of the clusters that the operator created with `restore` or `recover`. */
+  readonly createdClusterIDs = new Set<string>();
   readonly site: Site;
   readonly random: Random;
   /** Replicas that were told to leave, and so are allowed to stop. */

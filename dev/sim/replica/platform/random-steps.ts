@@ -61,7 +61,6 @@ export async function runRandomSteps(operator: Operator): Promise<Fleet> {
     if (host === undefined) break;
     write?.('--', `the operator's step: ${name}, with ${host.id}`);
     await step?.(fleet, host);
-    fleet.abandonIfReplacedByBackup();
     if (operator.chance(interruptProbability)) await interruptChange(fleet, triggers);
     await waitForNextStep(operator, triggers);
   }

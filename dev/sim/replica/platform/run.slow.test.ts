@@ -1,7 +1,13 @@
 import { expect, it } from 'vitest';
 import { runPlatform } from './run.ts';
 
-it('does not report split brain when a backup replaces a cluster that lost every disk', async () => {
-  const { violation } = await runPlatform({ seed: 187054969 });
-  expect(violation).toBeNull();
-});
+it.each([
+  ['restore', 187054969],
+  ['recovery', 467902666],
+])(
+  'does not report split brain when a %s replaces a cluster that lost every disk',
+  async (_, seed) => {
+    const { violation } = await runPlatform({ seed });
+    expect(violation).toBeNull();
+  },
+);

@@ -147,14 +147,12 @@ async function restoreInto(fleet: Fleet, host: Host): Promise<void> {
   const { operator } = fleet;
   fleet.stop(host);
   if (storedClusterID(host) !== '' && operator.chance(0.7)) await resetHost(fleet, host);
-  const previousID = storedClusterID(host);
   await restore(
     operator,
     host,
     backup,
     operator.chance(0.1) ? operator.random.next() * 20 : undefined,
   );
-  if (storedClusterID(host) !== previousID) fleet.restoredClusterIDs.add(storedClusterID(host));
   if (operator.chance(0.5)) fleet.start(host);
 }
 

@@ -85,6 +85,7 @@ export async function restore(
   const command = async (process: SimProcess): Promise<void> =>
     restoreStore(await openStore(host, process), backup.open(), host.random);
   const failure = await runSubcommand(operator, host, 'restore', command, limitMs);
+  if (storedClusterID(host) !== before) operator.createdClusterIDs.add(storedClusterID(host));
   const wasEmpty = before === '' || !operator.site.monitor.hasBeenReady(host);
   if (wasEmpty && storedClusterID(host) !== before)
     operator.site.monitor.expectCommands(host, backup.commands);
@@ -152,6 +153,7 @@ export async function recover(
     respondedIDs = await requestRecovery(operator, host, await openStore(host, process));
   });
   if (storedClusterID(host) === old) return failure;
+  operator.createdClusterIDs.add(storedClusterID(host));
   const others = machines.filter((one) => one !== host && storedClusterID(one) !== '');
   const responders = others.filter((one) => one.isUp && respondedIDs.includes(one.id));
   const isHeld = (command: string): boolean =>
