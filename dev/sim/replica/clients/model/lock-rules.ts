@@ -264,7 +264,9 @@ export function* fewEntries(history: History): Iterable<string> {
     forTicks,
   ];
   const allowed = Math.floor(parts.reduce((sum, part) => sum + part, SPARE_ENTRIES));
-  const count = steps.filter(({ seenAt }) => seenAt > stableAt).length;
+  const count = steps.filter(
+    ({ seenAt, isResent }) => seenAt > stableAt && !(isResent && history.mayOverflowQueue),
+  ).length;
   if (count > allowed) yield `expected at most ${allowed} entries without faults, got ${count}`;
 }
 
