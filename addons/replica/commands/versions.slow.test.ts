@@ -48,7 +48,7 @@ class Journal implements StateMachine {
 type Member = SimulatedReplica<Journal>;
 
 /** Three replicas, whose code can be replaced one at a time. */
-async function startCluster(firstVersion: number) {
+async function startEmptyCluster(firstVersion: number) {
   let code = { version: firstVersion, hasFlags: false };
   const replicas = new SimulatedReplicas({
     seed: 1,
@@ -75,8 +75,14 @@ async function startCluster(firstVersion: number) {
   const a = replicas.get('a');
   const b = replicas.get('b');
   const c = replicas.get('c');
-  await apply(a, 'first');
   return { replicas, a, b, c, apply, deploy, snapshot };
+}
+
+/** Like `startEmptyCluster`, but applies one command, after which the version cannot decrease. */
+async function startCluster(firstVersion: number) {
+  const cluster = await startEmptyCluster(firstVersion);
+  await cluster.apply(cluster.a, 'first');
+  return cluster;
 }
 
 const TOO_OLD = {
@@ -158,6 +164,20 @@ describe('after a completed rollout', () => {
       expect(reader.newestMachine?.lines).toEqual(['first@1']);
     },
   );
+
+  it('keeps an outdated non-voter running until the first command, which it does not apply', async () => {
+    const { replicas, a, b, c, apply, deploy } = await startEmptyCluster(1);
+    const reader = replicas.add('d', [a.address]);
+    reader.isVoter = false;
+    await deploy(reader, 1);
+    for (const replica of [a, b, c]) await deploy(replica, 2);
+    await replicas.until('version 2', () => reader.replica?.version === 2);
+    expect(reader.failure).toBeNull();
+    await apply(a, 'first');
+    await replicas.until('a stop', () => reader.failure !== null);
+    expect(reader.failure).toMatchObject(TOO_OLD);
+    expect(reader.newestMachine?.lines).toEqual([]);
+  });
 
   it('rejects a command valid only in the old version, without stopping any replica', async () => {
     const { replicas, a, b, c, apply, deploy } = await startCluster(1);

@@ -178,7 +178,8 @@ class WorkerRun {
       if (machine.state.lines.join() !== expected.join()) {
         checker.violated('same-state', `${id} has ${machine.state.lines}, but a has ${expected}`);
       }
-      if (running.node.versionOf('') > machine.version) {
+      // The active version is provisional until the state machine applies its first command.
+      if (expected.length > 0 && running.node.versionOf('') > machine.version) {
         checker.violated('outdated-code-stops', `${id} still runs version ${machine.version}`);
       }
       for (const text of this.#workload.checkJobs(running)) checker.violated('job-runs-once', text);
