@@ -6,19 +6,16 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { needs } from '../dev/fixtures/needs.ts';
 
-/** Opens stores as an unprivileged user, because root bypasses directory permissions. */
+const NO_CAPABILITIES = ['--inh-caps=-all', '--bounding-set=-all'];
+
 const PROGRAM = `
-import { chownSync } from 'node:fs';
+import { throws } from 'node:assert';
+import { readdirSync } from 'node:fs';
 import { newFileSnapshotStore } from './snapshot/file/new-file-snapshot-store.ts';
 import { newLMDBStore } from './store/lmdb/index.ts';
 
-const NOBODY = 65534;
 const [parent, made] = process.argv.slice(2);
-if (process.getuid() === 0) {
-  for (const path of [parent, made]) chownSync(path, NOBODY, NOBODY);
-  process.setegid(NOBODY);
-  process.seteuid(NOBODY);
-}
+throws(() => readdirSync(parent), { code: 'EACCES' });
 for (const path of [made, parent + '/new']) {
   await newFileSnapshotStore(path, 1);
   await (await newLMDBStore({ path })).close();
@@ -39,11 +36,15 @@ afterAll(async () => {
 
 it('opens stores under a directory with execute but no read permission', async (context) => {
   needs(context, 'Unix');
-  if (process.getuid?.() === 0) needs(context, 'seteuid');
+  const isRoot = process.getuid?.() === 0;
+  if (isRoot) needs(context, 'setpriv');
   const parent = join(directory, 'parent');
-  await chmod(directory, 0o711);
   await chmod(parent, 0o300);
   const args = [program, parent, join(parent, 'made')];
-  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  // Root bypasses directory permissions, so drop its capabilities. Switching to another user
+  // instead would lose access to a checkout in a private directory such as /root.
+  const { stdout, stderr } = isRoot
+    ? spawnSync('setpriv', [...NO_CAPABILITIES, process.execPath, ...args], { encoding: 'utf8' })
+    : spawnSync(process.execPath, args, { encoding: 'utf8' });
   expect([stdout, stderr]).toEqual(['opened\n', '']);
 });
