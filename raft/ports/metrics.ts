@@ -75,15 +75,15 @@ export interface MetricSpec {
   readonly description: string;
 }
 
-function counter(unit: MetricSpec['unit'], description: string) {
+function counter<Unit extends MetricSpec['unit']>(unit: Unit, description: string) {
   return { kind: 'counter', unit, description } as const;
 }
 
-function gauge(unit: MetricSpec['unit'], description: string) {
+function gauge<Unit extends MetricSpec['unit']>(unit: Unit, description: string) {
   return { kind: 'gauge', unit, description } as const;
 }
 
-function sample(unit: MetricSpec['unit'], description: string) {
+function sample<Unit extends MetricSpec['unit']>(unit: Unit, description: string) {
   return { kind: 'histogram', unit, description } as const;
 }
 
