@@ -153,6 +153,9 @@ class ReplicaRun {
       const { fsm_pending: pending } = raft.stats();
       return pending === '0';
     };
+    // A stalled write can outlast the fault phase unnoticed, while other voters form a quorum.
+    const isStalled = ({ disks }: SimNode): boolean => disks.some((disk) => disk.isStalled);
+    await this.#waitFor(() => (nodes.some(isStalled) ? 'a stalled write to finish' : null));
     await this.#waitFor(() => (this.#databases.areReleased ? null : 'snapshots to be released'));
     this.#workload.windDown();
     await this.#waitFor(

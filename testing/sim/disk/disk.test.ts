@@ -9,6 +9,7 @@ import { isAtomicStable } from '../../../raft/ports/stable.ts';
 import { FileSnapshotStore } from '../../../snapshot/file/file-snapshot-store.ts';
 import { SimNetwork } from '../network/network.ts';
 import { SimTransport } from '../network/sim-transport.ts';
+import { SLOW_WRITE_MS } from '../world/delays.ts';
 import { Scheduler, SimProcess } from '../world/scheduler.ts';
 import { corruptEntry, corruptSnapshot } from './corruption.ts';
 import { SimDisk } from './disk.ts';
@@ -416,4 +417,15 @@ describe('power loss during a write', () => {
       expect([...left].sort()).toEqual(tears ? [0, 1, 2, 3] : [0, 3]);
     }
   });
+});
+
+it('reports a stall until its write finishes, even after the fault is cleared', async () => {
+  const { disk, process, run } = setUp();
+  disk.nextFault = 'stall';
+  const write = track(disk.write(process, { kind: 'keys', writes: new Map([['key', 1]]) }));
+  disk.nextFault = null;
+  await run(SLOW_WRITE_MS - 1);
+  expect([disk.isStalled, write.now]).toEqual([true, 'pending']);
+  await run(2 * SYNC_MS);
+  expect([disk.isStalled, write.now]).toEqual([false, 'done']);
 });

@@ -89,6 +89,7 @@ export class SimDisk {
   readonly tears: boolean;
   #poisoned = false;
   #hangingSinceMs: number | null = null;
+  #stalledUntilMs = 0;
   #failed = false;
   #wasRolledBack = false;
   #epoch = 0;
@@ -128,6 +129,11 @@ export class SimDisk {
   /** Whether no write is running or queued. */
   get isIdle(): boolean {
     return this.#active === null && this.log.isIdle;
+  }
+
+  /** Whether a `stall` fault is still delaying a write. */
+  get isStalled(): boolean {
+    return this.#scheduler.nowMs < this.#stalledUntilMs;
   }
 
   /** Whether a write is hung. */
@@ -175,6 +181,7 @@ export class SimDisk {
     const fault = this.isFull ? 'refuse' : this.#fault;
     this.#fault = null;
     if (fault !== null) this.#failed = true;
+    if (fault === 'stall') this.#stalledUntilMs = this.#scheduler.nowMs + SLOW_WRITE_MS;
     if (fault === 'hang') this.#hangingSinceMs = this.#scheduler.nowMs;
     if (fault === 'sync-fails') this.#poisoned = true;
     return fault;
@@ -289,6 +296,7 @@ export class SimDisk {
     this.fileFaults.plan(null);
     this.#poisoned = false;
     this.#hangingSinceMs = null;
+    this.#stalledUntilMs = 0;
     this.#failed = false;
     this.#wasRolledBack = false;
   }
