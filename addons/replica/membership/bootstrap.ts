@@ -167,7 +167,10 @@ function discoveryWaitReason(
   if (count < expect) return waitReason(`${count} of ${expect} replicas discovered`);
   const names = `this one, ${[...initialVoters.keys()].join(', ')}`;
   const text = `expected ${expect} replicas with discover.expect, got ${count} (${names})`;
-  return waitReason(`${text}: start the rest without that option`, 'initial-voters-misconfigured');
+  const advice =
+    `set it on exactly ${expect}. If any replica has data, include that replica, or the empty ` +
+    'ones may bootstrap a second cluster';
+  return waitReason(`${text}: ${advice}`, 'initial-voters-misconfigured');
 }
 
 /**

@@ -90,6 +90,7 @@ describe('a cluster that uses gossip discovery', () => {
     await all.run(2000);
     for (const { node } of all.replicas) {
       expect(node?.waitingFor).toMatch('expected 3 replicas with discover.expect, got 4');
+      expect(node?.waitingFor).toMatch('If any replica has data, include that replica');
     }
   });
 

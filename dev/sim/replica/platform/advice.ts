@@ -41,11 +41,11 @@ function upgradeAll(fleet: Fleet): boolean {
 
 /**
  * Sets the same `peers` everywhere or, with gossip, `expect` on `BOOTSTRAP_EXPECT` machines
- * including `host`.
+ * including `host` and, as the wait reason advises, a machine that has data.
  */
 function fixManifests(fleet: Fleet, host: Host): boolean {
   const { service, usesGossip } = fleet.operator.site;
-  const all = [host, ...fleet.all.filter((other) => other !== host)];
+  const all = [...new Set([host, ...hostsWithData(fleet).slice(0, 1), ...fleet.all])];
   if (!usesGossip) setPeers(fleet, all.map(({ id }) => id).sort());
   for (const [place, one] of usesGossip ? all.entries() : []) {
     service.setManifest(one, { expect: place < BOOTSTRAP_EXPECT ? BOOTSTRAP_EXPECT : 0 });

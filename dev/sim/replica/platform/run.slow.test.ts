@@ -11,3 +11,8 @@ it.each([
     expect(violation).toBeNull();
   },
 );
+
+it('keeps one cluster when discover.expect is reassigned during a recovery', async () => {
+  const { violation } = await runPlatform({ seed: 467903635 });
+  expect(violation).toBeNull();
+});
