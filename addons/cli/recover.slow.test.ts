@@ -89,7 +89,7 @@ describe('quorate recover', () => {
     expect(unchanged.raft.clusterID()).toBe(oldID);
     await unchanged.stop();
     const steps = new RegExp(
-      `^0: .*bootstrap: false.*start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
+      `^0: .*bootstrap: false.*Restart any empty.*start this server.*reset DIR --accept-data-loss ${oldID}".*without bootstrapCluster`,
       's',
     );
     expect(await run('a', [], 'c, b')).toMatch(steps);

@@ -38,7 +38,7 @@ const WITH_DATABASE = [
 function nextSteps(oldID: string): string[] {
   const reset = `${QUORATE} reset DIR${oldID === '' ? '' : ` --accept-data-loss ${oldID}`}`;
   return [
-    'do: if this is a replica, give it peers or discover.expect, and set bootstrap: false on all replicas. Otherwise, the empty ones may bootstrap a second cluster',
+    'do: if this is a replica, give it peers or discover.expect, and set bootstrap: false on all replicas. Restart any empty replica that is running without that setting, because it could bootstrap a second cluster',
     'do: start this server. Empty replicas may keep running: they join automatically and need no reset',
     `do: continue only when "${QUORATE} status ADDRESS" shows this server as the leader, and your data is there`,
     `do: only where a server still has OLD data, stop it and run "${reset}". Never start a server on that data again`,

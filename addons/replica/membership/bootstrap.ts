@@ -168,8 +168,8 @@ function discoveryWaitReason(
   const names = `this one, ${[...initialVoters.keys()].join(', ')}`;
   const text = `expected ${expect} replicas with discover.expect, got ${count} (${names})`;
   const advice =
-    `set it on exactly ${expect}. If any replica has data, include that replica, or the empty ` +
-    'ones may bootstrap a second cluster';
+    `set it on exactly ${expect}. If any replica has data, include that replica. Otherwise, ` +
+    'the empty replicas may bootstrap a second cluster';
   return waitReason(`${text}: ${advice}`, 'initial-voters-misconfigured');
 }
 
