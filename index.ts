@@ -33,9 +33,12 @@
  * @packageDocumentation
  */
 
-import { ComponentLogger, supportsLogger } from './internal/log/component-logger.ts';
+import {
+  ComponentLogger,
+  rateLimitWarnings,
+  supportsLogger,
+} from './internal/log/component-logger.ts';
 import { newDefaultLogger } from './internal/log/default-logger.ts';
-import { rateLimitWarnings } from './internal/log/limited-logger.ts';
 import { named } from './internal/log/logger.ts';
 import { newMeterSink } from './observer/meter-sink.ts';
 import { openTelemetryMeter } from './observer/open-telemetry.ts';
@@ -51,7 +54,7 @@ import { type Raft, newRaft as startRaft } from './raft/raft.ts';
 
 export { Channel, ChannelClosedError } from './internal/channel.ts';
 export { tuneGC } from './internal/gc.ts';
-export type { LineOutput } from './internal/log/line-logger.ts';
+export type { LineOutput } from './internal/log/log-output.ts';
 export { type LogFields, type Logger, type LogLevel, silentLogger } from './internal/log/logger.ts';
 export { RaftError, type RaftErrorCode } from './internal/raft-error.ts';
 export { type Random, seededRandom } from './internal/random.ts';

@@ -1,6 +1,6 @@
 import { type Logger as PinoLogger, pino } from 'pino';
 import { assertOptions } from '../internal/checks.ts';
-import { type LoggerOptions, newPinoLogger } from '../internal/log/pino-logger.ts';
+import { type LoggerOptions, newPinoLogger } from '../internal/log/default-logger.ts';
 import { assertBoolean, assertString, optional } from '../internal/validators.ts';
 
 export type { LoggerOptions };

@@ -3,7 +3,7 @@ import type { Channel } from '../internal/channel.ts';
 import { checkMethods, checkObject, invalidConfig } from '../internal/checks.ts';
 import { findMisspelled } from '../internal/edit-distance.ts';
 import { ComponentLogger } from '../internal/log/component-logger.ts';
-import type { LineOutput } from '../internal/log/line-logger.ts';
+import type { LineOutput } from '../internal/log/log-output.ts';
 import { type Logger, type LogLevel, logLevels, silentLogger } from '../internal/log/logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { RaftError } from '../internal/raft-error.ts';

@@ -1,6 +1,6 @@
 import { describe } from '../internal/checks.ts';
-import { QUORATE } from '../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
+import { QUORATE } from '../internal/text.ts';
 import { isError } from '../internal/type-guards.ts';
 
 /** Where each sentinel was last thrown. Stored as an `Error`, which formats its stack lazily. */

@@ -2,8 +2,8 @@ import { access, constants, readdir, stat, statfs, truncate } from 'node:fs/prom
 import { dirname, join } from 'node:path';
 import { utf8ToString } from '../internal/bytes.ts';
 import { isLaterFormat, unknownVersion } from '../internal/checks.ts';
-import { QUORATE } from '../internal/log/advice.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { QUORATE } from '../internal/text.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt } from './entry-codec.ts';
 import { checkPages } from './lmdb/lmdb-check.ts';

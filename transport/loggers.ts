@@ -1,6 +1,6 @@
 import { ComponentLogger } from '../internal/log/component-logger.ts';
 import { newDefaultLogger } from '../internal/log/default-logger.ts';
-import type { LineOutput } from '../internal/log/line-logger.ts';
+import type { LineOutput } from '../internal/log/log-output.ts';
 import type { Logger } from '../internal/log/logger.ts';
 
 /** Creates a transport's logger, which writes to `logger` or else to the node's logger. */

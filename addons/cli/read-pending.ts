@@ -1,4 +1,4 @@
-import { QUORATE } from '../../internal/log/advice.ts';
+import { QUORATE } from '../../internal/text.ts';
 import { RECOVERY } from '../../raft/internal.ts';
 import type { DataPaths } from '../admin/stored/data-paths.ts';
 import { listSnapshots } from '../admin/stored/read-snapshots.ts';

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { ServerSuffrage, type StableStore } from '../../index.ts';
-import { QUORATE } from '../../internal/log/advice.ts';
-import { printable } from '../../internal/log/printable.ts';
+import { printable, QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
 import {
   CLUSTER_ID_LENGTH,

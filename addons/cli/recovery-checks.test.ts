@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { voters } from '../../dev/fixtures/core.ts';
-import { printable } from '../../internal/log/printable.ts';
+import { printable } from '../../internal/text.ts';
 import { ServerSuffrage } from '../../raft/configuration.ts';
 import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
 import { findRecoveryBlocker, NoStatusError } from './recovery-checks.ts';

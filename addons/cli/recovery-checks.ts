@@ -1,5 +1,5 @@
 import { type NodeStatus, type Server, ServerSuffrage } from '../../index.ts';
-import { QUORATE } from '../../internal/log/advice.ts';
+import { QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
 import { WAITING } from '../../raft/internal.ts';
 

@@ -1,8 +1,8 @@
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { StableStore } from '../../index.ts';
-import { humanizeBytes } from '../../internal/log/units.ts';
 import type { RaftErrorCode } from '../../internal/raft-error.ts';
+import { humanizeBytes } from '../../internal/text.ts';
 import { asError, DATABASES_RECORD, readRecord } from '../../raft/internal.ts';
 import {
   checkFile,

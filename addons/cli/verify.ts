@@ -1,6 +1,6 @@
 import { dirname } from 'node:path';
 import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
-import { printable } from '../../internal/log/printable.ts';
+import { printable } from '../../internal/text.ts';
 import { CORRUPTION_ADVICE, DATABASES_RECORD } from '../../raft/internal.ts';
 import {
   type DataPaths,

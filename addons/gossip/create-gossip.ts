@@ -1,5 +1,4 @@
-import { ComponentLogger } from '../../internal/log/component-logger.ts';
-import { rateLimitLogs } from '../../internal/log/limited-logger.ts';
+import { ComponentLogger, rateLimitLogs } from '../../internal/log/component-logger.ts';
 import { systemRandom } from '../../internal/random.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { parseAddress } from './core/address.ts';

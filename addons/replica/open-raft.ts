@@ -7,8 +7,8 @@ import {
   type ServerID,
   type Transport,
 } from '../../index.ts';
-import { QUORATE } from '../../internal/log/advice.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { QUORATE } from '../../internal/text.ts';
 import {
   IDENTITY,
   KEY_CURRENT_TERM,

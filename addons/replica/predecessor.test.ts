@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { newLineLogger } from '../../internal/log/line-logger.ts';
+import { newLineLogger } from '../../internal/log/default-logger.ts';
 import { LockedByOtherProcessError, RaftError } from '../../internal/raft-error.ts';
 import { openError } from '../../store/lmdb/lmdb-errors.ts';
 import { newVirtualClock } from '../../testing/kit/virtual-clock.ts';

@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
 import { GENEROUS_MS, temporaryDirectory } from '../../dev/fixtures/real-world.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
-import { newLineLogger } from '../../internal/log/line-logger.ts';
+import { newLineLogger } from '../../internal/log/default-logger.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { newMux } from '../../transport/stream/mux.ts';

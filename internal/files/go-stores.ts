@@ -2,8 +2,8 @@
 
 import { open, readdir, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { QUORATE } from '../log/advice.ts';
 import { RaftError } from '../raft-error.ts';
+import { QUORATE } from '../text.ts';
 import { isError } from '../type-guards.ts';
 
 /** BoltDB's magic number, which follows the first page's header. */

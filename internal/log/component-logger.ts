@@ -1,11 +1,11 @@
 import { catchRejection } from '../callbacks.ts';
+import { previewText } from '../text.ts';
+import type { Clock } from '../time/clock.ts';
 import { hasMethod, isError } from '../type-guards.ts';
-import { newDefaultLogger } from './default-logger.ts';
+import { newDefaultLogger, newLineLogger } from './default-logger.ts';
 import { writesAsHclog } from './hclog.ts';
-import { newLineLogger } from './line-logger.ts';
 import { standardError } from './log-output.ts';
 import { boundKeys, type LogFields, type Logger, unusedKey } from './logger.ts';
-import { previewText } from './preview.ts';
 
 /** A component, such as a transport or store, that receives the node's logger at startup. */
 export interface WithLogger {
@@ -106,4 +106,115 @@ export class ComponentLogger implements Logger, WithLogger {
       failed(thrown);
     }
   }
+}
+
+/** The rate limit window. */
+const INTERVAL_MS = 60_000;
+
+/** Peers can invent subjects, so beyond this many, new ones are rate-limited by message text. */
+const MAX_SUBJECTS = 100;
+
+/** Lines per minute for each message: enough to identify the failing members. */
+const MAX_LINES = 20;
+
+/** Counts a subject's lines since `startMs`, including suppressed ones. */
+interface Interval {
+  readonly startMs: number;
+  lines: number;
+}
+
+/**
+ * Rate-limits log lines per subject, because remote processes can trigger them repeatedly. The
+ * first line of the next window reports the number dropped in its `suppressed` field.
+ */
+export class RateLimitedLogger {
+  readonly #log: Logger;
+  readonly #maxLines: number;
+  readonly #intervals = new Map<string, Interval>();
+
+  /** @param maxLines the maximum lines per subject per minute */
+  constructor(log: Logger, maxLines = 1) {
+    this.#log = log;
+    this.#maxLines = maxLines;
+  }
+
+  /** Logs an error, unless `subject` has exceeded its rate limit. */
+  error(subject: string, nowMs: number, fields: LogFields, message: string): void {
+    this.write('error', subject, nowMs, fields, message);
+  }
+
+  /** Logs at the given level, unless `subject` has exceeded its rate limit. */
+  write(
+    level: keyof Logger,
+    subject: string,
+    nowMs: number,
+    fields: LogFields,
+    message: string,
+  ): void {
+    const key = this.#canTrack(subject, nowMs) ? subject : message;
+    const last = this.#intervals.get(key);
+    if (last !== undefined && nowMs - last.startMs < INTERVAL_MS) {
+      last.lines += 1;
+      if (last.lines <= this.#maxLines) this.#log[level](fields, message);
+      return;
+    }
+    this.#intervals.set(key, { startMs: nowMs, lines: 1 });
+    const suppressed = (last?.lines ?? 0) - this.#maxLines;
+    this.#log[level](suppressed > 0 ? { ...fields, suppressed } : fields, message);
+  }
+
+  #canTrack(subject: string, nowMs: number): boolean {
+    const intervals = this.#intervals;
+    if (intervals.has(subject) || intervals.size < MAX_SUBJECTS) return true;
+    for (const [key, { startMs }] of intervals) {
+      // Keep entries for one extra window, so that the next line can report the suppressed count.
+      if (nowMs - startMs >= 2 * INTERVAL_MS) intervals.delete(key);
+    }
+    return intervals.size < MAX_SUBJECTS;
+  }
+}
+
+/**
+ * Rate-limits every level, for network listeners where untrusted clients can trigger any line.
+ * Lines are grouped by message and error code, neither of which a client controls.
+ *
+ * @param maxWarnings the maximum warnings or errors per group per minute
+ */
+export function rateLimitLogs(
+  logger: Logger,
+  clock: Pick<Clock, 'monotonicMs'>,
+  maxWarnings = MAX_LINES,
+): Logger {
+  const infos = new RateLimitedLogger(logger, MAX_LINES);
+  const warnings = new RateLimitedLogger(logger, maxWarnings);
+  const writer =
+    (level: keyof Logger, log: RateLimitedLogger) => (fields: LogFields, message: string) => {
+      const { code }: { readonly code?: unknown } = Object(fields['error']);
+      const kind = typeof code === 'string' ? `${message} ${code}` : message;
+      log.write(level, kind, clock.monotonicMs(), fields, message);
+    };
+  return {
+    trace: writer('trace', infos),
+    debug: writer('debug', infos),
+    info: writer('info', infos),
+    warn: writer('warn', warnings),
+    error: writer('error', warnings),
+  };
+}
+
+/**
+ * Rate-limits only warnings and errors, which incoming requests can trigger on a Raft node.
+ *
+ * @param logger must do its own field conversion
+ */
+export function rateLimitWarnings(logger: Logger, clock: Pick<Clock, 'monotonicMs'>): Logger {
+  const { warn, error } = rateLimitLogs(logger, clock);
+  const lines: Logger = {
+    trace: (fields, message) => logger.trace(fields, message),
+    debug: (fields, message) => logger.debug(fields, message),
+    info: (fields, message) => logger.info(fields, message),
+    warn,
+    error,
+  };
+  return Object.assign(lines, { [writesAsHclog]: true });
 }

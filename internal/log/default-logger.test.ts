@@ -1,8 +1,7 @@
 import { build } from 'esbuild';
 import { pino } from 'pino';
 import { expect, it } from 'vitest';
-import { newDefaultLogger } from './default-logger.ts';
-import { newLineLogger } from './line-logger.ts';
+import { newDefaultLogger, newLineLogger } from './default-logger.ts';
 import { type LogLevel, logLevels, named } from './logger.ts';
 
 it('uses pino on Node.js', () => {

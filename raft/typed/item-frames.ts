@@ -1,8 +1,8 @@
 import { concatBytes } from '../../internal/bytes.ts';
 import { requireSync } from '../../internal/callbacks.ts';
 import { unknownVersion } from '../../internal/checks.ts';
-import { previewValue } from '../../internal/log/preview.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { previewValue } from '../../internal/text.ts';
 import { asError, wrapError } from '../errors.ts';
 import type { SnapshotSink } from '../ports/snapshot.ts';
 import { ITEM_PREVIEW_LENGTH, isPair } from './state-item.ts';

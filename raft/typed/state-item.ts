@@ -1,4 +1,4 @@
-import { previewValue } from '../../internal/log/preview.ts';
+import { previewValue } from '../../internal/text.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { FSM } from '../ports/fsm.ts';
 

@@ -2,7 +2,7 @@ import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
 import { checkPlatform } from '../../internal/files/platform.ts';
 import { newDefaultLogger } from '../../internal/log/default-logger.ts';
-import type { LineOutput } from '../../internal/log/line-logger.ts';
+import type { LineOutput } from '../../internal/log/log-output.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { assertString } from '../../internal/validators.ts';
 import { FileSnapshotStore } from './file-snapshot-store.ts';

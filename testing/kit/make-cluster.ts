@@ -1,6 +1,6 @@
 import { requireSync } from '../../internal/callbacks.ts';
 import { assertOptions, checkObject } from '../../internal/checks.ts';
-import { newLineLogger } from '../../internal/log/line-logger.ts';
+import { newLineLogger } from '../../internal/log/default-logger.ts';
 import { type Logger, silentLogger } from '../../internal/log/logger.ts';
 import { type Random, seededRandom } from '../../internal/random.ts';
 import { assertPositiveInteger } from '../../internal/validators.ts';

@@ -3,8 +3,11 @@ import { checkSyncFunction } from '../../internal/callbacks.ts';
 import type { Channel } from '../../internal/channel.ts';
 import { checkFunction, checkObject, invalidConfig } from '../../internal/checks.ts';
 import { isPromiseLike } from '../../internal/deferred.ts';
-import { type ComponentLogger, supportsLogger } from '../../internal/log/component-logger.ts';
-import { rateLimitLogs } from '../../internal/log/limited-logger.ts';
+import {
+  type ComponentLogger,
+  rateLimitLogs,
+  supportsLogger,
+} from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { TimeFormat } from '../../internal/msgpack/encode.ts';
 import { RaftError } from '../../internal/raft-error.ts';

@@ -1,4 +1,4 @@
-import type { LineOutput } from '../../internal/log/line-logger.ts';
+import type { LineOutput } from '../../internal/log/log-output.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { toLoggerOption } from '../loggers.ts';
 import type { StreamLayer } from '../stream/stream-layer.ts';

@@ -3,8 +3,8 @@
 // `getPeerX509Certificate` never frees the chain that the peer has sent.
 import { X509Certificate } from 'node:crypto';
 import tls from 'node:tls';
-import { previewText } from '../../internal/log/preview.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { previewText } from '../../internal/text.ts';
 import { describeCertificate } from './certificates.ts';
 
 /** Maximum number of characters of a peer certificate to quote in an error. */

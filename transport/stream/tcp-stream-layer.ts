@@ -1,5 +1,5 @@
 import net from 'node:net';
-import type { LineOutput } from '../../internal/log/line-logger.ts';
+import type { LineOutput } from '../../internal/log/log-output.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { toLoggerOption } from '../loggers.ts';

@@ -8,7 +8,7 @@ import {
   syncDirectory,
   syncFile,
 } from '../../../internal/files/node-file-system.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { type Backup, readArchive } from './archive.ts';
 
 async function* readFileChunks(path: string): AsyncGenerator<Uint8Array, void> {

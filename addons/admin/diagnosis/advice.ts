@@ -1,5 +1,5 @@
 import type { ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';
 import type { Action, Advice, Step } from './diagnosis-types.ts';
 

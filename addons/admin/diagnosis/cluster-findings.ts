@@ -1,4 +1,4 @@
-import { humanizeCount, humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeCount, humanizeDuration } from '../../../internal/text.ts';
 import { addMemberInvocation, cliInvocation, step } from './advice.ts';
 import {
   byNewestLog,

@@ -1,4 +1,4 @@
-import { humanizeCount, humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeCount, humanizeDuration } from '../../../internal/text.ts';
 import { majorityOf } from '../../autopilot/failure-tolerance.ts';
 import { cliInvocation, step, withLeader } from './advice.ts';
 import type { Finding, Problem } from './diagnosis-types.ts';

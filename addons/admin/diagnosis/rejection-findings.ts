@@ -1,4 +1,4 @@
-import { humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeDuration } from '../../../internal/text.ts';
 import { REJECTION_WINDOW_MS, type RejectedPeer } from '../../../raft/internal.ts';
 import { cliInvocation, step } from './advice.ts';
 import type { ClusterView, ServerView } from './cluster-view.ts';

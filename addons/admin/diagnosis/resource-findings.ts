@@ -1,5 +1,5 @@
 import type { NodeStatus } from '../../../index.ts';
-import { humanizeBytes, humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeBytes, humanizeDuration } from '../../../internal/text.ts';
 import { RESTART_WINDOW_MS } from '../../../raft/internal.ts';
 import { ASIDE_ADVICE, cliInvocation, step } from './advice.ts';
 import type { Problem } from './diagnosis-types.ts';

@@ -1,4 +1,4 @@
-import { humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeDuration } from '../../../internal/text.ts';
 import {
   addMemberInvocation,
   cliInvocation,

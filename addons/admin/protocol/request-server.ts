@@ -1,5 +1,5 @@
 import { unknownVersion } from '../../../internal/checks.ts';
-import { rateLimitLogs } from '../../../internal/log/limited-logger.ts';
+import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';

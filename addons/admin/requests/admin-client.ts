@@ -1,7 +1,7 @@
 import type { ServerAddress } from '../../../index.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
-import { printable } from '../../../internal/log/printable.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { printable } from '../../../internal/text.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, hasCause, hasCode, probeRequest } from '../../../raft/internal.ts';

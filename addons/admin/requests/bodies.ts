@@ -1,4 +1,4 @@
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 import { assertBytes, assertString, type Validator } from '../../../internal/validators.ts';
 import { wrapError } from '../../../raft/internal.ts';
 import { readValue, type ValueLimits, writeValue } from '../../../snapshot/internal.ts';

@@ -1,4 +1,4 @@
-import { previewText } from '../../../internal/log/preview.ts';
+import { previewText } from '../../../internal/text.ts';
 import {
   assertBoolean,
   assertFiniteNumber,

@@ -1,5 +1,5 @@
-import { printable } from '../../../internal/log/printable.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { printable } from '../../../internal/text.ts';
 import type { StreamConnection } from '../../../transport/index.ts';
 import type { Caller } from './request.ts';
 import { newChallenge, verifyProof } from './token.ts';

@@ -1,7 +1,6 @@
 import type { NodeStatus, ServerAddress, ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { printable, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { CONFIRM_RESET } from '../requests/confirm-reset.ts';

@@ -1,8 +1,6 @@
 import { type NodeStatus, type ServerID, ServerSuffrage } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
-import { printable } from '../../../internal/log/printable.ts';
-import { humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeDuration, printable, QUORATE } from '../../../internal/text.ts';
 import { failureText } from '../diagnosis/failure-finding.ts';
 
 /** The grace period after startup, during which other servers may not be up yet. */

@@ -1,5 +1,5 @@
+import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import { writesAsHclog } from '../../../internal/log/hclog.ts';
-import { RateLimitedLogger } from '../../../internal/log/limited-logger.ts';
 import type { LogFields, Logger } from '../../../internal/log/logger.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { COMPETING_PRE_VOTE, STALE_PRE_VOTE } from '../../../raft/internal.ts';

@@ -1,4 +1,4 @@
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { codeOf, hasCode } from '../../../raft/internal.ts';
 

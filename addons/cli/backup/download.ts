@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { NodeStatus } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { humanizeBytes, humanizeCount } from '../../../internal/log/units.ts';
+import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { parseSnapshotName } from '../../../snapshot/internal.ts';
 import { BARRIER, END_STREAM, OPEN_BACKUP, READ_BACKUP } from '../../admin/requests/backup.ts';

@@ -1,5 +1,9 @@
-import { printable } from '../../../internal/log/printable.ts';
-import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../internal/log/units.ts';
+import {
+  humanizeBytes,
+  humanizeCount,
+  humanizeDuration,
+  printable,
+} from '../../../internal/text.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { FrameReader, hasCode } from '../../../raft/internal.ts';
 import { msgpackCodec, parseSnapshotName } from '../../../snapshot/internal.ts';

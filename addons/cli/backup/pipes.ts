@@ -7,7 +7,7 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { isatty } from 'node:tty';
 import { remove } from '../../../internal/files/node-file-system.ts';
-import { humanizeBytes } from '../../../internal/log/units.ts';
+import { humanizeBytes } from '../../../internal/text.ts';
 import { type Backup, readArchive, writeArchive } from '../../admin/archive/archive.ts';
 import { checkBackup, writeArchiveFile } from '../../admin/archive/archive-file.ts';
 import { Exit, Failure } from '../terminal/exit.ts';

@@ -1,8 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from '../../../internal/checksum/crc32.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable, QUORATE } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';
 import { nullIfMissing } from '../../../store/internal.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';

@@ -1,5 +1,4 @@
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable, QUORATE } from '../../../internal/text.ts';
 import { hasCode } from '../../../raft/internal.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';
 import { restoreReplica } from '../../replica/backup/restore-replica.ts';

@@ -1,6 +1,6 @@
 import { statSync } from 'node:fs';
 import process from 'node:process';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { readArchive } from '../../admin/archive/archive.ts';
 import { readArchiveFile } from '../../admin/archive/archive-file.ts';

@@ -1,4 +1,4 @@
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { IMPORT_STORES, importDirectory } from '../import/import.ts';
 import { CorruptSourceError } from '../import/source-file.ts';
 import { Option } from '../libraries.ts';

@@ -1,5 +1,5 @@
 import type { NodeStatus } from '../../../index.ts';
-import { humanizeCount } from '../../../internal/log/units.ts';
+import { humanizeCount } from '../../../internal/text.ts';
 import { STATUS } from '../../admin/requests/status.ts';
 import { LOCKS, type LockList } from '../../replica/admin/locks.ts';
 import { Connection, withConnectionFlags } from '../connection.ts';

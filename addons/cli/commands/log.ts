@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { humanizeCount } from '../../../internal/log/units.ts';
+import { humanizeCount } from '../../../internal/text.ts';
 import { isEntryName } from '../../../raft/internal.ts';
 import type { EntryExcerpt, LogPage } from '../../admin/requests/read-log.ts';
 import { Connection, type ConnectionFlags, withConnectionFlags } from '../connection.ts';

@@ -1,9 +1,7 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HeldReader } from '../../../internal/held-reader.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
-import { humanizeBytes } from '../../../internal/log/units.ts';
+import { humanizeBytes, printable, QUORATE } from '../../../internal/text.ts';
 import { asError, DATABASES_RECORD, hasCode, readCheckpoint } from '../../../raft/internal.ts';
 import type { SendAdminRequest } from '../../admin/reset/allow-reset.ts';
 import {

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { nullIfMissing } from '../../../store/internal.ts';
 import { adviceText } from '../../admin/diagnosis/advice.ts';
 import { diagnoseCluster } from '../../admin/diagnosis/diagnose.ts';

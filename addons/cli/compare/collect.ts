@@ -1,9 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { NodeStatus, Server, ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
-import { humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeDuration, printable, QUORATE } from '../../../internal/text.ts';
 import { asError } from '../../../raft/internal.ts';
 import type { Digest, HashedItem } from '../../admin/compare/digest.ts';
 import type { StatusResponses } from '../../admin/diagnosis/status-responses.ts';

@@ -1,7 +1,5 @@
 import { type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
-import { humanizeCount } from '../../../internal/log/units.ts';
+import { humanizeCount, printable, QUORATE } from '../../../internal/text.ts';
 import type { Digest } from '../../admin/compare/digest.ts';
 import { describeMachine } from '../../replica/commands/version-table.ts';
 import { type ConnectionFlags, flagsReminder } from '../connection.ts';

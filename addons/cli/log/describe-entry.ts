@@ -1,6 +1,5 @@
 import { decodeConfiguration, LogType, logTypeToString, ServerSuffrage } from '../../../index.ts';
-import { previewText, previewValue, quotedBytes } from '../../../internal/log/preview.ts';
-import { humanizeBytes } from '../../../internal/log/units.ts';
+import { humanizeBytes, previewText, previewValue, quotedBytes } from '../../../internal/text.ts';
 import { msgpackCodec } from '../../../snapshot/internal.ts';
 import type { EntryExcerpt } from '../../admin/requests/read-log.ts';
 import { decodeEntry, isReplicaEntry } from '../../replica/commands/entry.ts';

@@ -1,5 +1,5 @@
 import type { NodeStatus, Server } from '../../../index.ts';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { CHANGE_MEMBERS } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';

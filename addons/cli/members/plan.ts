@@ -1,5 +1,5 @@
 import { Configuration, ConfigurationChangeCommand, type Server } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { asError, nextConfiguration } from '../../../raft/internal.ts';
 import type { MemberChange } from '../../admin/requests/members.ts';
 import { refusal } from '../terminal/exit.ts';

@@ -1,6 +1,5 @@
 import type { NodeStatus } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable, QUORATE } from '../../../internal/text.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { sleep } from '../../../internal/time/wait.ts';
 import { asError, codeOf } from '../../../raft/internal.ts';

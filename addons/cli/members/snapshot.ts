@@ -1,6 +1,5 @@
 import type { NodeStatus } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
-import { humanizeBytes, humanizeCount } from '../../../internal/log/units.ts';
+import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import type { StatusResponses } from '../../admin/diagnosis/status-responses.ts';
 import { TAKE_SNAPSHOT } from '../../admin/requests/backup.ts';

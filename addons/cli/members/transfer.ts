@@ -1,5 +1,5 @@
 import type { NodeStatus } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { TRANSFER } from '../../admin/requests/members.ts';
 import { Exit, Failure, refusal } from '../terminal/exit.ts';
 import type { Prompter } from './prompter.ts';

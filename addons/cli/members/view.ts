@@ -1,5 +1,5 @@
 import { type NodeStatus, type Server, type ServerID, ServerSuffrage } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import {
   type QueriedServer,
   type StatusResponses,

@@ -1,7 +1,7 @@
 import { access, constants, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { assertNoGoStoreFiles } from '../../../internal/files/go-stores.ts';
-import { humanizeDuration } from '../../../internal/log/units.ts';
+import { humanizeDuration } from '../../../internal/text.ts';
 import { codeOf } from '../../../raft/internal.ts';
 import { countRestarts, readFailureFile } from '../../../store/internal.ts';
 import { cliInvocation } from '../../admin/diagnosis/advice.ts';

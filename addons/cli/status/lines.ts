@@ -1,5 +1,9 @@
-import { printable } from '../../../internal/log/printable.ts';
-import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../internal/log/units.ts';
+import {
+  humanizeBytes,
+  humanizeCount,
+  humanizeDuration,
+  printable,
+} from '../../../internal/text.ts';
 import { adviceText } from '../../admin/diagnosis/advice.ts';
 import type { Diagnosis, Finding, ServerRow } from '../../admin/diagnosis/diagnosis-types.ts';
 import { LIMITS } from '../../admin/diagnosis/resource-findings.ts';

@@ -1,5 +1,5 @@
 import { newDeferred } from '../../../internal/deferred.ts';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 import { systemClock } from '../../../internal/time/clock.ts';
 import { asError, hasCause, hasCode } from '../../../raft/internal.ts';
 import type { QueriedServer, StatusResponse } from '../../admin/diagnosis/status-responses.ts';

@@ -1,4 +1,4 @@
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 
 /** The exit codes shared by all subcommands. */
 export const Exit = Object.freeze({

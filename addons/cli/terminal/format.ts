@@ -1,5 +1,5 @@
 import { stripVTControlCharacters } from 'node:util';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 import { Table } from '../libraries.ts';
 
 /** The output width, in columns. */

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import process from 'node:process';
 import { styleText } from 'node:util';
-import { printable } from '../../../internal/log/printable.ts';
+import { printable } from '../../../internal/text.ts';
 import { confirm, isCancel, text } from '../libraries.ts';
 import { Exit, Failure } from './exit.ts';
 import { wrapMessage } from './format.ts';

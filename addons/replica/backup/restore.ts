@@ -1,8 +1,8 @@
 import { Configuration, type Future, SnapshotVersionMax } from '../../../index.ts';
 import { invalidConfig } from '../../../internal/checks.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Random } from '../../../internal/random.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import {
   IDENTITY,
   KEY_CURRENT_TERM,

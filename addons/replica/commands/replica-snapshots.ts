@@ -1,6 +1,6 @@
 import type { FSMSnapshot, ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import {
   type Database,
   type Databases,

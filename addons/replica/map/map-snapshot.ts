@@ -1,6 +1,6 @@
 import type { MaybePromise } from '../../../index.ts';
-import { previewValue } from '../../../internal/log/preview.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { previewValue } from '../../../internal/text.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { ITEM_PREVIEW_LENGTH, type StateItem, stateItemOf } from '../../../raft/internal.ts';
 import { msgpackCodec } from '../../../snapshot/internal.ts';

@@ -1,5 +1,5 @@
 import type { ServerAddress, ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCause } from '../../../raft/internal.ts';
 import type { GossipView } from './gossip-view.ts';

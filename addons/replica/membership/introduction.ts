@@ -1,5 +1,5 @@
 import type { NodeStatus, ServerAddress } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { isError } from '../../../internal/type-guards.ts';
 import { hasCode } from '../../../raft/internal.ts';
 import { type WaitReason, waitReason, withErrors } from './wait-reason.ts';

@@ -6,7 +6,7 @@ import {
   type Server,
   type ServerID,
 } from '../../../index.ts';
-import { RateLimitedLogger } from '../../../internal/log/limited-logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { asError, hasCode, hasVote, serverOf, votersOf } from '../../../raft/internal.ts';

@@ -1,4 +1,4 @@
-import { RateLimitedLogger } from '../../../internal/log/limited-logger.ts';
+import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import type { StreamConnection } from '../../../transport/index.ts';

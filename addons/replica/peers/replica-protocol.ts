@@ -1,7 +1,7 @@
 import type { ServerID } from '../../../index.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { MAX_RAW_BYTES } from '../../../internal/msgpack/scan.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
 
 /**

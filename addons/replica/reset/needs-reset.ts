@@ -1,5 +1,5 @@
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { hasCause } from '../../../raft/internal.ts';
 
 const RESET_CODES: readonly RaftErrorCode[] = [

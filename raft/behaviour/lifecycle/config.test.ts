@@ -5,7 +5,7 @@ import { ListFSM, TestCluster, type TestNode, turn } from '../../../dev/fixtures
 import { newRaft } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
-import { newLineLogger } from '../../../internal/log/line-logger.ts';
+import { newLineLogger } from '../../../internal/log/default-logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { type Config, pickReloadable, type ReloadableConfig } from '../../config.ts';
 import { LeadershipNotifier } from '../../runtime/leadership-notifier.ts';

@@ -1,5 +1,5 @@
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { formatDuration } from '../../../internal/time/duration.ts';
 import {
   type ConfigurationChange,

@@ -1,6 +1,6 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import type { TermIndex } from '../../core/term-index.ts';
 import { type Positions, readCheckpoint } from '../../durable/checkpoint-format.ts';
 import type { Database } from '../../durable/database.ts';

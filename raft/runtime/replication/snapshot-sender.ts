@@ -1,6 +1,6 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
-import { QUORATE } from '../../../internal/log/advice.ts';
 import { RaftError, type RaftErrorCode } from '../../../internal/raft-error.ts';
+import { QUORATE } from '../../../internal/text.ts';
 import { encodeConfiguration, encodePeers } from '../../configuration-codec.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import { hasOtherVoter } from '../../core/election/resign.ts';

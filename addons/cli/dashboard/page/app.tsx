@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
-import { humanizeCount } from '../../../../internal/log/units.ts';
+import { humanizeCount } from '../../../../internal/text.ts';
 import { adviceText } from '../../../admin/diagnosis/advice.ts';
 import type { Diagnosis } from '../../../admin/diagnosis/diagnosis-types.ts';
 import { Charts } from './charts.tsx';

@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import UPlot from 'uplot';
-import { humanizeCount } from '../../../../internal/log/units.ts';
+import { humanizeCount } from '../../../../internal/text.ts';
 import type { Sample } from '../view.ts';
 import { colourOf, formatTime, periodOf } from './shown.ts';
 

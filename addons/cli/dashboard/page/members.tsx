@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../../internal/log/units.ts';
+import { humanizeBytes, humanizeCount, humanizeDuration } from '../../../../internal/text.ts';
 import type { Diagnosis, ServerRow } from '../../../admin/diagnosis/diagnosis-types.ts';
 import type { Change } from '../view.ts';
 import { Confirmation, LABELS } from './confirmation.tsx';

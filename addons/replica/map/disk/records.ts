@@ -1,6 +1,6 @@
 import { crc32 } from '../../../../internal/checksum/crc32.ts';
-import { QUORATE } from '../../../../internal/log/advice.ts';
 import { RaftError } from '../../../../internal/raft-error.ts';
+import { QUORATE } from '../../../../internal/text.ts';
 import { runDiskOperation } from '../../../../internal/thread-pool.ts';
 import { asError } from '../../../../raft/internal.ts';
 import {
