@@ -43,10 +43,9 @@ describe('sentinel errors', () => {
     }
   });
 
-  it('are frozen and include their code in the stack', () => {
+  it('have no stack frames, which could not identify the call that failed', () => {
     for (const [, error] of sentinels) {
-      expect(Object.isFrozen(error)).toBe(true);
-      expect(error.stack).toMatch(`RaftError [${error.code}]: ${error.message}`);
+      expect(error.stack).toBe(`RaftError: ${error.message}`);
     }
   });
 });

@@ -3,33 +3,15 @@ import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 import { QUORATE } from '../internal/text.ts';
 import { isError } from '../internal/type-guards.ts';
 
-/** Where each sentinel was last thrown. Stored as an `Error`, which formats its stack lazily. */
-const lastThrown = new WeakMap<Error, Error>();
-
 /**
- * Creates a frozen, shared error, which is cheap to return. Its stack shows the last caller it was
- * thrown to, which helps to locate an uncaught error.
+ * Creates an error that all callers share and compare by identity. It must not be frozen, because
+ * loggers and frameworks write to the errors that they handle.
  */
 function sentinel(code: RaftErrorCode, message: string): RaftError {
   const error = new RaftError(code, message);
-  const stack = (): string => {
-    const frames = lastThrown.get(error)?.stack?.split('\n') ?? [];
-    const callers = frames.slice(1).filter((frame) => !/throwToCaller|node:internal/.test(frame));
-    return [`RaftError [${code}]: ${message}`, ...callers].join('\n');
-  };
-  Object.defineProperty(error, 'stack', { get: stack });
-  return Object.freeze(error);
-}
-
-/**
- * Throws `error` to the caller that awaits the promise. After two microtask turns the engine knows
- * that caller, and includes it in the stack.
- */
-export async function throwToCaller(error: Error): Promise<never> {
-  await null;
-  await null;
-  if (Object.isFrozen(error)) lastThrown.set(error, new Error());
-  throw error;
+  // The captured frames would point at the import of this module, not at the call that failed.
+  error.stack = `${error.name}: ${message}`;
+  return error;
 }
 
 /** The operation is not allowed on the leader. Go: `ErrLeader`. */

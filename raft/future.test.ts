@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Configuration } from './configuration.ts';
-import { ErrNotLeader } from './errors.ts';
-import { EntryFuture, KnownConfiguration, rejectedFuture, SettableFuture } from './future.ts';
+import { EntryFuture, KnownConfiguration, SettableFuture } from './future.ts';
 
 const failure = new Error('failed');
 
@@ -130,22 +129,5 @@ describe('KnownConfiguration', () => {
     expect(await future).toBe(configuration);
     expect(future.configuration()).toBe(configuration);
     expect([future.index(), await future.error()]).toEqual([5, null]);
-  });
-});
-
-describe('a future that fails with a sentinel error', () => {
-  it('includes the awaiting caller in the error’s stack', async () => {
-    const refused = async () => {
-      await rejectedFuture(ErrNotLeader);
-    };
-    const handleRequest = async () => {
-      await refused();
-    };
-    const error = await handleRequest().catch((thrown: unknown) => thrown);
-    expect(error).toBe(ErrNotLeader);
-    const [head, ...callers] = String(ErrNotLeader.stack).split('\n');
-    expect(head).toBe('RaftError [ERR_NOT_LEADER]: node is not the leader');
-    expect(callers[0]).toMatch(/^ {4}at (async )?refused /);
-    expect(callers[1]).toMatch(/^ {4}at (async )?handleRequest /);
   });
 });

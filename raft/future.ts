@@ -1,5 +1,5 @@
 import type { Configuration } from './configuration.ts';
-import { asError, throwToCaller } from './errors.ts';
+import { asError } from './errors.ts';
 import type { OpenSnapshot } from './ports/snapshot.ts';
 
 /**
@@ -137,9 +137,9 @@ export class SettableFuture<T> implements IndexFuture<T> {
     onDone?: ((value: T) => A | PromiseLike<A>) | null,
     onFailed?: ((reason: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    const result = new Promise<T>((resolve) => {
+    const result = new Promise<T>((resolve, reject) => {
       this.whenSettled(() => {
-        if (this.#error !== null) resolve(throwToCaller(this.#error));
+        if (this.#error !== null) reject(this.#error);
         else resolve(this.#value as T);
       });
     });
