@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { RaftError } from '../internal/raft-error.ts';
 import * as errors from './errors.ts';
 
@@ -47,6 +47,22 @@ describe('sentinel errors', () => {
     for (const [, error] of sentinels) {
       expect(error.stack).toBe(`RaftError: ${error.message}`);
     }
+  });
+});
+
+describe('a sentinel error that the application has modified', () => {
+  it('keeps its original code, and has no cause', () => {
+    const { ErrRaftShutdown, codeOf, hasCause, hasCode } = errors;
+    onTestFinished(() => {
+      Object.assign(ErrRaftShutdown, { code: 'ERR_RAFT_SHUTDOWN' });
+      delete ErrRaftShutdown.cause;
+    });
+    const cause = new RaftError('ERR_STORE_CORRUPT', 'unrelated', { cause: ErrRaftShutdown });
+    Object.assign(ErrRaftShutdown, { code: 14, cause });
+    expect(codeOf(ErrRaftShutdown)).toBe('ERR_RAFT_SHUTDOWN');
+    expect(hasCode(ErrRaftShutdown, 'ERR_RAFT_SHUTDOWN')).toBe(true);
+    expect(hasCause(cause, ['ERR_RAFT_SHUTDOWN'])).toBe(true);
+    expect(hasCause(ErrRaftShutdown, ['ERR_STORE_CORRUPT'])).toBe(false);
   });
 });
 

@@ -3,6 +3,9 @@ import { RaftError, type RaftErrorCode } from '../internal/raft-error.ts';
 import { QUORATE } from '../internal/text.ts';
 import { isError } from '../internal/type-guards.ts';
 
+/** The original code of each sentinel error. See {@link codeOf}. */
+const sentinelCodes = new Map<unknown, RaftErrorCode>();
+
 /**
  * Creates an error that all callers share and compare by identity. It must not be frozen, because
  * loggers and frameworks write to the errors that they handle.
@@ -11,6 +14,7 @@ function sentinel(code: RaftErrorCode, message: string): RaftError {
   const error = new RaftError(code, message);
   // The captured frames would point at the import of this module, not at the call that failed.
   error.stack = `${error.name}: ${message}`;
+  sentinelCodes.set(error, code);
   return error;
 }
 
@@ -122,9 +126,12 @@ export function asError(thrown: unknown): Error {
   }
 }
 
-/** Returns an error's `code`, or an empty string if it has none. */
+/**
+ * Returns an error's `code`, or an empty string if it has none. A sentinel keeps its original code
+ * even if the application has overwritten the property, for example with a gRPC status.
+ */
 export function codeOf(error: unknown): string {
-  return isError(error) && 'code' in error ? String(error.code) : '';
+  return sentinelCodes.get(error) ?? (isError(error) && 'code' in error ? String(error.code) : '');
 }
 
 /** The Node.js error codes that the library checks for. */
@@ -138,6 +145,8 @@ export function hasCode(error: unknown, code: RaftErrorCode | SystemErrorCode): 
 /** True if the error or a cause has one of the codes. In an aggregate, every error must match. */
 export function hasCause(error: unknown, codes: readonly string[]): boolean {
   if (!isError(error)) return false;
+  // A sentinel has no cause, unless the application attached one while handling another failure.
+  if (sentinelCodes.has(error)) return codes.includes(codeOf(error));
   const parts: unknown[] = 'errors' in error && Array.isArray(error.errors) ? error.errors : [];
   if (parts.length > 0) return parts.every((part) => hasCause(part, codes));
   return codes.includes(codeOf(error)) || hasCause(error.cause, codes);

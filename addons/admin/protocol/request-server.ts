@@ -3,7 +3,7 @@ import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
-import { asError, hasCode } from '../../../raft/internal.ts';
+import { asError, codeOf, hasCode } from '../../../raft/internal.ts';
 import type { StreamConnection, StreamHandler, StreamLayer } from '../../../transport/index.ts';
 import {
   AcceptLoop,
@@ -208,11 +208,10 @@ class InboundConnection implements StreamHandler, LimitedConnection {
       const result = await this.#options.handle(kind, body, this.#stream);
       response = encodeFrame({ id, kind: ResponseKind.Result, body: result ?? null });
     } catch (thrown) {
-      const error: Error & { readonly code?: unknown } = asError(thrown);
-      const { message, code = 'ERR_REMOTE' } = error;
+      const error = asError(thrown);
       const failure = {
-        code: truncateErrorText(String(code)),
-        message: truncateErrorText(message),
+        code: truncateErrorText(codeOf(error) || 'ERR_REMOTE'),
+        message: truncateErrorText(error.message),
       };
       response = encodeFrame({ id, kind: ResponseKind.Error, body: failure });
     }

@@ -16,7 +16,7 @@ import {
   objectOf,
   orNull,
 } from '../../../internal/validators.ts';
-import { isReadableSnapshotSink } from '../../../raft/internal.ts';
+import { codeOf, isReadableSnapshotSink } from '../../../raft/internal.ts';
 import { readNothing, readPrintable } from './bodies.ts';
 import { assertClusterID } from './members.ts';
 import {
@@ -160,8 +160,7 @@ async function restore(
   }
   target.logger.error({ ...fields, error }, 'failed to restore a backup');
   // A fatal error can have the same code as a harmless rejection.
-  const isRejection =
-    REJECTION_CODES.has(Object(error).code) && raft.state() !== RaftState.Shutdown;
+  const isRejection = REJECTION_CODES.has(codeOf(error)) && raft.state() !== RaftState.Shutdown;
   if (isRejection) return { index: 0, rejection: error.message };
   throw error;
 }
