@@ -75,7 +75,7 @@ class MeterInstruments {
     if (id === undefined) return write(value);
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { labels: Object.freeze({ peer_id: id }), legacy: new Map() };
+      peer = { labels: { peer_id: id }, legacy: new Map() };
       this.#peers.set(id, peer);
     }
     write(value, peer.labels);

@@ -6,17 +6,13 @@ import {
   silentMeter,
 } from '../../raft/ports/metrics.ts';
 
-function labelled(rpcType: string): MetricLabels {
-  return Object.freeze({ rpcType });
-}
-
-const HEARTBEAT = labelled('Heartbeat');
+const HEARTBEAT: MetricLabels = { rpcType: 'Heartbeat' };
 const LABELS: Readonly<Record<RPCRequest['kind'], MetricLabels>> = {
-  AppendEntriesRequest: labelled('AppendEntries'),
-  RequestVoteRequest: labelled('RequestVote'),
-  RequestPreVoteRequest: labelled('RequestPreVote'),
-  InstallSnapshotRequest: labelled('InstallSnapshot'),
-  TimeoutNowRequest: labelled('TimeoutNow'),
+  AppendEntriesRequest: { rpcType: 'AppendEntries' },
+  RequestVoteRequest: { rpcType: 'RequestVote' },
+  RequestPreVoteRequest: { rpcType: 'RequestPreVote' },
+  InstallSnapshotRequest: { rpcType: 'InstallSnapshot' },
+  TimeoutNowRequest: { rpcType: 'TimeoutNow' },
 };
 
 /** Returns a request's metric labels, which are shared to avoid an allocation per request. */

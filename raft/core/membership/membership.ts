@@ -211,7 +211,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
       leadership.peers.set(server.id, peer);
       out.push({
         kind: 'observe',
-        data: { kind: 'PeerObservation', removed: false, peer: server },
+        data: { kind: 'PeerObservation', removed: false, peer: { ...server } },
       });
       sendHeartbeat(node, peer, out);
       continue;
@@ -230,7 +230,7 @@ export function updatePeers(node: NodeState, leadership: Leadership, now: Now, o
     node.log.info({ peer: id, 'last-index': lastIndex }, 'removed peer, stopping replication');
     leadership.peers.delete(id);
     recordFormerMember(node, peer);
-    const data = { kind: 'PeerObservation', removed: true, peer: peer.server } as const;
+    const data = { kind: 'PeerObservation', removed: true, peer: { ...peer.server } } as const;
     out.push({ kind: 'observe', data });
     drainReplication(node, peer, lastIndex, out);
   }

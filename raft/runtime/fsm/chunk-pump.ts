@@ -141,7 +141,8 @@ export function createSink(
   { parts: { snaps, trans } }: NodeContext,
   snapshot: Omit<NewSnapshot, 'requestID' | 'size'>,
 ): MaybePromise<SnapshotSink> {
-  const { version, index, term, configuration, configurationIndex, clusterID } = snapshot;
+  const { version, index, term, configurationIndex, clusterID } = snapshot;
+  const configuration = snapshot.configuration.clone(); // The store may keep or modify it.
   return snaps.create(version, index, term, configuration, configurationIndex, trans, clusterID);
 }
 

@@ -13,7 +13,7 @@ class WriteTracker {
   #failure: Error | null = null;
   #hasEnded = false;
 
-  track(write: () => unknown): unknown {
+  track<T>(write: () => T): T | Promise<never> {
     if (this.#hasEnded) {
       const message = 'the snapshot is closed for writing: persist() must await all its writes';
       this.#failure ??= new RaftError('ERR_SNAPSHOT_CLOSED', message);
@@ -53,6 +53,18 @@ class WriteTracker {
   }
 }
 
+/** Forwards the members that a custom sink adds to `SnapshotSink`, which may use private fields. */
+function forwardTo(sink: SnapshotSink): object {
+  // The target inherits from the sink: a proxy cannot replace the methods of a frozen target.
+  return new Proxy(Object.create(sink), {
+    set: (_, name, value) => Reflect.set(sink, name, value),
+    get(_, name) {
+      const value: unknown = Reflect.get(sink, name);
+      return typeof value === 'function' && name !== 'constructor' ? value.bind(sink) : value;
+    },
+  });
+}
+
 /**
  * Lets an FSM write its snapshot. Also rejects if a write has failed, or if the FSM cancels the
  * sink or returns an error, as code ported from Go does. Otherwise the log would be compacted
@@ -67,29 +79,25 @@ export async function persistInto(
 ): Promise<void> {
   const ends: string[] = [];
   const writes = new WriteTracker();
-  let closed: Promise<unknown> | null = null;
-  // A proxy also forwards methods that `SnapshotSink` does not declare.
-  // Its target inherits from the sink: a proxy cannot replace the methods of a frozen target.
-  const watched = new Proxy<SnapshotSink>(Object.create(sink), {
-    set: (_, name, value) => Reflect.set(sink, name, value),
-    get(_, name) {
-      const value: unknown = Reflect.get(sink, name);
-      if (typeof value !== 'function' || name === 'constructor') return value;
-      return (...args: unknown[]): unknown => {
-        const call = (): unknown => Reflect.apply(value, sink, args);
-        if (name === 'write') {
-          return writes.track(signal?.aborted ? () => Promise.reject(signal.reason) : call);
-        }
-        if (name === 'close' || name === 'cancel') ends.push(name);
-        if (name === 'close') {
-          closed ??= writes.end().then(call);
-          return closed;
-        }
-        // A cancel must not overtake the close before it.
-        return name === 'cancel' && closed !== null ? closed.then(call, call) : call();
-      };
+  let closed: Promise<void> | null = null;
+  // These methods are own properties, so the FSM can wrap the sink with spread or spy on it.
+  const watched: SnapshotSink = {
+    id: () => sink.id(),
+    write: (chunk) =>
+      writes.track(() => (signal?.aborted ? Promise.reject(signal.reason) : sink.write(chunk))),
+    close() {
+      ends.push('close');
+      closed ??= writes.end().then(() => sink.close());
+      return closed;
     },
-  });
+    cancel() {
+      ends.push('cancel');
+      const cancel = () => sink.cancel();
+      // A cancel must not overtake the close before it.
+      return closed === null ? cancel() : closed.then(cancel, cancel);
+    },
+  };
+  Object.setPrototypeOf(watched, forwardTo(sink));
   sinkStreams.set(watched, writes.streams);
   try {
     throwIfError(await snapshot.persist(watched));

@@ -141,7 +141,8 @@ function withCallTimeout(
  * runs. `open` is exempt because it reads the whole snapshot.
  */
 export function withStoreTimeout<S extends object>(store: S, clock: Clock, timeoutMs: number): S {
-  return new Proxy(store, {
+  // The target inherits from the store: a proxy cannot replace the methods of a frozen target.
+  return new Proxy<S>(Object.create(store), {
     get: (_, name) => {
       const method: unknown = Reflect.get(store, name);
       if (typeof method !== 'function') return method;
