@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
-import { pino } from 'pino';
-import { expect, it } from 'vitest';
+import { type ChildLoggerOptions, pino } from 'pino';
+import { describe, expect, it } from 'vitest';
 import { bundleProgram } from '../dev/fixtures/bundled-program.ts';
 import { needs } from '../dev/fixtures/needs.ts';
 import { isLoggerLike, type LogLevel, named, silentLogger } from '../internal/log/logger.ts';
@@ -77,6 +77,57 @@ it('accepts pino’s call forms: a message, an error, or a format string', () =>
     '[ERROR] raft: broken: err=broken\n',
     '[INFO]  raft: 1 of 2\n',
   ]);
+});
+
+const secrets = {
+  password: 'SECRET',
+  user: { id: 1, token: 'SECRET' },
+  error: new Error('SECRET'),
+};
+
+describe.each(['newLogger', 'child'])('options passed to %s', (target) => {
+  it.each<[Pick<ChildLoggerOptions, 'redact' | 'serializers'>, string]>([
+    [
+      { redact: ['password', '*.token', 'error.message'] },
+      'password=[Redacted] user="{\\"id\\":1,\\"token\\":\\"[Redacted]\\"}" error=[Redacted]',
+    ],
+    [{ redact: { paths: ['password', 'user', 'error'], remove: true } }, ''],
+    [
+      {
+        serializers: { password: () => undefined, user: ({ id }) => id, error: ({ name }) => name },
+      },
+      'user=1 error=Error',
+    ],
+  ])('hide secrets: %j', (options, expected) => {
+    for (const json of [false, true]) {
+      const { lines, logger } = capturingLogger({ json, ...(target === 'newLogger' && options) });
+      const child = logger.child({}, target === 'child' ? options : {});
+      child.info(secrets, 'login');
+      child.child(secrets).info('login');
+      expect(lines).toHaveLength(2);
+      expect(lines.join('')).not.toContain('SECRET');
+      if (!json) expect(lines[0]?.replace(/.*login:? ?/, '')).toBe(`${expected}\n`);
+    }
+  });
+});
+
+it('applies base, mixin and msgPrefix', () => {
+  const options = { base: { pid: 7 }, mixin: () => ({ trace: 'abc' }), msgPrefix: '[a] ' };
+  const { lines, logger } = capturingLogger({ ...options, level: 'debug' });
+  logger.debug({ term: 2 }, 'm');
+  expect(lines[0]?.slice(25)).toBe('[DEBUG] raft: [a] m: pid=7 trace=abc term=2\n');
+});
+
+it.each<object>([
+  { level: 'loud' },
+  { redact: 'password' },
+  { serializers: { user: 1 } },
+  { mixin: {} },
+  { transport: {} },
+])('rejects %j', (options) => {
+  expect(() => newLogger(options)).toThrow(
+    expect.objectContaining({ code: 'ERR_INVALID_ARGUMENT' }),
+  );
 });
 
 it('writes JSON when json is set', () => {

@@ -4,7 +4,12 @@ import { checkMethods, checkObject, invalidConfig } from '../internal/checks.ts'
 import { findMisspelled } from '../internal/edit-distance.ts';
 import { ComponentLogger } from '../internal/log/component-logger.ts';
 import type { LineOutput } from '../internal/log/log-output.ts';
-import { type Logger, type LogLevel, logLevels, silentLogger } from '../internal/log/logger.ts';
+import {
+  assertLogLevel,
+  type Logger,
+  type LogLevel,
+  silentLogger,
+} from '../internal/log/logger.ts';
 import { MAX_RAW_BYTES } from '../internal/msgpack/scan.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { type Random, systemRandom } from '../internal/random.ts';
@@ -17,7 +22,6 @@ import {
   fromTypeGuard,
   integerInRange,
   listOf,
-  oneOf,
   optional,
   type Validator,
   withCode,
@@ -257,9 +261,6 @@ function withMethods(...methods: string[]): Validator<unknown> {
 const METER_METHODS = ['createCounter', 'createGauge', 'createHistogram'];
 
 const flag = optional(assertBoolean);
-
-const assertLogLevel: Validator<unknown> = (name, value) =>
-  oneOf(...logLevels)(name, typeof value === 'string' ? value.toUpperCase() : value);
 
 const assertEntryName = fromTypeGuard(
   'an entry name from the error log, such as "57@2:0a1b2c3d"',

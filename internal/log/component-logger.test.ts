@@ -1,6 +1,12 @@
 import { pino } from 'pino';
 import { expect, it, vi } from 'vitest';
-import { ComponentLogger, RateLimitedLogger, rateLimitLogs } from './component-logger.ts';
+import {
+  ComponentLogger,
+  RateLimitedLogger,
+  rateLimitLogs,
+  rateLimitWarnings,
+} from './component-logger.ts';
+import { newDefaultLogger, newLineLogger } from './default-logger.ts';
 import { standardError } from './log-output.ts';
 import { type LogFields, type Logger, named, silentLogger } from './logger.ts';
 
@@ -10,18 +16,45 @@ function recordingLogger(): { logger: Logger; kept: [LogFields, string][] } {
   return { logger: { ...silentLogger, info: keep, error: keep }, kept };
 }
 
-it('converts Error fields to their message', () => {
+it("passes an error's message as error, and the error itself as err", () => {
   const { logger, kept } = recordingLogger();
   const part = new ComponentLogger('raft', logger);
   const fields = { peer: 'b', error: new TypeError('no such host') };
   part.error(fields, 'failed');
   part.info({ peer: 'b' }, 'fine');
   expect(kept).toEqual([
-    [{ peer: 'b', error: 'no such host' }, 'failed'],
+    [{ peer: 'b', error: 'no such host', err: fields.error }, 'failed'],
     [{ peer: 'b' }, 'fine'],
   ]);
   expect(fields.error).toBeInstanceOf(TypeError);
 });
+
+it("gives the user's pino logger an error's code and stack", () => {
+  const lines: string[] = [];
+  const logger = pino({}, { write: (line) => void lines.push(line) });
+  const error = Object.assign(new Error('refused'), { code: 'ECONNREFUSED' });
+  new ComponentLogger('raft', logger).error({ error }, 'failed');
+  expect(JSON.parse(lines.join(''))).toMatchObject({
+    error: 'refused',
+    err: { code: 'ECONNREFUSED', stack: error.stack },
+  });
+});
+
+it.each([newDefaultLogger, newLineLogger])(
+  'writes an error once in an hclog line: %o',
+  (create) => {
+    const lines: string[] = [];
+    const logger = create('raft', { write: (line) => lines.push(line.slice(25)) });
+    const wrapper: Logger = {
+      ...silentLogger,
+      error: (fields, text) => logger.error(fields, text),
+    };
+    for (const target of [logger, wrapper]) {
+      new ComponentLogger('raft', target).error({ error: new Error('refused') }, 'failed');
+    }
+    expect(lines).toEqual(Array(2).fill('[ERROR] raft: failed: error=refused\n'));
+  },
+);
 
 it("uses the node's logger only if it was not given its own", () => {
   const own = recordingLogger();
@@ -53,12 +86,18 @@ it("falls back to stderr if the user's logger throws", () => {
 it('truncates strings and strips control characters, except in stack traces', () => {
   const { logger, kept } = recordingLogger();
   const text = `a\nb\x1b\u202e${'c'.repeat(5000)}`;
-  new ComponentLogger('raft', logger).error(
-    { from: text, error: new Error(text), stack: text },
-    text,
-  );
+  const error = new Error(text);
+  new ComponentLogger('raft', logger).error({ from: text, error, stack: text }, text);
   const short = `a b${'c'.repeat(995)}...`;
-  expect(kept).toEqual([[{ from: short, error: short, stack: text }, short]]);
+  expect(kept).toEqual([[{ from: short, error: short, stack: text, err: error }, short]]);
+});
+
+it('passes the original error through the two loggers that wrap a node', () => {
+  const { logger, kept } = recordingLogger();
+  const error = new Error(`\x1b${'a'.repeat(5000)}`);
+  const inner = rateLimitWarnings(new ComponentLogger('raft', logger), { monotonicMs: () => 0 });
+  new ComponentLogger('raft', inner).error({ error }, 'failed');
+  expect(kept[0]?.[0]['err']).toBe(error);
 });
 
 it("does not duplicate the keys that the caller's pino logger has bound", () => {

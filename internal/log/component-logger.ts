@@ -28,21 +28,34 @@ function sanitizeString(text: string): string {
   );
 }
 
+/** Stands in for an error whose message had to be sanitized. */
+class SanitizedError extends Error {
+  readonly original: Error;
+
+  constructor(message: string, original: Error) {
+    super(message);
+    this.original = original;
+  }
+}
+
 /** Truncates a string or error and strips control characters: it may contain untrusted input. */
 function sanitizeField(key: string, value: unknown): unknown {
   if (key === 'stack') return value; // Needed intact to locate errors in user code.
+  if (value instanceof SanitizedError) return value;
   const text = isError(value) ? value.message : value;
   if (typeof text !== 'string') return value;
   const short = sanitizeString(text);
-  return short === text ? value : short;
+  if (short === text) return value;
+  return isError(value) ? new SanitizedError(short, value) : short;
 }
 
 /** Field names that pino and bunyan use themselves. */
 const RESERVED_KEYS = ['hostname', 'level', 'msg', 'name', 'pid', 'time', 'v'];
 
 /**
- * Converts fields for third-party loggers. Errors become strings, because an `Error` serializes to
- * `{}`. Reserved keys such as `time`, and keys that `logger` has bound, get a `raft-` prefix.
+ * Converts fields for third-party loggers. Errors become strings, as in Go, and the error object is
+ * added as `err`. Reserved keys such as `time`, and keys that `logger` has bound, get a `raft-`
+ * prefix.
  */
 function toPortableFields(fields: LogFields, logger: Logger): LogFields {
   const taken = [...RESERVED_KEYS, ...boundKeys(logger)];
@@ -52,6 +65,13 @@ function toPortableFields(fields: LogFields, logger: Logger): LogFields {
     unusedKey(key, taken),
     isError(value) ? value.message : value,
   ]);
+  const error = [fields['err'], fields['error']].find(isError);
+  if (error !== undefined) {
+    converted.push([
+      unusedKey('err', taken),
+      error instanceof SanitizedError ? error.original : error,
+    ]);
+  }
   return Object.fromEntries(converted);
 }
 

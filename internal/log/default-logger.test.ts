@@ -14,7 +14,7 @@ it('keeps pino out of a browser bundle', async () => {
   expect(Object.keys(metafile.inputs).join()).not.toContain('node_modules');
 });
 
-it.each([...logLevels, 'off', 'warn'] as LogLevel[])(
+it.each<LogLevel>([...logLevels, 'off', 'warn'])(
   'writes the same lines as the minimal logger at level %s',
   (level) => {
     function linesOf(create: typeof newDefaultLogger): string[] {
@@ -23,6 +23,11 @@ it.each([...logLevels, 'off', 'warn'] as LogLevel[])(
       const logger = named(create('raft', output, level), 'snapshot');
       for (const method of ['trace', 'debug', 'info', 'warn', 'error'] as const) {
         logger[method]({ name: 'a', time: 1n, msg: 'b', err: new Error('c') }, '100%% of %s');
+        logger[method](
+          { id: 2n ** 63n, name: 'a', error: new Error('b\nc'), at: new Date(0) },
+          'm',
+        );
+        logger[method]({ key: Buffer.of(1, 2), list: ['a', 1], none: undefined, rate: 0 / 0 }, 'm');
       }
       return lines;
     }

@@ -1,5 +1,7 @@
-import { type DestinationStream, loadPino, type Pino, type PinoLogger } from '#pino';
+import { loadPino, type Pino, type PinoLogger, type PinoOptions } from '#pino';
+import { bytesToBase64 } from '../base64.ts';
 import { type Clock, systemClock } from '../time/clock.ts';
+import { isBytes, isError, isPlainObject } from '../type-guards.ts';
 import { formatHclogJSON, formatHclogLine, type LogRecord, writesAsHclog } from './hclog.ts';
 import { type LineOutput, nonBlockingOutput, standardError } from './log-output.ts';
 import { type LogFields, type Logger, type LogLevel, logLevels } from './logger.ts';
@@ -39,9 +41,6 @@ export function newLineLogger(
   return logger;
 }
 
-/** With this key, pino gives the destination the logged values, not only their JSON. */
-const pinoMetadata = Symbol.for('pino.metadata');
-
 const levelFloors = [
   [50, 'ERROR'],
   [40, 'WARN'],
@@ -53,38 +52,49 @@ function levelNameOf(level: number): LogRecord['level'] {
   return levelFloors.find(([floor]) => level >= floor)?.[1] ?? 'TRACE';
 }
 
-/** A pino destination that formats the logged values as hclog lines. */
-class RecordDestination implements DestinationStream {
-  readonly [pinoMetadata] = true;
-  lastLevel = 0;
-  lastObj: Readonly<Record<string, unknown>> = {};
-  lastMsg: string | undefined;
-  lastLogger: PinoLogger | undefined;
-  readonly #output: LineOutput;
-  readonly #format: (record: LogRecord) => string;
-  readonly #clock: Pick<Clock, 'wallTime'>;
+/** pino nests a line's fields under this key, so that they cannot replace its name or level. */
+const FIELDS_KEY = '@fields';
 
-  constructor(
-    output: LineOutput,
-    format: (record: LogRecord) => string,
-    clock: Pick<Clock, 'wallTime'>,
-  ) {
-    this.#output = output;
-    this.#format = format;
-    this.#clock = clock;
-  }
+/** Marks an error in pino's output. It remains an object there, so `err.message` can be redacted. */
+const ERROR_KEY = '@error';
 
-  write(): void {
-    const { name = '', ...bindings } = this.lastLogger?.bindings() ?? {};
-    const record: LogRecord = {
-      time: this.#clock.wallTime(),
-      level: levelNameOf(this.lastLevel),
-      name: String(name),
-      message: this.lastMsg ?? '',
-      fields: { ...bindings, ...this.lastObj },
-    };
-    this.#output.write(this.#format(record));
-  }
+/** pino's documented key for the serializers that apply to a logger. */
+const pinoSerializers = Symbol.for('pino.serializers');
+
+/** Replaces a value that JSON would lose or distort with one that hclog prints the same way. */
+function toSerializable(value: unknown, isJSON: boolean): unknown {
+  if (isError(value)) return { [ERROR_KEY]: true, message: value.message };
+  if (isBytes(value)) return isJSON ? bytesToBase64(value) : Array.from(value);
+  if (typeof value === 'bigint') return String(value);
+  if (isJSON) return value;
+  return typeof value === 'number' && !Number.isFinite(value) ? String(value) : (value ?? null);
+}
+
+/** Converts each field, except those that one of the logger's serializers expects unchanged. */
+function toSerializableFields(logger: PinoLogger, fields: LogFields, isJSON: boolean): LogFields {
+  const serializers: object = Reflect.get(logger, pinoSerializers);
+  const entries = Object.entries(fields).map(([key, value]) => [
+    key,
+    Object.hasOwn(serializers, key) ? value : toSerializable(value, isJSON),
+  ]);
+  return Object.fromEntries(entries);
+}
+
+/** Parses a line of pino's output, to which serializers and redaction have been applied. */
+function parsePinoLine(line: string, time: Date): LogRecord {
+  const parsed: Record<string, unknown> = JSON.parse(line);
+  const { level, name = '', msg = '', [FIELDS_KEY]: fields, ...bindings } = parsed;
+  const entries = Object.entries({ ...bindings, ...Object(fields) }).map(([key, value]) => [
+    key,
+    isPlainObject(value) && ERROR_KEY in value ? value['message'] : value,
+  ]);
+  return {
+    time,
+    level: levelNameOf(Number(level)),
+    name: String(name),
+    message: typeof msg === 'string' ? msg : JSON.stringify(msg),
+    fields: Object.fromEntries(entries),
+  };
 }
 
 /** Options for `newLogger`. All are optional. */
@@ -100,24 +110,48 @@ export interface LoggerOptions {
   readonly output?: LineOutput;
   /** Whether to use hclog's JSON format (`@level`, `@message`, ...). Default: false. */
   readonly json?: boolean;
+  /** Paths of the fields to censor, such as `['password', '*.token']`, as in pino. Default: none. */
+  readonly redact?: PinoOptions['redact'];
+  /**
+   * Functions that convert the field of the same name before it is written, as in pino. By default,
+   * an error is written as its message.
+   */
+  readonly serializers?: PinoOptions['serializers'];
+  /** Fields to add to every line, as in pino. Default: none. */
+  readonly base?: PinoOptions['base'];
+  /** Returns fields to add to the line that is being written, as in pino. Default: none. */
+  readonly mixin?: PinoOptions['mixin'];
+  /** Text to put before every message, as in pino. Default: none. */
+  readonly msgPrefix?: string;
   /** @internal The source of timestamps. Default: the system clock. */
   readonly clock?: Pick<Clock, 'wallTime'>;
 }
 
-/** Creates a pino logger that writes hclog's format to an output that cannot block. */
+/** Creates a pino logger whose output is reformatted as hclog's and written without blocking. */
 export function newPinoLogger(pino: Pino, options: LoggerOptions): PinoLogger {
   const { name = '', level = 'INFO', json = false, clock = systemClock } = options;
   const output = options.output === undefined ? standardError() : nonBlockingOutput(options.output);
   const format = json ? formatHclogJSON : formatHclogLine;
+  const { redact, serializers, base, mixin, msgPrefix } = options;
   const logger = pino(
     {
+      ...(redact && { redact }),
+      ...(mixin && { mixin }),
+      ...(msgPrefix && { msgPrefix }),
       level: level.toUpperCase() === 'OFF' ? 'silent' : level.toLowerCase(),
-      base: name === '' ? {} : { name },
+      base: { ...base, ...(name !== '' && { name }) },
+      serializers: { err: (value) => toSerializable(value, json), ...serializers },
       timestamp: false,
-      // The destination formats the values itself, so pino need not build the JSON text.
-      formatters: { log: () => ({}) },
+      nestedKey: FIELDS_KEY,
+      hooks: {
+        logMethod(args, write) {
+          const [first, ...rest] = args;
+          const fields = isPlainObject(first) ? toSerializableFields(this, first, json) : first;
+          Reflect.apply(write, this, [fields, ...rest]);
+        },
+      },
     },
-    new RecordDestination(output, format, clock),
+    { write: (line) => void output.write(format(parsePinoLine(line, clock.wallTime()))) },
   );
   return Object.assign(logger, { [writesAsHclog]: true });
 }

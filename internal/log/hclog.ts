@@ -93,6 +93,13 @@ function formatField(key: string, value: unknown): string {
   return ` ${key}="${escapeText(text, true)}"`;
 }
 
+/** Omits `err` if it repeats `error`, as it does after passing through a user's wrapper. */
+function distinctFields(fields: LogRecord['fields']): [string, unknown][] {
+  const { err, error } = fields;
+  const isRepeated = typeof error === 'string' && formatValue(err) === error;
+  return Object.entries(fields).filter(([key]) => !isRepeated || key !== 'err');
+}
+
 /**
  * The line hclog would write, newline included:
  * `2026-11-20T22:35:19.022Z [INFO]  raft: election won: term=2 tally=2`.
@@ -100,7 +107,7 @@ function formatField(key: string, value: unknown): string {
 export function formatHclogLine({ time, level, name, message, fields }: LogRecord): string {
   const head = `${formatTime(time)} ${`[${level}]`.padEnd(7)} `;
   const separator = name !== '' && message !== '' ? ': ' : '';
-  const entries = Object.entries(fields);
+  const entries = distinctFields(fields);
   const tail = entries.map(([key, value]) => formatField(key, value)).join('');
   return `${head}${name}${separator}${message}${entries.length > 0 ? ':' : ''}${tail}\n`;
 }
@@ -130,6 +137,6 @@ export function formatHclogJSON({ time, level, name, message, fields }: LogRecor
     ...(name !== '' && { '@module': name }),
     '@timestamp': formatTime(time).replace(/(\.\d{3})Z$/, '$1000Z'),
   };
-  for (const [key, value] of Object.entries(fields)) line[key] = toJSONValue(value);
+  for (const [key, value] of distinctFields(fields)) line[key] = toJSONValue(value);
   return `${JSON.stringify(line)}\n`;
 }

@@ -1,6 +1,7 @@
 import { requireSync } from '../callbacks.ts';
 import { checkObject } from '../checks.ts';
 import { hasMethod } from '../type-guards.ts';
+import { oneOf, type Validator } from '../validators.ts';
 import { writesAsHclog } from './hclog.ts';
 
 /** The fields of a log line, in the order in which they are printed. */
@@ -8,7 +9,8 @@ export type LogFields = Readonly<Record<string, unknown>>;
 
 /**
  * A structured logger; any pino logger satisfies this interface. The node only writes to it, so
- * logging cannot affect consensus. Go: `hclog.Logger`.
+ * logging cannot affect consensus. A line that reports an error has the error's message in `error`,
+ * as in Go, and the error object in `err`, where pino expects it. Go: `hclog.Logger`.
  */
 export interface Logger {
   /** Logs step-by-step detail. */
@@ -26,8 +28,14 @@ export interface Logger {
 /** The names of the log levels in hclog, lowest first. */
 export const logLevels: readonly LogLevel[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF'];
 
-/** Names of the log levels, in hclog's spelling. */
-export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERROR' | 'OFF';
+/** Names of the log levels in hclog, in upper or lower case. */
+export type LogLevel =
+  | ('TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERROR' | 'OFF')
+  | ('trace' | 'debug' | 'info' | 'warn' | 'error' | 'off');
+
+/** Validates a {@link LogLevel}. As in hclog, case is ignored. */
+export const assertLogLevel: Validator<unknown> = (name, value) =>
+  oneOf(...logLevels)(name, typeof value === 'string' ? value.toUpperCase() : value);
 
 const methods = ['trace', 'debug', 'info', 'warn', 'error'] as const;
 

@@ -1,6 +1,6 @@
 import type { pino } from 'pino';
 
-export type { DestinationStream, Logger as PinoLogger } from 'pino';
+export type { Logger as PinoLogger, LoggerOptions as PinoOptions } from 'pino';
 
 /** The function that creates a pino logger. */
 export type Pino = typeof pino;

@@ -239,9 +239,12 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   newLogger(process: SimProcess): Logger {
     const { write } = this.world;
     if (write === null) return silentLogger;
-    const line = (level: string) => (fields: LogFields, message: string) => {
-      if (process.isAlive) write(this.id, `${level} ${message} ${describeFields(fields)}`);
-    };
+    // `err` only repeats `error`.
+    const line =
+      (level: string) =>
+      ({ err: _, ...fields }: LogFields, message: string) => {
+        if (process.isAlive) write(this.id, `${level} ${message} ${describeFields(fields)}`);
+      };
     return {
       trace() {},
       debug() {},
