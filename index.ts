@@ -60,6 +60,7 @@ export { RaftError, type RaftErrorCode } from './internal/raft-error.ts';
 export { type Random, seededRandom } from './internal/random.ts';
 export { type Clock, systemClock, type TimerHandle } from './internal/time/clock.ts';
 export { Timestamp } from './internal/time/timestamp.ts';
+export { newObserver, type ObservationChannel, Observer } from './observer/observer.ts';
 export { bootstrapCluster, hasExistingState } from './raft/bootstrap.ts';
 export {
   type Config,
@@ -71,10 +72,12 @@ export {
 export {
   Configuration,
   ConfigurationChangeCommand,
+  type ConfigurationInput,
   configurationChangeCommandToString,
   type Server,
   type ServerAddress,
   type ServerID,
+  type ServerInput,
   ServerSuffrage,
   serverSuffrageToString,
 } from './raft/configuration.ts';
@@ -109,8 +112,11 @@ export type {
 } from './raft/future.ts';
 export type {
   AddVoterOptions,
+  FilterFn,
   LeaderInfo,
   LogInput,
+  Observation,
+  ObservationSink,
   RaftNode,
   ShutdownOptions,
 } from './raft/node.ts';
@@ -123,12 +129,9 @@ export type {
 export type {
   ElectionObservation,
   FailedHeartbeatObservation,
-  FilterFn,
   HeartbeatTimeoutObservation,
   LeaderObservation,
-  Observation,
   ObservationData,
-  ObservationSink,
   PeerObservation,
   RaftStateObservation,
   RequestPreVoteObservation,
@@ -143,6 +146,7 @@ export type {
   FSMSnapshot,
 } from './raft/ports/fsm.ts';
 export {
+  type AppliedLog,
   type CommitTrackingLogStore,
   type ConfigurationTrackingLogStore,
   type Log,
@@ -151,6 +155,7 @@ export {
   logTypeToString,
   type MaybePromise,
   type MonotonicLogStore,
+  newLog,
   type RangeReadingLogStore,
   type TailReplacingLogStore,
 } from './raft/ports/log.ts';
@@ -208,6 +213,7 @@ export { getConfiguration } from './raft/read-configuration.ts';
 export { recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
+export { readConfigJSON, readPeersJSON } from './store/peers-json.ts';
 
 /**
  * Starts a Raft node, resuming from any state in its stores. A new node stays idle until it is

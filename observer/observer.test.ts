@@ -1,12 +1,17 @@
 import { expect, it } from 'vitest';
 import { Channel } from '../internal/channel.ts';
-import type { Observation, ObservationData } from '../raft/observation.ts';
+import type { Observation } from '../raft/node.ts';
+import type { ObservationData } from '../raft/observation.ts';
 import { Observers } from '../raft/runtime/observers.ts';
 import { RaftState } from '../raft/state.ts';
+import { FakeRaft } from '../testing/fake/fake-raft.ts';
+import { MockFSM } from '../testing/kit/mock-fsm.ts';
 import { newObserver } from './observer.ts';
 
+const raft = new FakeRaft(new MockFSM());
+
 function stateChange(state: RaftState): Observation {
-  return { raft: null, data: { kind: 'RaftState', state } };
+  return { raft, data: { kind: 'RaftState', state } };
 }
 
 function registryWith(...observers: ReturnType<typeof newObserver>[]): Observers {
@@ -20,7 +25,7 @@ it('delivers and counts only observations that pass the filter (S157)', () => {
   const observer = newObserver(channel, false, ({ data }) => data.kind === 'RaftState');
   const registry = registryWith(observer);
   const data: ObservationData = { kind: 'ResumedHeartbeatObservation', peerID: 'b' };
-  expect(registry.notify({ raft: null, data })).toBeUndefined();
+  expect(registry.notify({ raft, data })).toBeUndefined();
   expect(registry.notify(stateChange(RaftState.Leader))).toBeUndefined();
   expect(channel.tryReceive()?.value.data).toEqual({ kind: 'RaftState', state: 2 });
   expect(channel.length).toBe(0);

@@ -2,25 +2,29 @@ import { checkSyncFunction, requireSync } from '../internal/callbacks.ts';
 import type { Channel } from '../internal/channel.ts';
 import { checkMethods, throwInvalid } from '../internal/checks.ts';
 import { assertBoolean } from '../internal/validators.ts';
-import type { FilterFn, Observation, ObservationSink } from '../raft/observation.ts';
+import type { FilterFn, Observation, ObservationSink, RaftNode } from '../raft/node.ts';
 
 /** Maximum number of observations queued for a blocking observer. */
 const MAX_WAITING = 1024;
+
+/** The sending side of a `Channel<Observation>`. */
+export interface ObservationChannel<Node = RaftNode>
+  extends Pick<Channel<Observation<Node>>, 'send' | 'trySend' | 'closed'> {}
 
 /**
  * Delivers a node's events to a channel. Register it with `raft.registerObserver`, then read from
  * the channel. Go: `Observer`.
  */
 export class Observer implements ObservationSink {
-  readonly #channel: Channel<Observation> | null;
+  readonly #channel: ObservationChannel<unknown> | null;
   readonly #blocking: boolean;
-  readonly #filter: FilterFn | null;
+  readonly #filter: FilterFn<unknown> | null;
   #observedCount = 0;
   #droppedCount = 0;
   #waitingCount = 0;
 
   /** See {@link newObserver}. */
-  constructor(channel: Channel<Observation> | null, blocking: boolean, filter: FilterFn | null) {
+  constructor(channel: ObservationChannel | null, blocking: boolean, filter: FilterFn | null) {
     if (channel !== null) checkMethods('channel', channel, ['send', 'trySend']);
     assertBoolean('blocking', blocking);
     if ((filter ?? null) !== null && typeof filter !== 'function') {
@@ -49,7 +53,7 @@ export class Observer implements ObservationSink {
    * Filters and delivers one observation. Returns a promise only if the observer is blocking and
    * its channel is full. The promise never rejects.
    */
-  observe(observation: Observation): Promise<void> | undefined {
+  observe(observation: Observation<unknown>): Promise<void> | undefined {
     if (!this.#passesFilter(observation) || this.#channel === null) return undefined;
     if (this.#channel.trySend(observation)) {
       this.#observedCount += 1;
@@ -63,7 +67,7 @@ export class Observer implements ObservationSink {
   }
 
   /** Drops the observation if the filter throws, so errors in user code cannot affect the node. */
-  #passesFilter(observation: Observation): boolean {
+  #passesFilter(observation: Observation<unknown>): boolean {
     try {
       return this.#filter === null || requireSync('filter', this.#filter(observation));
     } catch {
@@ -72,7 +76,10 @@ export class Observer implements ObservationSink {
     }
   }
 
-  async #deliver(channel: Channel<Observation>, observation: Observation): Promise<void> {
+  async #deliver(
+    channel: ObservationChannel<unknown>,
+    observation: Observation<unknown>,
+  ): Promise<void> {
     this.#waitingCount += 1;
     try {
       await channel.send(observation);
@@ -96,7 +103,7 @@ export class Observer implements ObservationSink {
  *   synchronously, so it must be fast
  */
 export function newObserver(
-  channel: Channel<Observation> | null,
+  channel: ObservationChannel | null,
   blocking: boolean,
   filter: FilterFn | null,
 ): Observer {

@@ -21,7 +21,7 @@ import {
   ServerSuffrage,
 } from './configuration.ts';
 import { DURABLE_METHODS, isDurableStorage } from './ports/durable-fsm.ts';
-import type { Log } from './ports/log.ts';
+import { LOG_FIELDS, type Log } from './ports/log.ts';
 import { assertNoSnapshotBuilder } from './ports/snapshot-builder.ts';
 
 /** Creates the error for a custom store that returned an invalid result. */
@@ -58,8 +58,7 @@ const assertBytesOrNull = orNull(assertBytes);
 
 /** Parses the argument of `applyLog`. As in Go, other fields of a full entry are ignored. */
 export function parseLogInput(log: unknown): Pick<Log, 'data' | 'extensions'> {
-  const keys = ['data', 'extensions', 'index', 'term', 'type', 'appendedAt'];
-  const { data = null, extensions = null } = assertOptions('log', log, keys);
+  const { data = null, extensions = null } = assertOptions('log', log, LOG_FIELDS);
   return {
     data: assertBytesOrNull('data', data),
     extensions: assertBytesOrNull('extensions', extensions),

@@ -1,7 +1,8 @@
 import { ZERO_TIME } from '../internal/time/timestamp.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
 import { type Config, validateConfig } from './config.ts';
-import { type Configuration, checkConfiguration } from './configuration.ts';
+import type { ConfigurationInput } from './configuration.ts';
+import { checkConfiguration } from './configuration.ts';
 import { configurationProposal } from './core/membership/configuration-entries.ts';
 import { ErrCantBootstrap, performStep } from './errors.ts';
 import type { LogStore, MaybePromise } from './ports/log.ts';
@@ -67,7 +68,7 @@ export async function bootstrapCluster(
   stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
-  configuration: Pick<Configuration, 'servers'>,
+  configuration: ConfigurationInput,
 ): Promise<void> {
   validateConfig(conf);
   checkComponents({ logs, stable, snaps, trans });

@@ -11,6 +11,7 @@ import {
 } from '../internal/msgpack/struct.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { serversOf } from './arguments.ts';
+import type { ConfigurationInput } from './configuration.ts';
 import {
   Configuration,
   type Server,
@@ -63,8 +64,8 @@ function wrapDecodeErrors<T>(what: string, decode: () => T): T {
  * Encodes a configuration for log entries and snapshots. An empty list of servers becomes Go's nil
  * slice. Go: `EncodeConfiguration`.
  */
-export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  const servers = serversOf(configuration);
+export function encodeConfiguration(configuration: ConfigurationInput): Uint8Array {
+  const { servers } = new Configuration(serversOf(configuration));
   const encoder = new Encoder(16 + 96 * servers.length);
   configurationStruct.write(encoder, { servers: servers.length === 0 ? null : servers });
   return encoder.finish().slice();

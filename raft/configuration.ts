@@ -41,13 +41,29 @@ export interface Server {
   readonly address: ServerAddress;
 }
 
+/** A {@link Server} whose `suffrage` may be omitted. As in Go, it defaults to voter. */
+export type ServerInput = Omit<Server, 'suffrage'> & Partial<Server>;
+
+/**
+ * A {@link Configuration}, or a literal such as `{ servers: [{ id, address }] }`.
+ * Go: `Configuration{Servers: ...}`.
+ */
+export interface ConfigurationInput {
+  /** The cluster's members. */
+  readonly servers: readonly ServerInput[];
+}
+
 /** A cluster's membership, as an immutable, ordered list of servers (§6). Go: `Configuration`. */
 export class Configuration {
   /** The cluster's members. Their order breaks ties, and every encoding preserves it. */
   readonly servers: readonly Server[];
 
-  /** @param servers the members, none by default. As in Go, `suffrage` defaults to voter */
-  constructor(servers: readonly (Omit<Server, 'suffrage'> & Partial<Server>)[] = []) {
+  /**
+   * @param members the servers, as a list or as `{ servers }`; none by default. As in Go,
+   *   `suffrage` defaults to voter
+   */
+  constructor(members: readonly ServerInput[] | ConfigurationInput = []) {
+    const servers = isConfigurationInput(members) ? members.servers : members;
     assertArray('servers', servers);
     this.servers = servers.map((server) => ({ suffrage: ServerSuffrage.Voter, ...server }));
   }
@@ -56,6 +72,10 @@ export class Configuration {
   clone(): Configuration {
     return new Configuration(this.servers);
   }
+}
+
+function isConfigurationInput(value: unknown): value is ConfigurationInput {
+  return typeof value === 'object' && value !== null && 'servers' in value;
 }
 
 /** The kinds of membership change (§6), with Go's values. Go: `ConfigurationChangeCommand`. */

@@ -1,6 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import type { ReloadableConfig } from './config.ts';
-import type { Configuration, ServerAddress, ServerID } from './configuration.ts';
+import type { ConfigurationInput, ServerAddress, ServerID } from './configuration.ts';
 import type {
   ErrAbortedByRestore,
   ErrCantBootstrap,
@@ -21,7 +21,7 @@ import type {
   SnapshotFuture,
 } from './future.ts';
 import type { NodeStatus } from './node-status.ts';
-import type { ObservationSink } from './observation.ts';
+import type { ObservationData } from './observation.ts';
 import type { CheckingFSM } from './ports/fsm.ts';
 import type { SnapshotMeta } from './ports/snapshot.ts';
 import type { RaftState } from './state.ts';
@@ -75,6 +75,7 @@ export interface RaftNode {
    * this node has applied it (§5.3). Leader only. The bytes are copied, so the buffer may be
    * reused. Go: `Raft.Apply`.
    *
+   * @param command the bytes for the FSM. `null` is Go's nil, which the FSM receives as empty
    * @param timeout how long the command may wait in the queue, in milliseconds; 0 for no limit. To
    *   limit the whole call, pass an `AbortSignal`
    * @returns the FSM's response. Errors, grouped by outcome:
@@ -86,7 +87,7 @@ export interface RaftNode {
    * - either; check `outcome()`: {@link ErrRaftShutdown}, `ERR_ABORTED`
    * - thrown synchronously: `ERR_INVALID_ARGUMENT`
    */
-  apply(command: Uint8Array, timeout?: Timeout): ApplyFuture;
+  apply(command: Uint8Array | null, timeout?: Timeout): ApplyFuture;
 
   /** Proposes a command like {@link RaftNode.apply}, with extensions. Go: `Raft.ApplyLog`. */
   applyLog(log: LogInput, timeout?: Timeout): ApplyFuture;
@@ -152,7 +153,7 @@ export interface RaftNode {
    * - `ERR_INVALID_CONFIGURATION`, {@link ErrRaftShutdown}
    * - thrown synchronously: `ERR_INVALID_ARGUMENT`
    */
-  bootstrapCluster(configuration: Pick<Configuration, 'servers'>): Future<void>;
+  bootstrapCluster(configuration: ConfigurationInput): Future<void>;
 
   /**
    * Adds a voter whose ID is its address. Only for protocol versions 1 and 2. Go: `Raft.AddPeer`.
@@ -409,3 +410,25 @@ export interface RaftNode {
    */
   readonly stopped: Promise<Error | null>;
 }
+
+/** An event, together with the node that emitted it. Go: `Observation`. */
+export interface Observation<Node = RaftNode> {
+  /** The node that emitted the event. */
+  readonly raft: Node;
+  /** The event. Switch on `data.kind` where Go would use a type switch. */
+  readonly data: ObservationData;
+}
+
+/** Receives observations. Implemented by `Observer`. */
+export interface ObservationSink {
+  /** Receives an observation; returns a promise if the node must wait for it. Never rejects. */
+  observe(observation: Observation): Promise<void> | undefined;
+}
+
+/**
+ * Decides which observations an observer gets; it must not block. It is declared as a method so
+ * that a filter may name a more specific node type, as in `Observation<Raft>`. Go: `FilterFn`.
+ */
+export type FilterFn<Node = RaftNode> = {
+  filter(observation: Observation<Node>): boolean;
+}['filter'];

@@ -91,20 +91,3 @@ export type ObservationData =
   | ElectionObservation
   | RequestVoteObservation
   | RequestPreVoteObservation;
-
-/** An event, together with the node that emitted it. Go: `Observation`. */
-export interface Observation<Node = unknown> {
-  /** The node that emitted the event. */
-  readonly raft: Node;
-  /** The event. Switch on `data.kind` where Go would use a type switch. */
-  readonly data: ObservationData;
-}
-
-/** Receives observations. Implemented by `Observer`. */
-export interface ObservationSink {
-  /** Receives an observation; returns a promise if the node must wait for it. Never rejects. */
-  observe(observation: Observation): Promise<void> | undefined;
-}
-
-/** Decides which observations an observer gets; it must not block. Go: `FilterFn`. */
-export type FilterFn = (observation: Observation) => boolean;

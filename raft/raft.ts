@@ -16,12 +16,8 @@ import {
   type ReloadableConfig,
   validateConfig,
 } from './config.ts';
-import {
-  type Configuration,
-  ConfigurationChangeCommand,
-  type ServerAddress,
-  type ServerID,
-} from './configuration.ts';
+import type { ConfigurationInput } from './configuration.ts';
+import { ConfigurationChangeCommand, type ServerAddress, type ServerID } from './configuration.ts';
 import { describeNode } from './core/node-state.ts';
 import { runnableFSM } from './durable/database-fsm.ts';
 import {
@@ -33,9 +29,15 @@ import {
   KnownConfiguration,
   type SnapshotFuture,
 } from './future.ts';
-import type { AddVoterOptions, LeaderInfo, LogInput, RaftNode, ShutdownOptions } from './node.ts';
+import type {
+  AddVoterOptions,
+  LeaderInfo,
+  LogInput,
+  ObservationSink,
+  RaftNode,
+  ShutdownOptions,
+} from './node.ts';
 import type { NodeStatus } from './node-status.ts';
-import type { ObservationSink } from './observation.ts';
 import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import { type LogStore, LogType } from './ports/log.ts';
@@ -76,7 +78,7 @@ export class Raft implements RaftNode {
 
   /** @internal Use {@link newRaft}. */
   static async start(parts: Parts): Promise<Raft> {
-    let raft: Raft | undefined;
+    let raft: Raft | null = null;
     const runner = await NodeRunner.start(parts, () => raft);
     raft = new Raft(runner, parts);
     return raft;
@@ -92,8 +94,8 @@ export class Raft implements RaftNode {
     return this.#access;
   }
 
-  apply(command: Uint8Array, timeout: Timeout = 0): ApplyFuture {
-    assertBytes('command', command);
+  apply(command: Uint8Array | null, timeout: Timeout = 0): ApplyFuture {
+    if (command !== null) assertBytes('command', command);
     const entry = { type: LogType.LogCommand, data: command, extensions: null };
     return this.#runner.requests.propose(entry, timeout);
   }
@@ -125,7 +127,7 @@ export class Raft implements RaftNode {
     return new KnownConfiguration(latest.clone(), latestIndex);
   }
 
-  bootstrapCluster(configuration: Pick<Configuration, 'servers'>): Future<void> {
+  bootstrapCluster(configuration: ConfigurationInput): Future<void> {
     return this.#runner.requests.bootstrap(copyConfiguration(configuration));
   }
 

@@ -2,7 +2,8 @@ import { RaftError } from '../internal/raft-error.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
 import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
-import { type Configuration, checkConfiguration } from './configuration.ts';
+import type { ConfigurationInput } from './configuration.ts';
+import { checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state-parts.ts';
 import type { TermIndex } from './core/term-index.ts';
@@ -99,7 +100,7 @@ export async function recoverCluster(
   stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
-  configuration: Pick<Configuration, 'servers'>,
+  configuration: ConfigurationInput,
 ): Promise<void> {
   validateConfig(conf);
   checkComponents({ fsm, logs, stable, snaps, trans });

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { needsNode } from '../internal/needs-node.ts';
 import {
   assertBoolean,
   assertString,
@@ -87,7 +87,13 @@ function parseConfigJSON(text: string): Configuration {
 }
 
 function readText(path: string): Promise<string> {
-  return performStep('ERR_PEERS_JSON', 'cannot read peers.json', () => readFile(path, 'utf8'));
+  // Not imported, because browsers also load the package's root, which exports this module.
+  const files =
+    globalThis.process?.getBuiltinModule?.('node:fs/promises') ??
+    needsNode('reading peers.json', "'new Configuration()'")();
+  return performStep('ERR_PEERS_JSON', 'cannot read peers.json', () =>
+    files.readFile(path, 'utf8'),
+  );
 }
 
 /**

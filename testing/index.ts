@@ -69,7 +69,7 @@ export {
 } from './conformance/transport.ts';
 export type { FakeRaftOptions } from './fake/fake-raft.ts';
 export { FakeRaft } from './fake/fake-raft.ts';
-export type { Cluster } from './kit/cluster.ts';
+export type { Cluster, ClusterNode } from './kit/cluster.ts';
 export { fileSnapTest } from './kit/file-snap-test.ts';
 export {
   inmemConfig,

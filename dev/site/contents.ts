@@ -9,14 +9,15 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Setup: `newRaft Raft defaultConfig Config bootstrapCluster hasExistingState validateConfig
       ReloadableConfig RaftNode ShutdownOptions tuneGC`,
     'Reads and writes': `Future ApplyFuture IndexFuture ApplyOutcome Log LogInput LogType
-      logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize`,
+      AppliedLog newLog logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize`,
     Membership: `Configuration Server ServerID ServerAddress ServerSuffrage serverSuffrageToString
       AddVoterOptions ConfigurationFuture LeadershipTransferFuture getConfiguration recoverCluster
-      *ConfigurationChangeCommand configurationChangeCommandToString`,
+      *ConfigurationChangeCommand configurationChangeCommandToString ConfigurationInput
+      ServerInput read*JSON`,
     Snapshots: `SnapshotFuture SnapshotMeta OpenSnapshot SnapshotIdentity SnapshotVersion*
       CountingReader ReadCloserWrapper`,
     Observability: `Observation* FilterFn *Observation RaftState raftStateToString LeaderInfo Channel
-      Logger LogLevel LogFields LineOutput silentLogger`,
+      Logger LogLevel LogFields LineOutput silentLogger newObserver Observer`,
     Errors: 'RaftError RaftErrorCode Err* *Error',
     'Interfaces to implement': `FSM FSMSnapshot *FSM LogStore StableStore SnapshotStore Transport *Store
       *Sink StableWrite *Transport WithClose WithDisconnectHandler WithPeers WithPreVote
@@ -52,7 +53,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Interfaces to implement': 'WorkerSnapshotSink',
   },
   'quorate/observer': {
-    Observability: 'newObserver Observer',
+    Observability: 'newObserver Observer ObservationChannel',
     Logs: 'newLogger *Log*',
     Metrics: '*Meter METRICS Metric* Counter Recorder Instrument*',
   },
@@ -67,7 +68,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     Observability: 'Replica* AppliedCommand *Stream',
   },
   'quorate/testing': {
-    Clusters: 'makeCluster* Cluster MakeCluster* inmemConfig *VirtualClock',
+    Clusters: 'makeCluster* Cluster ClusterNode MakeCluster* inmemConfig *VirtualClock',
     'Fakes and mocks': 'Fake* *Mock* WrappingFSM',
     'Conformance suites': `*Conformance Conformance* *Factory TransportPair *Traits
       fileSnapTest`,

@@ -2,7 +2,7 @@
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { type BatchingFSM, type FSMSnapshot, type Log, LogType } from '../../index.ts';
+import { type AppliedLog, type BatchingFSM, type FSMSnapshot, LogType } from '../../index.ts';
 import { createSinkStream } from '../../snapshot/index.ts';
 
 const RECORDS_PER_LINE = 1000;
@@ -24,11 +24,11 @@ export class CitiesFSM implements BatchingFSM {
   /** Diagnostics for this instance; not part of the replicated state. */
   readonly stats = { snapshotCalls: 0, restoredRecords: 0 };
 
-  apply(log: Log): void {
-    if (log.data) this.#insert(new TextDecoder().decode(log.data));
+  apply(log: AppliedLog): void {
+    if (log.data.length > 0) this.#insert(new TextDecoder().decode(log.data));
   }
 
-  applyBatch(logs: readonly Log[]): unknown[] {
+  applyBatch(logs: readonly AppliedLog[]): unknown[] {
     // As in Go, a batch also contains configuration entries, and every entry needs a result.
     return logs.map((log) => (log.type === LogType.LogCommand ? this.apply(log) : null));
   }

@@ -17,6 +17,12 @@ export class Timestamp extends Date {
     this.zoneOffsetSeconds = zoneOffsetSeconds;
   }
 
+  /** Go's zero time, 0001-01-01T00:00:00Z, which means "never set". Go: `time.Time{}`. */
+  static get zero(): Timestamp {
+    // A `Date` is mutable, so each caller gets its own.
+    return new Timestamp(-SECONDS_FROM_YEAR_ONE_TO_UNIX_EPOCH, 0);
+  }
+
   /** Whole seconds since the Unix epoch, rounded down. */
   get unixSeconds(): number {
     return Math.floor(this.getTime() / 1000);

@@ -27,7 +27,7 @@ export interface FSM {
    *
    * The entry is a copy, which the FSM may keep or modify. It is identical on every server and
    * after a restart: `data` is a plain `Uint8Array` whose bytes are not shared, and `appendedAt` is
-   * in UTC. Go: `FSM.Apply`.
+   * in UTC. Declare `log` as an `AppliedLog` to use `data` without a null check. Go: `FSM.Apply`.
    */
   apply(log: Log): unknown;
   /**
@@ -68,7 +68,7 @@ export interface BatchingFSM extends FSM {
   /**
    * Applies up to `Config.maxAppendEntries` commands and configurations, in order. Must return
    * exactly one result per entry. Returning any other number, throwing or rejecting stops the node.
-   * Go: `BatchingFSM.ApplyBatch`.
+   * Each entry is an `AppliedLog`, and may be declared as one. Go: `BatchingFSM.ApplyBatch`.
    */
   applyBatch(logs: readonly Log[]): MaybePromise<readonly unknown[]>;
 }

@@ -1,4 +1,5 @@
 import { requireSync } from '../../internal/callbacks.ts';
+import { assertOptions } from '../../internal/checks.ts';
 import { copyForUser } from '../../internal/slab.ts';
 import { Timestamp } from '../../internal/time/timestamp.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
@@ -55,11 +56,10 @@ export interface Log {
   /** The entry type. `FSM.apply` receives only commands; `applyBatch` also gets configurations. */
   readonly type: LogType;
   /**
-   * The command, which is opaque to Raft. `null` represents Go's nil slice. An FSM never receives
-   * `null` or a `Buffer`, so port Go's `string(l.Data)` with a `TextDecoder`, not `toString()`. As
-   * with a `Buffer`, the underlying `.buffer` may be larger: respect `byteOffset` and `byteLength`.
-   * A log store or transport must never modify or transfer that buffer, because other entries share
-   * it.
+   * The command, which is opaque to Raft. `null` represents Go's nil slice, which an FSM never
+   * receives; see {@link AppliedLog}. The underlying `.buffer` may be larger: respect `byteOffset`
+   * and `byteLength`. A log store or transport must never modify or transfer that buffer, because
+   * other entries share it.
    */
   readonly data: Uint8Array | null;
   /** Opaque bytes stored alongside the command, for middleware. An FSM gets `null` if empty. */
@@ -67,6 +67,58 @@ export interface Log {
   /** When the entry was appended, by the leader's clock; Go's zero time if unset. */
   readonly appendedAt: Timestamp;
 }
+
+/**
+ * A {@link Log} as a state machine receives it. Declare the parameter of `apply` or `applyBatch`
+ * with this type to use `data` without a null check. Go: `Log`.
+ *
+ * @example
+ * ```ts
+ * import type { AppliedLog, FSM } from 'quorate';
+ *
+ * const words: string[] = [];
+ * const fsm: Pick<FSM, 'apply'> = {
+ *   apply: (log: AppliedLog) => words.push(new TextDecoder().decode(log.data)),
+ * };
+ * ```
+ */
+export interface AppliedLog extends Log {
+  /**
+   * The command; empty if it was `null`. It is never a `Buffer`, so port Go's `string(l.Data)` with
+   * a `TextDecoder`, not `toString()`. The underlying `.buffer` may be larger: respect `byteOffset`
+   * and `byteLength`.
+   */
+  readonly data: Uint8Array;
+}
+
+/**
+ * Creates a log entry, for testing a state machine, store or transport. Omitted fields get Go's
+ * zero values, except that `data` is empty rather than `null`, so the entry can be passed to any
+ * FSM. The bytes are not copied. Throws `ERR_INVALID_ARGUMENT` for an unknown field.
+ * Go: `&Log{...}`.
+ *
+ * @example
+ * ```ts
+ * import { newLog } from 'quorate';
+ * import { newInmemStore } from 'quorate/store';
+ *
+ * newInmemStore().storeLog(newLog({ index: 1, term: 1, data: Uint8Array.of(7) }));
+ * ```
+ */
+export function newLog(fields: Partial<Log> = {}): AppliedLog {
+  assertOptions('fields', fields, LOG_FIELDS);
+  return {
+    index: fields.index ?? 0,
+    term: fields.term ?? 0,
+    type: fields.type ?? LogType.LogCommand,
+    data: fields.data ?? new Uint8Array(),
+    extensions: fields.extensions ?? null,
+    appendedAt: fields.appendedAt ?? Timestamp.zero,
+  };
+}
+
+/** The names of the fields of a {@link Log}. */
+export const LOG_FIELDS = ['data', 'extensions', 'index', 'term', 'type', 'appendedAt'] as const;
 
 /** Copies a command for the FSM into a plain `Uint8Array` whose bytes are not shared. */
 export function copyCommand(data: Uint8Array | null): Uint8Array {
@@ -78,7 +130,7 @@ export function copyCommand(data: Uint8Array | null): Uint8Array {
  * on the caller, transport or store: `Buffer` versus `Uint8Array`, `null` versus empty, the time
  * zone and extra fields.
  */
-export function copyLog({ index, term, type, data, extensions, appendedAt }: Log): Log {
+export function copyLog({ index, term, type, data, extensions, appendedAt }: Log): AppliedLog {
   const { unixSeconds, nanoseconds } = Timestamp.from(appendedAt);
   return {
     index,

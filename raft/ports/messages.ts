@@ -22,6 +22,18 @@ export interface RPCHeader {
 /** An empty header. */
 export const emptyHeader: RPCHeader = Object.freeze({ protocolVersion: 0, id: null, addr: null });
 
+function isComplete(header: Partial<RPCHeader>): header is RPCHeader {
+  const { protocolVersion, id, addr } = header;
+  return protocolVersion !== undefined && id !== undefined && addr !== undefined;
+}
+
+/** Fills in Go's zero values. A complete header is not copied, because every message has one. */
+function completeHeader(header: Partial<RPCHeader>): RPCHeader {
+  if (isComplete(header)) return header;
+  const { protocolVersion = 0, id = null, addr = null } = header;
+  return { ...header, protocolVersion, id, addr };
+}
+
 /** A message that carries an RPC header. Go: `WithRPCHeader`. */
 export interface WithRPCHeader {
   /** Returns the message's header. Go: `WithRPCHeader.GetRPCHeader`. */
@@ -32,8 +44,8 @@ abstract class RPCMessage implements WithRPCHeader {
   // Only declared: V8 is ten times slower when a base class defines a field for ten subclasses.
   /** The header; Go embeds it. */
   declare readonly rpcHeader: RPCHeader;
-  constructor(header: RPCHeader | undefined) {
-    this.rpcHeader = header ?? emptyHeader;
+  constructor(header: Partial<RPCHeader> | undefined) {
+    this.rpcHeader = completeHeader(header ?? emptyHeader);
   }
   /** Returns the message's header. Go: `GetRPCHeader`. */
   getRPCHeader(): RPCHeader {
@@ -41,9 +53,11 @@ abstract class RPCMessage implements WithRPCHeader {
   }
 }
 
-/** The fields of a message. Each is optional and defaults to Go's zero value. */
+/** The fields of a message and its header. Each is optional and defaults to Go's zero value. */
 export type MessageFields<T> = {
-  readonly [K in keyof T as K extends 'getRPCHeader' ? never : K]?: T[K];
+  readonly [K in keyof T as K extends 'getRPCHeader' ? never : K]?: K extends 'rpcHeader'
+    ? Partial<RPCHeader>
+    : T[K];
 };
 
 /** Replicates entries; without entries it is a heartbeat (§5.3). Go: `AppendEntriesRequest`. */

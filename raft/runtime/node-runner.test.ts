@@ -8,7 +8,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { Configuration } from '../configuration.ts';
 import { ErrRaftShutdown } from '../errors.ts';
 import type { Future } from '../future.ts';
-import type { Observation } from '../observation.ts';
+import type { Observation } from '../node.ts';
 import { AppendEntriesRequest } from '../ports/messages.ts';
 import type { Raft } from '../raft.ts';
 import { RaftState } from '../state.ts';

@@ -11,6 +11,7 @@ import type { NodeState } from '../core/node-state.ts';
 import { stepMain, stepPeer } from '../core/step.ts';
 import { asError, ErrRaftShutdown } from '../errors.ts';
 import { failureOf } from '../failure.ts';
+import type { RaftNode } from '../node.ts';
 import type { NodeFailure } from '../node-status.ts';
 import type { ObservationData } from '../observation.ts';
 import { supportsClose } from '../ports/transport.ts';
@@ -81,7 +82,7 @@ export class NodeRunner implements NodeContext {
   readonly #effectRunner: EffectRunner;
   readonly #timers: NodeTimers;
   readonly #leadershipNotifier: LeadershipNotifier;
-  readonly #owner: () => unknown;
+  readonly #owner: () => RaftNode | null;
   #published: Published;
   readonly #publishWaiters: (() => void)[] = [];
   #leaderLostMs: number;
@@ -97,7 +98,7 @@ export class NodeRunner implements NodeContext {
    */
   readonly ended = this.#ended.promise;
 
-  private constructor(userParts: Parts, started: LoadedNode, owner: () => unknown) {
+  private constructor(userParts: Parts, started: LoadedNode, owner: () => RaftNode | null) {
     const { node, telemetry, durable } = started;
     this.durable = durable;
     this.#userParts = userParts;
@@ -159,7 +160,7 @@ export class NodeRunner implements NodeContext {
   }
 
   /** Reads the stores, builds the node and starts its lanes. Go: `NewRaft`. */
-  static async start(userParts: Parts, owner: () => unknown): Promise<NodeRunner> {
+  static async start(userParts: Parts, owner: () => RaftNode | null): Promise<NodeRunner> {
     assertNotInUse(userParts);
     const started = await loadNode(userParts).catch(async (error: unknown) => {
       await userParts.logs?.diskReport?.recordFailure(
@@ -303,7 +304,9 @@ export class NodeRunner implements NodeContext {
   }
 
   #observe(data: ObservationData): Promise<void> | undefined {
-    return this.observers.notify({ raft: this.#owner(), data });
+    const raft = this.#owner();
+    // Observers are registered through the owner, so there are none until it exists.
+    return raft === null ? undefined : this.observers.notify({ raft, data });
   }
 
   /** Announces a step-down immediately, since the main lane may stay blocked for a long time. */

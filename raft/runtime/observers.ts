@@ -1,6 +1,7 @@
 import { throwInvalid } from '../../internal/checks.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
-import type { Observation, ObservationData, ObservationSink } from '../observation.ts';
+import type { Observation, ObservationSink } from '../node.ts';
+import type { ObservationData } from '../observation.ts';
 
 function deliver(sink: ObservationSink, observation: Observation): Promise<void> | undefined {
   try {

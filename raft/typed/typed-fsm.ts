@@ -27,7 +27,8 @@ export interface TypedStateMachine<Command, Response, Item> {
    * to return part of the state. Copies of errors and other instances keep their class and
    * properties, but not their `#private` fields.
    *
-   * @param log a copy of the entry, with its index and the time at which the leader appended it
+   * @param log a copy of the entry, with its index and the time at which the leader appended it.
+   *   Declare it as an `AppliedLog` to use `data` without a null check
    */
   apply(command: Command, log: Log): MaybePromise<Response>;
   /**

@@ -13,12 +13,15 @@ import { captureItems, restoreItems, type SnapshotItems } from './snapshot-items
 import { type StateItem, stateItemOf } from './state-item.ts';
 import { TimeSlicer } from './time-slicer.ts';
 
-/** A decoded command and its log entry. */
-export interface TypedLog<Command> {
+/**
+ * A decoded command and its log entry. A state machine can declare it as
+ * `TypedLog<Command, AppliedLog>` to use `log.data` without a null check.
+ */
+export interface TypedLog<Command, Entry extends Log = Log> {
   /** The decoded command. */
   readonly command: Command;
   /** The command's log entry, with its index, term and timestamp. */
-  readonly log: Log;
+  readonly log: Entry;
 }
 
 /** Encodes a command, or throws `ERR_INVALID_ARGUMENT`. */

@@ -32,7 +32,8 @@ export interface LMDBStoreOptions {
 
 /**
  * Opens or creates an LMDB store in the directory `path`. Only one store, in one process, can have a
- * directory open at a time. No cleanup is needed after a crash.
+ * directory open at a time. No cleanup is needed after a crash. Pass the path alone, or
+ * an options object.
  *
  * Rejects with:
  *
@@ -45,8 +46,10 @@ export interface LMDBStoreOptions {
  * - `ERR_UNSUPPORTED_PLATFORM` in a bundle or under `--permission`.
  * - `ERR_STORE_OPEN` for any other failure.
  */
-export async function newLMDBStore(options: LMDBStoreOptions): Promise<LMDBStore> {
-  checkObject('options', 'an object with path', options);
+export async function newLMDBStore(pathOrOptions: string | LMDBStoreOptions): Promise<LMDBStore> {
+  const options: LMDBStoreOptions =
+    typeof pathOrOptions === 'string' ? { path: pathOrOptions } : pathOrOptions;
+  checkObject('options', 'a path, or an object with path', options);
   assertOptions('options', options, ['path']);
   const environment = await LMDBEnvironment.open(options.path, 'newLMDBStore');
   try {

@@ -44,7 +44,8 @@ const MIN_SEGMENT_BYTES = 1 << 20;
 
 /**
  * Opens or creates a WAL store in the directory `path`. Only one store, in one process, can have a
- * directory open at a time. No cleanup is needed after a crash.
+ * directory open at a time. No cleanup is needed after a crash. Pass the path alone, or
+ * an options object.
  *
  * Rejects with:
  *
@@ -57,8 +58,10 @@ const MIN_SEGMENT_BYTES = 1 << 20;
  * - `ERR_UNSUPPORTED_PLATFORM` in a bundle or under `--permission`.
  * - `ERR_STORE_OPEN` for any other failure.
  */
-export async function newWALStore(options: WALStoreOptions): Promise<WALStore> {
-  checkObject('options', 'an object with path', options);
+export async function newWALStore(pathOrOptions: string | WALStoreOptions): Promise<WALStore> {
+  const options: WALStoreOptions =
+    typeof pathOrOptions === 'string' ? { path: pathOrOptions } : pathOrOptions;
+  checkObject('options', 'a path, or an object with path', options);
   assertOptions('options', options, ['path', 'segmentBytes']);
   const { path, segmentBytes = DEFAULT_SEGMENT_BYTES } = options;
   integerInRange(MIN_SEGMENT_BYTES)('segmentBytes', segmentBytes);

@@ -27,6 +27,7 @@ import {
   type ReloadableConfig,
   validateConfig,
 } from '../../raft/config.ts';
+import type { ConfigurationInput } from '../../raft/configuration.ts';
 import {
   Configuration,
   ConfigurationChangeCommand,
@@ -62,11 +63,11 @@ import type {
   AddVoterOptions,
   LeaderInfo,
   LogInput,
+  ObservationSink,
   RaftNode,
   ShutdownOptions,
 } from '../../raft/node.ts';
 import { EMPTY_STATUS, type NodeStatus } from '../../raft/node-status.ts';
-import type { ObservationSink } from '../../raft/observation.ts';
 import { isDurableStorage } from '../../raft/ports/durable-fsm.ts';
 import {
   checkResponses,
@@ -208,8 +209,8 @@ export class FakeRaft implements RaftNode {
     this.#role.become(RaftState.Leader, this.#self);
   }
 
-  apply(command: Uint8Array, timeout: Timeout = 0): ApplyFuture {
-    assertBytes('command', command);
+  apply(command: Uint8Array | null, timeout: Timeout = 0): ApplyFuture {
+    if (command !== null) assertBytes('command', command);
     return this.applyLog({ data: command }, timeout);
   }
 
@@ -243,7 +244,7 @@ export class FakeRaft implements RaftNode {
   }
 
   /** Fails with `ErrCantBootstrap`, because the node starts as a single-node cluster. */
-  bootstrapCluster(configuration: Pick<Configuration, 'servers'>): Future<void> {
+  bootstrapCluster(configuration: ConfigurationInput): Future<void> {
     copyConfiguration(configuration);
     return rejectedFuture(this.state() === RaftState.Shutdown ? ErrRaftShutdown : ErrCantBootstrap);
   }

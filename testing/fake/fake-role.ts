@@ -11,7 +11,7 @@ import {
   unknownPeerError,
 } from '../../raft/core/election/leadership-transfer.ts';
 import { ErrNotLeader, ErrRaftShutdown } from '../../raft/errors.ts';
-import type { LeaderInfo } from '../../raft/node.ts';
+import type { LeaderInfo, RaftNode } from '../../raft/node.ts';
 import type { ObservationData } from '../../raft/observation.ts';
 import { Observers } from '../../raft/runtime/observers.ts';
 import { RaftState } from '../../raft/state.ts';
@@ -25,10 +25,10 @@ export class FakeRole {
   readonly observers = new Observers();
   state: RaftState = RaftState.Follower;
   leader = NO_LEADER;
-  readonly #raft: unknown;
+  readonly #raft: RaftNode;
 
   /** @param raft the node to report in observations */
-  constructor(raft: unknown) {
+  constructor(raft: RaftNode) {
     this.#raft = raft;
   }
 

@@ -9,7 +9,7 @@ import { assertIndex, assertString, listOf, oneOf } from '../../internal/validat
 import { newMeterSink } from '../../observer/meter-sink.ts';
 import { type Config, clockOf } from '../../raft/config.ts';
 import type { Configuration, ServerAddress, ServerID } from '../../raft/configuration.ts';
-import type { FilterFn, Observation, ObservationSink } from '../../raft/observation.ts';
+import type { FilterFn, Observation, ObservationSink } from '../../raft/node.ts';
 import type { DurableFSM } from '../../raft/ports/durable-fsm.ts';
 import { checkSnapshot, type FSM } from '../../raft/ports/fsm.ts';
 import type { LogStore } from '../../raft/ports/log.ts';
@@ -36,8 +36,30 @@ export interface ClusterParts {
   readonly trans: InmemTransport;
 }
 
+/** A node of a test cluster and its components; see {@link Cluster.node}. */
+export interface ClusterNode {
+  /** The node. */
+  readonly raft: Raft;
+  /** The server ID. Go: `r.localID`. */
+  readonly id: ServerID;
+  /** The transport address. Go: `r.localAddr`. */
+  readonly address: ServerAddress;
+  /** The config that the node started with, including its `localID`. Go: `r.config()`. */
+  readonly conf: Config;
+  /** The state machine. Go: `r.fsm`. */
+  readonly fsm: FSM | DurableFSM;
+  /** The log store. Go: `r.logs`. */
+  readonly logs: LogStore;
+  /** The stable store. Go: `r.stable`. */
+  readonly stable: InmemStore;
+  /** The snapshot store. Go: `r.snapshots`. */
+  readonly snaps: FileSnapshotStore;
+  /** The transport. Go: `r.trans`. */
+  readonly trans: InmemTransport;
+}
+
 /** A running node and its components. */
-interface ClusterNode extends ClusterParts {
+interface StartedNode extends ClusterParts {
   readonly raft: Raft;
 }
 
@@ -107,7 +129,7 @@ class Observations implements ObservationSink {
  * node's state. Go: the `cluster` returned by `MakeCluster`.
  */
 export class Cluster {
-  /** The base config shared by all nodes. */
+  /** The base config shared by all nodes. For a node's own config, see {@link Cluster.node}. */
   readonly conf: Config;
   /**
    * Time allowed for a commit to reach all nodes, in milliseconds: twice the heartbeat timeout plus
@@ -121,8 +143,8 @@ export class Cluster {
   readonly #observations: Observations;
   readonly #clock: Clock;
   readonly #renew: ClusterInit['renew'];
-  readonly #nodes: ClusterNode[] = [];
-  readonly #removed: ClusterNode[] = [];
+  readonly #nodes: StartedNode[] = [];
+  readonly #removed: StartedNode[] = [];
 
   /** @internal Use {@link makeCluster}. */
   constructor({ conf, longstopTimeout, renew }: ClusterInit) {
@@ -192,6 +214,26 @@ export class Cluster {
   /** Returns a node's index in `rafts`, or -1 if it is not found. Go: `IndexOf`. */
   indexOf(raft: Raft): number {
     return this.#nodes.findIndex((node) => node.raft === raft);
+  }
+
+  /**
+   * Returns a node's ID, address, config and stores, which Go's tests read from its private fields.
+   * Throws `ERR_TEST_CLUSTER` if the node belongs to another cluster or was replaced by `restart`.
+   *
+   * @example
+   * ```ts
+   * import { makeCluster } from 'quorate/testing';
+   *
+   * await using cluster = await makeCluster(1);
+   * const { id, logs } = cluster.node(await cluster.leader());
+   * console.log(id, await logs.lastIndex());
+   * ```
+   */
+  node(raft: Raft): ClusterNode {
+    const node = this.#allNodes().find((candidate) => candidate.raft === raft);
+    if (node === undefined) throw this.#failure(`expected a node of this cluster, got ${raft}`);
+    const { id, conf, fsm, logs, store: stable, snap: snaps, trans } = node;
+    return { raft, id, address: trans.localAddr(), conf, fsm, logs, stable, snaps, trans };
   }
 
   /**
@@ -421,14 +463,14 @@ export class Cluster {
     return this.close();
   }
 
-  async #start(parts: ClusterParts): Promise<ClusterNode> {
+  async #start(parts: ClusterParts): Promise<StartedNode> {
     const { conf, fsm, logs, store, snap, trans } = parts;
     const raft = await newRaft(conf, fsm, logs, store, snap, trans, newMeterSink);
     raft.registerObserver(this.observer);
     return { ...parts, raft };
   }
 
-  #allNodes(): ClusterNode[] {
+  #allNodes(): StartedNode[] {
     return [...this.#nodes, ...this.#removed];
   }
 

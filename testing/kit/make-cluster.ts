@@ -3,7 +3,7 @@ import { assertOptions, checkObject } from '../../internal/checks.ts';
 import { newLineLogger } from '../../internal/log/default-logger.ts';
 import { type Logger, silentLogger } from '../../internal/log/logger.ts';
 import { type Random, seededRandom } from '../../internal/random.ts';
-import { assertPositiveInteger } from '../../internal/validators.ts';
+import { assertIndex } from '../../internal/validators.ts';
 import { bootstrapCluster } from '../../raft/bootstrap.ts';
 import { type Config, clockOf, defaultConfig, randomOf } from '../../raft/config.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
@@ -33,7 +33,7 @@ const RETAINED = 3;
 
 /** Options for {@link makeClusterCustom}. Go: `MakeClusterOpts`. */
 export interface MakeClusterOpts {
-  /** The number of nodes, at least 1. */
+  /** The number of nodes, 0 or more. */
   readonly peers: number;
   /** True to bootstrap the nodes as one cluster. Default false. */
   readonly bootstrap?: boolean;
@@ -165,7 +165,7 @@ export async function makeClusterCustom(opts: MakeClusterOpts): Promise<Cluster>
     'monotonicLogs',
     'commitTrackingLogs',
   ]);
-  assertPositiveInteger('number of nodes', opts.peers);
+  assertIndex('number of nodes', opts.peers);
   const conf = opts.conf ?? inmemConfig();
   const { longstopTimeout = LONGSTOP_MS } = opts;
   const renew = (parts: ClusterParts) => partsForRestart(parts, opts);
@@ -197,7 +197,7 @@ export async function makeClusterCustom(opts: MakeClusterOpts): Promise<Cluster>
  * Creates and bootstraps a test cluster of `n` voters. See {@link makeClusterCustom} for its
  * components and errors. Go: `MakeCluster`, without the `*testing.T`.
  *
- * @param n the number of nodes, at least 1
+ * @param n the number of nodes, 0 or more
  * @param conf the base config; each node gets its own `localID`. Default: {@link inmemConfig}
  *
  * @example
@@ -219,18 +219,18 @@ export function makeCluster(n: number, conf?: Config): Promise<Cluster> {
  * See {@link makeClusterCustom} for their components and errors. Go: `MakeClusterNoBootstrap`,
  * without the `*testing.T`.
  *
- * @param n the number of nodes, at least 1
+ * @param n the number of nodes, 0 or more
  * @param conf the base config; each node gets its own `localID`. Default: {@link inmemConfig}
  *
  * @example
  * ```ts
- * import { Configuration, ServerSuffrage } from 'quorate';
  * import { makeClusterNoBootstrap } from 'quorate/testing';
  *
  * await using cluster = await makeClusterNoBootstrap(1);
- * const address = cluster.trans[0]?.localAddr() ?? '';
- * const self = { suffrage: ServerSuffrage.Voter, id: `server-${address}`, address };
- * await cluster.rafts[0]?.bootstrapCluster(new Configuration([self]));
+ * for (const raft of cluster.rafts) {
+ *   const { id, address } = cluster.node(raft);
+ *   await raft.bootstrapCluster({ servers: [{ id, address }] });
+ * }
  * await cluster.leader();
  * ```
  */

@@ -1,7 +1,8 @@
 import { Channel } from '../../../internal/channel.ts';
 import { newObserver } from '../../../observer/observer.ts';
 import { serverSuffrageToString } from '../../../raft/configuration.ts';
-import type { Observation, ObservationData } from '../../../raft/observation.ts';
+import type { Observation } from '../../../raft/node.ts';
+import type { ObservationData } from '../../../raft/observation.ts';
 import type { Raft } from '../../../raft/raft.ts';
 import { raftStateToString } from '../../../raft/state.ts';
 

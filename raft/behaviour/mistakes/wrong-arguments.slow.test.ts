@@ -119,7 +119,7 @@ describe('argument validation', () => {
     ['fsm must be an object with encode()', () => call(typed, new FakeRaft(parts.fsm), {})],
     ['fsm must be an object with apply()', () => Reflect.construct(FakeRaft, [])],
     ['store must be an object with firstIndex()', () => call(newLogCache, 1, null)],
-    ['options must be an object with path, got undefined', () => call(newWALStore)],
+    ['options must be a path, or an object with path, got undefined', () => call(newWALStore)],
     ['options must be an object with name, got undefined', () => call(createGossip)],
     ['config must be an object with maxPool', () => call(newTLSTransport, '127.0.0.1:0', null, {})],
     ['machine must be an object with apply()', () => call(startReplica, { cluster: 'a' })],
@@ -131,7 +131,7 @@ describe('argument validation', () => {
     ['channel must be an object with send()', () => call(newObserver, {})],
     ['history must be an array, got undefined', () => call(checkLinearizable)],
     ['model must be an object with step()', () => call(checkLinearizable, [])],
-    ['number of nodes must be a whole number >= 1, got -1', () => makeCluster(-1)],
+    ['number of nodes must be a whole number >= 0, got -1', () => makeCluster(-1)],
   ])('names the invalid argument: %s', async (message, wrong) => {
     expect(String(await failureOf(wrong))).toContain(message);
   });

@@ -4,7 +4,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { Channel } from '../../../internal/channel.ts';
 import { newObserver } from '../../../observer/observer.ts';
 import { ServerSuffrage } from '../../configuration.ts';
-import type { Observation } from '../../observation.ts';
+import type { Observation } from '../../node.ts';
 import { Raft } from '../../raft.ts';
 import { RaftState } from '../../state.ts';
 
