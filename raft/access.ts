@@ -21,6 +21,8 @@ export interface NodeAccess extends StateSource {
   readonly parts: Pick<Parts, 'config' | 'logs' | 'snaps' | 'trans'>;
   /** Total size of the log entries appended since the node started. */
   appendedBytes(): number;
+  /** True while so many proposals are waiting that forwarded commands must be rejected. */
+  isBacklogged(): boolean;
   /** Wraps the node's logger in a filter. */
   filterLog(filter: (logger: Logger) => Logger): void;
   /** Sets the listener that is called when `restore()` has replaced the state. */
@@ -44,6 +46,7 @@ export function newNodeAccess(runner: NodeRunner, parts: Parts): NodeAccess {
     parts,
     fullSnapshots: runner.fullSnapshots,
     appendedBytes: () => runner.entries.size.bytes,
+    isBacklogged: () => runner.requests.isBacklogged,
     filterLog(filter) {
       if (runner.node.log instanceof ComponentLogger) runner.node.log.filter(filter);
     },

@@ -1,3 +1,4 @@
+import { onNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
 import type { Configuration } from './configuration.ts';
 import { asError } from './errors.ts';
 import type { OpenSnapshot } from './ports/snapshot.ts';
@@ -6,6 +7,9 @@ import type { OpenSnapshot } from './ports/snapshot.ts';
  * The pending result of an operation. Await it like any promise, or call `error()` as in Go to get
  * the error or `null`. Ignoring a failed future does not cause an unhandled rejection. Any future
  * is assignable to `Future` without a type argument. Go: `Future`.
+ *
+ * A failure is delivered in a later turn of the event loop, so a loop that retries a failed call
+ * does not block timers and I/O.
  */
 export interface Future<T = unknown> extends Promise<T> {
   /** Resolves with `null` on success or the error on failure. Never rejects. Go: `Future.Error`. */
@@ -75,6 +79,12 @@ export class SettableFuture<T> implements IndexFuture<T> {
   #firstCallback: (() => void) | undefined;
   /** Additional callbacks. Most futures have only one, so the array is allocated lazily. */
   #moreCallbacks: (() => void)[] | undefined;
+  readonly #clock: TurnSource | undefined;
+
+  /** @param clock the node's clock, so that a simulation controls when a failure is delivered */
+  constructor(clock?: TurnSource) {
+    this.#clock = clock;
+  }
 
   /** True once the future is done, after success or failure. */
   get isSettled(): boolean {
@@ -118,7 +128,17 @@ export class SettableFuture<T> implements IndexFuture<T> {
   }
 
   error(): Promise<Error | null> {
-    return new Promise((resolve) => this.whenSettled(() => resolve(this.#error)));
+    return new Promise((resolve) => {
+      this.whenSettled(() => {
+        if (this.#error === null) resolve(null);
+        else this.#deliverFailure(resolve, this.#error);
+      });
+    });
+  }
+
+  /** Lets the event loop turn first: a retry loop would otherwise never leave the microtask queue. */
+  #deliverFailure(deliver: (error: Error) => void, error: Error): void {
+    onNextTurn(this.#clock, () => deliver(error));
   }
 
   index(): number {
@@ -139,8 +159,8 @@ export class SettableFuture<T> implements IndexFuture<T> {
   ): Promise<A | B> {
     const result = new Promise<T>((resolve, reject) => {
       this.whenSettled(() => {
-        if (this.#error !== null) reject(this.#error);
-        else resolve(this.#value as T);
+        if (this.#error === null) resolve(this.#value as T);
+        else this.#deliverFailure(reject, this.#error);
       });
     });
     return result.then(onDone, onFailed);
@@ -160,8 +180,8 @@ export class SettableFuture<T> implements IndexFuture<T> {
 }
 
 /** Wraps a promise in a future. */
-export function futureOf<T>(work: Promise<T>): Future<T> {
-  const future = new SettableFuture<T>();
+export function futureOf<T>(work: Promise<T>, clock?: TurnSource): Future<T> {
+  const future = new SettableFuture<T>(clock);
   work.then(
     (value) => future.succeed(value),
     (error: unknown) => future.fail(asError(error)),
@@ -222,8 +242,8 @@ export class EntryFuture<Response = unknown>
 }
 
 /** Returns a failed future for a request that was rejected before it was proposed. */
-export function rejectedFuture<Response>(error: Error): EntryFuture<Response> {
-  const future = new EntryFuture<Response>();
+export function rejectedFuture<Response>(error: Error, clock?: TurnSource): EntryFuture<Response> {
+  const future = new EntryFuture<Response>(clock);
   future.rejected(error);
   return future;
 }

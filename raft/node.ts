@@ -76,8 +76,9 @@ export interface RaftNode {
    * reused. Go: `Raft.Apply`.
    *
    * @param command the bytes for the FSM. `null` is Go's nil, which the FSM receives as empty
-   * @param timeout how long the command may wait in the queue, in milliseconds; 0 for no limit. To
-   *   limit the whole call, pass an `AbortSignal`
+   * @param timeout how long the command may wait for a busy leader, in milliseconds; 0 for no
+   *   limit. Whatever the timeout, the call fails if waiting calls already hold 256 MiB, counting
+   *   512 extra bytes each. To limit the whole call, pass an `AbortSignal`
    * @returns the FSM's response. Errors, grouped by outcome:
    * - not applied, and never will be: {@link ErrNotLeader},
    *   {@link ErrLeadershipTransferInProgress}, {@link ErrEnqueueTimeout}, `ERR_COMMAND_TOO_LARGE`,

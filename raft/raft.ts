@@ -218,7 +218,7 @@ export class Raft implements RaftNode {
     const transfer = shouldTransferLeadership(options)
       ? requests.transferBeforeShutdown()
       : undefined;
-    return futureOf(transfer?.then(stop) ?? stop());
+    return futureOf(transfer?.then(stop) ?? stop(), this.#runner.clock);
   }
 
   /**

@@ -2,6 +2,7 @@ import { assertOptions, checkFunction, throwInvalid } from '../../internal/check
 import { type Deferred, newDeferred } from '../../internal/deferred.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { nextTurn } from '../../internal/time/next-turn.ts';
 import { isError } from '../../internal/type-guards.ts';
 import {
   assertBoolean,
@@ -149,6 +150,8 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     );
     const joined = errors.filter((error) => error === null).length;
     if (joined > 0 || addresses.length === 0) return joined;
+    // An invalid address fails without any I/O, and callers usually retry in a loop.
+    await nextTurn(this.#clock);
     throw new GossipError('ERR_GOSSIP_JOIN', `failed to join any member: ${errors.join('; ')}`);
   }
 

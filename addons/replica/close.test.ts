@@ -1,4 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
+import { letsTimersFire } from '../../dev/fixtures/retry-loop.ts';
 import { Register } from '../../dev/sim/replica/register.ts';
 import { SimulatedReplicas } from '../../dev/sim/replica/simulated-replicas.ts';
 import { rejectedFuture } from '../../raft/future.ts';
@@ -16,6 +17,27 @@ const isLeader = ({ node }: { node: { raft: { state(): RaftState } | null } | nu
   node?.raft?.state() === RaftState.Leader;
 
 describe('closing a replica', () => {
+  it('does not let a loop that retries a call block timers', async () => {
+    const replicas = await startCluster();
+    const a = replicas.get('a');
+    const { replica } = a;
+    if (replica === null) throw new Error('expected a running replica');
+    const calls = [
+      () => replica.apply('x'),
+      () => replica.sync(),
+      () => replica.lock('x'),
+      () => replica.once('x', () => {}),
+      () => replica.locks.request('x', () => {}),
+      () => replica.locks.query(),
+      () => replica.join('z:1'),
+      () => replica.backup(),
+    ];
+    await replicas.call(a, async ({ clock }) => {
+      await replica.close();
+      for (const call of calls) expect(await letsTimersFire(clock, call), String(call)).toBe(true);
+    });
+  });
+
   it('transfers leadership before closing', async () => {
     const replicas = await startCluster();
     const leader = replicas.replicas.find(isLeader);

@@ -8,6 +8,7 @@ import {
   type Timeout,
   type TimeoutOptions,
 } from '../../index.ts';
+import { rejectNextTurn } from '../../internal/time/next-turn.ts';
 import { assertIndex } from '../../internal/validators.ts';
 import { EMPTY_STATUS, hasVote } from '../../raft/internal.ts';
 import type { TLSOptions } from '../../transport/index.ts';
@@ -174,11 +175,24 @@ export class Replica<
   }
 
   async #apply(name: string, command: unknown, options?: Timeout | ApplyOptions): Promise<unknown> {
-    const timeout = readTimeout(options, 'lock');
-    // Reject `lock: undefined`, because the caller believes that the command is fenced.
-    const token =
-      typeof options === 'object' && 'lock' in options ? parseLockToken(options.lock) : undefined;
-    return await this.#runner.apply(name, command, timeout, token);
+    try {
+      const timeout = readTimeout(options, 'lock');
+      // Reject `lock: undefined`, because the caller believes that the command is fenced.
+      const token =
+        typeof options === 'object' && 'lock' in options ? parseLockToken(options.lock) : undefined;
+      return await this.#runner.apply(name, command, timeout, token);
+    } catch (error) {
+      return await rejectNextTurn(this.#runner.clock, error);
+    }
+  }
+
+  /** Runs a public method, and lets the event loop turn if it fails, in case the caller retries. */
+  async #call<T>(method: () => Promise<T>): Promise<T> {
+    try {
+      return await method();
+    } catch (error) {
+      return await rejectNextTurn(this.#runner.clock, error);
+    }
   }
 
   /**
@@ -191,7 +205,7 @@ export class Replica<
    *   `ERR_RAFT_SHUTDOWN`
    */
   async sync(timeout?: Timeout): Promise<void> {
-    await this.#runner.sync(readTimeout(timeout));
+    await this.#call(() => this.#runner.sync(readTimeout(timeout)));
   }
 
   /**
@@ -205,7 +219,7 @@ export class Replica<
    * @returns rejects with `ERR_INVALID_ARGUMENT`, and otherwise as `locks.request` does
    */
   lock(name: string, options: LockOptions = {}): Promise<ReleasableLock> {
-    return this.#jobs.lock(name, options);
+    return this.#call(() => this.#jobs.lock(name, options));
   }
 
   /**
@@ -220,7 +234,7 @@ export class Replica<
    *   `ERR_INVALID_ARGUMENT` or `ERR_NOT_APPLIED`, as `locks.request` does
    */
   singleton<T>(name: string, job: Job<T>, options: LeaseOptions = {}): Promise<T | undefined> {
-    return this.#jobs.singleton(name, job, options);
+    return this.#call(() => this.#jobs.singleton(name, job, options));
   }
 
   /**
@@ -235,7 +249,7 @@ export class Replica<
    *   may not be recorded as complete. Also rejects as {@link Replica.lock} does
    */
   once<T>(name: string, job: Job<T>, options: OnceOptions = {}): Promise<T | undefined> {
-    return this.#jobs.once(name, job, options);
+    return this.#call(() => this.#jobs.once(name, job, options));
   }
 
   /**
@@ -274,8 +288,10 @@ export class Replica<
    *   complete
    */
   async join(address: ServerAddress, timeout?: Timeout): Promise<void> {
-    const other = readName('address', address);
-    await this.#runner.membership.join(other, readTimeout(timeout)).catch(throwMembershipError);
+    await this.#call(() => {
+      const other = readName('address', address);
+      return this.#runner.membership.join(other, readTimeout(timeout)).catch(throwMembershipError);
+    });
   }
 
   /**
@@ -291,13 +307,15 @@ export class Replica<
    *   not responding; otherwise as {@link Replica.sync} does
    */
   async leave(address?: ServerAddress, timeout?: Timeout): Promise<void> {
-    const limit = readTimeout(timeout);
-    if (address !== undefined && address !== this.#runner.address) {
-      return this.#runner.membership
-        .leave(readName('address', address), limit)
-        .catch(throwMembershipError);
-    }
-    await this.#runner.leave(limit).catch(throwMembershipError);
+    await this.#call(() => {
+      const limit = readTimeout(timeout);
+      if (address !== undefined && address !== this.#runner.address) {
+        return this.#runner.membership
+          .leave(readName('address', address), limit)
+          .catch(throwMembershipError);
+      }
+      return this.#runner.leave(limit).catch(throwMembershipError);
+    });
   }
 
   /**
@@ -309,8 +327,10 @@ export class Replica<
    * @returns rejects as `raft.snapshot()` does if a new snapshot is needed and cannot be taken
    */
   async snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {
-    assertIndex('index', index);
-    return await this.#runner.snapshot(index);
+    return await this.#call(() => {
+      assertIndex('index', index);
+      return this.#runner.snapshot(index);
+    });
   }
 
   /**
@@ -321,7 +341,7 @@ export class Replica<
    * @returns rejects as `sync()` and `raft.snapshot()` do; in a browser with `ERR_INVALID_CONFIG`
    */
   async backup(timeout?: Timeout): Promise<AsyncIterable<Uint8Array>> {
-    return await this.#runner.backup(readTimeout(timeout));
+    return await this.#call(() => this.#runner.backup(readTimeout(timeout)));
   }
 
   /**

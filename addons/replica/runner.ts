@@ -72,9 +72,9 @@ export class ReplicaRunner {
   readonly events: NodeEvents;
   readonly membership: MembershipChanges;
   readonly locks: LockRunner;
+  readonly clock: Clock;
   readonly #parts: RunnerParts;
   readonly #detached = captureAsyncContext();
-  readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #node: LocalNode = { raft: null, duties: null };
   readonly #phases: Omit<Phases, 'step'>;
@@ -103,7 +103,7 @@ export class ReplicaRunner {
     const closing = this.#closing.signal;
     const node = this.#node;
     this.#parts = parts;
-    this.#clock = clock;
+    this.clock = clock;
     this.#logger = logger;
     this.stopped = this.#end.promise;
 
@@ -282,7 +282,7 @@ export class ReplicaRunner {
 
   /** Waits until this replica has applied every entry committed before the call. */
   sync(timeout: Timeout, attempt = () => this.#syncOnce(timeout)): Promise<void> {
-    const clock = this.#clock;
+    const clock = this.clock;
     const closing = this.#closing.signal;
     const failure = 'the leader did not confirm the read';
     return retry({ clock, closing, timeout, everyMs: READ_RETRY_MS, failure }, attempt);
@@ -397,9 +397,9 @@ export class ReplicaRunner {
       this.events.started(raft);
       if (raft.leader() !== '') this.#session.notify({ kind: 'resend' });
       void raft.stopped.then((error) => this.#stop(error));
-      writeTicks(raft, this.#fsm, this.#clock, closing);
+      writeTicks(raft, this.#fsm, this.clock, closing);
       if (isDisklessWorker(this))
-        boundDisklessLog(raft, limits.workerLogBytes, this.#clock, closing);
+        boundDisklessLog(raft, limits.workerLogBytes, this.clock, closing);
       this.#started.resolve();
     } catch (error) {
       this.#started.reject(error);
@@ -423,7 +423,7 @@ export class ReplicaRunner {
       raft,
       requests,
       logger: this.#logger,
-      clock: this.#clock,
+      clock: this.clock,
       closing: this.#closing.signal,
       isReady: () => this.isReady,
     });
@@ -478,7 +478,7 @@ export class ReplicaRunner {
     if (cause === null) await this.#session.drain(reason, DRAIN_TIMEOUT_MS);
     if (cause === null) await this.membership.leaveIfDiskless(this.id);
     const limitMs = this.#parts.config.electionTimeout;
-    const failure = cause === null ? await transferIfLeader(this.raft, this.#clock, limitMs) : null;
+    const failure = cause === null ? await transferIfLeader(this.raft, this.clock, limitMs) : null;
     // `shutdown()` waits for a transfer that the application has started.
     const transferLeadership = failure === ErrLeadershipTransferInProgress;
     this.#session.close(reason);
@@ -487,7 +487,7 @@ export class ReplicaRunner {
     // Record the failure after any pending start, which would clear it. Closing the stores waits
     // for this write.
     if (cause !== null)
-      void this.#parts.logs.diskReport?.recordFailure(failureOf(cause, this.#clock));
+      void this.#parts.logs.diskReport?.recordFailure(failureOf(cause, this.clock));
     const error = (await this.raft?.shutdown({ transferLeadership }).error()) ?? null;
     if (error !== null) this.#logger.error({ error }, 'failed to shut down the Raft node');
     await this.#peerServer.close();

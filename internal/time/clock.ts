@@ -31,6 +31,12 @@ export interface Clock {
    * @internal
    */
   afterThreadPool?(resume: () => void): void;
+  /**
+   * Calls `resume` in the next turn of a simulated event loop. If omitted, the real one is used.
+   *
+   * @internal
+   */
+  nextTurn?(resume: () => void): void;
 }
 
 /** setTimeout uses a signed 32-bit integer, and fires at once if that overflows. */

@@ -9,9 +9,12 @@ const MIB = 1024 * KIB;
  * smaller limits so that a short run exercises each of these branches.
  */
 export interface NodeLimits {
-  /** API requests queued for the main lane, the node's serial main loop. */
-  readonly waitingRequests: number;
-  /** Bytes of commands queued for the main lane. */
+  /** Queued proposals at which a leader rejects the commands that replicas forward to it. */
+  readonly forwardingBacklog: number;
+  /**
+   * Memory for requests queued for the main lane, the node's serial main loop. Each counts as its
+   * size plus a fixed overhead.
+   */
   readonly waitingBytes: number;
   /** API requests and inbound RPCs awaiting a response. */
   readonly waiters: number;
@@ -57,7 +60,7 @@ export interface NodeLimits {
 
 /** The limits of every node outside the simulator. */
 export const NODE_LIMITS: NodeLimits = Object.freeze({
-  waitingRequests: 65_536,
+  forwardingBacklog: 65_536,
   waitingBytes: 256 * MIB,
   waiters: 65_536,
   inbox: 1024,

@@ -3,6 +3,7 @@ import type { Channel } from '../../internal/channel.ts';
 import { newDeferred } from '../../internal/deferred.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import type { Clock } from '../../internal/time/clock.ts';
+import { nextTurn } from '../../internal/time/next-turn.ts';
 import { resolvesWithin } from '../../internal/time/wait.ts';
 import { clockOf } from '../config.ts';
 import { Effects } from '../core/effect.ts';
@@ -383,6 +384,8 @@ export class NodeRunner implements NodeContext {
     if (hasFailed) await null;
     if (supportsClose(trans)) tasks.set('the transport', (async () => trans.close())());
     await awaitShutdownTasks(this.clock, tasks, SHUTDOWN_TIMEOUT_MS);
+    // Callers receive the failures of their pending requests before the shutdown resolves.
+    await nextTurn(this.clock);
   }
 
   async #stopFSM(reason: Error): Promise<void> {

@@ -68,6 +68,15 @@ export class VirtualClock implements Clock {
     this.#begin();
   }
 
+  /** @internal */
+  nextTurn(resume: () => void): void {
+    this.#begin();
+    this.#process.nextTurn(() => {
+      this.#waiting -= 1;
+      resume();
+    });
+  }
+
   /** Resolves after `delayMs` of virtual time. */
   sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.setTimer(delayMs, resolve));

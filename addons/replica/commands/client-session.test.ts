@@ -84,6 +84,38 @@ function sending(...texts: string[]) {
 const numbersOf = (entries: readonly SessionEntry[]) =>
   entries.map((entry) => `${entry.kind} ${entry.kind === 'open' ? '' : entry.number}`);
 
+describe('a busy leader', () => {
+  const busy = (entry: SessionEntry | undefined): SessionInput => {
+    if (entry?.kind !== 'command') throw new Error('expected a command');
+    return { kind: 'busy', entry };
+  };
+
+  it('receives only the rejected commands again, followed by new ones', () => {
+    const { process } = sending('1', '2', '3');
+    const [, second, third] = process.take();
+    process.step(busy(third));
+    process.step(busy(second));
+    process.step({ kind: 'submit', command: commandOf('4') });
+    expect(process.take()).toEqual([]);
+    process.step({ kind: 'retry' });
+    expect(numbersOf(process.take())).toEqual(['command 2', 'command 3', 'command 4']);
+    process.step(busy(third)); // A late response to the first copy.
+    process.step({ kind: 'retry' });
+    expect(process.take()).toEqual([]);
+  });
+
+  it('receives everything again if the commands that it accepted fail', () => {
+    const { process } = sending('1', '2');
+    const { attempt } = process;
+    process.step(busy(process.take()[1]));
+    process.step({ kind: 'retry' });
+    process.take();
+    process.step({ kind: 'failed', attempt });
+    process.step({ kind: 'retry' });
+    expect(numbersOf(process.take())).toEqual(['command 1', 'command 2']);
+  });
+});
+
 describe('ClientSession commands', () => {
   it('are sent immediately and in order, and resent from the oldest after a failure', () => {
     const { process, commands } = sending('1', '2', '3');

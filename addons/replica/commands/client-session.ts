@@ -52,6 +52,8 @@ export type SessionInput =
       readonly number: number;
       readonly error: Error;
     }
+  /** The leader was too busy for this entry and later ones, but accepted those before it. */
+  | { readonly kind: 'busy'; readonly entry: SessionCommand | NoopEntry }
   /** The backoff delay has elapsed. */
   | { readonly kind: 'retry' }
   /** A leader is available, or a snapshot replaced part of the log: resend everything. */
@@ -94,6 +96,8 @@ interface PendingCommand {
   isSettled: boolean;
   /** The error with which the leader rejected the command, if any. */
   refusal: Error | null;
+  /** The copy that was sent last. A busy response to an earlier copy is stale. */
+  lastSent: SessionEntry | null;
 }
 
 const UNKNOWN: CommandOutcome = { kind: 'unknown' };
@@ -128,6 +132,8 @@ export class ClientSession {
   #attempt = 1;
   #failures = 0;
   #isBackingOff = false;
+  /** The first sequence number that a busy leader rejected. Sending pauses until it is resent. */
+  #resendFrom: number | null = null;
   #effects: SessionEffect[] = [];
 
   /** @param random generates the session ID */
@@ -168,8 +174,11 @@ export class ClientSession {
       case 'refused':
         if (input.attempt === this.#attempt) this.#onRejected(input.number, input.error);
         return;
+      case 'busy':
+        return this.#onBusy(input.entry);
       case 'retry':
         if (this.#isBackingOff) this.#resend();
+        else if (this.#resendFrom !== null) this.#sendFrom(this.#resendFrom);
         return;
       case 'resend':
         this.#failures = 0;
@@ -184,7 +193,7 @@ export class ClientSession {
   }
 
   #submit(command: Command): void {
-    const pending = { command, isSent: false, isSettled: false, refusal: null };
+    const pending = { command, isSent: false, isSettled: false, refusal: null, lastSent: null };
     this.#pending.set(command, pending);
     const { waitingCommands, waitingBytes } = this.#limits;
     const isFull = this.#unsent.length >= waitingCommands || this.#unsentBytes >= waitingBytes;
@@ -216,9 +225,15 @@ export class ClientSession {
     this.#attempt += 1;
     this.#isBackingOff = false;
     if (this.#state === 'opening') this.#state = 'closed';
+    this.#sendFrom(this.#oldest());
+  }
+
+  /** Resends the in-flight commands from sequence number `from`, followed by queued ones. */
+  #sendFrom(from: number): void {
+    this.#resendFrom = null;
     const first = this.#oldest();
     const entries: SessionEntry[] = [];
-    for (let i = 0; i < this.#inFlight.length; i += 1) {
+    for (let i = Math.max(from - first, 0); i < this.#inFlight.length; i += 1) {
       const pending = this.#inFlight.at(i);
       if (pending !== undefined) entries.push(this.#buildEntry(pending, first + i));
     }
@@ -227,7 +242,7 @@ export class ClientSession {
 
   /** Sends `entries`, followed by queued commands up to the in-flight limits. */
   #send(entries: SessionEntry[]): void {
-    if (this.#isBackingOff) return;
+    if (this.#isBackingOff || this.#resendFrom !== null) return;
     if (this.#state !== 'open') {
       if (this.#state === 'opening') return;
       this.#state = 'opening';
@@ -270,7 +285,12 @@ export class ClientSession {
    * with the same sequence number. Consuming the number unblocks later commands, and ensures that a
    * delayed copy of the original is dropped.
    */
-  #buildEntry({ command, isSettled, refusal }: PendingCommand, number: number): SessionEntry {
+  #buildEntry(pending: PendingCommand, number: number): SessionEntry {
+    pending.lastSent = this.#entryOf(pending, number);
+    return pending.lastSent;
+  }
+
+  #entryOf({ command, isSettled, refusal }: PendingCommand, number: number): SessionEntry {
     const own = { server: this.#server, session: this.#id, number };
     if (isSettled || refusal !== null) return { kind: 'nothing', ...own };
     const { machine, data, token = null } = command;
@@ -280,8 +300,23 @@ export class ClientSession {
 
   #backOff(): void {
     this.#attempt += 1;
-    this.#failures += 1;
     this.#isBackingOff = true;
+    this.#wait();
+  }
+
+  /**
+   * Schedules a resend from the rejected entry. The attempt continues, so that a failure of the
+   * entries that the leader did accept is still noticed.
+   */
+  #onBusy(entry: SessionCommand | NoopEntry): void {
+    const pending = this.#inFlight.at(entry.number - this.#oldest());
+    if (this.#isBackingOff || pending?.lastSent !== entry) return;
+    if (this.#resendFrom === null) this.#wait();
+    this.#resendFrom = Math.min(this.#resendFrom ?? entry.number, entry.number);
+  }
+
+  #wait(): void {
+    this.#failures += 1;
     const limitMs = cappedBackoffMs(
       MIN_BACKOFF_MS,
       this.#failures,
@@ -362,6 +397,7 @@ export class ClientSession {
   #abandonSession(): void {
     this.#settleAsUnknown(this.#next);
     this.#id = randomName(this.#random);
+    this.#resendFrom = null;
     this.#state = 'closed';
     this.#attempt += 1;
     this.#send([]);

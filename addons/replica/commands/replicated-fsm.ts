@@ -39,7 +39,7 @@ import {
 } from './entry.ts';
 import { MachineSet } from './machine-set.ts';
 import { ReplicaSnapshots, stateItemsOfReplica } from './replica-snapshots.ts';
-import { SessionTable } from './session-table.ts';
+import { type Session, SessionTable } from './session-table.ts';
 import {
   type AnyMachine,
   assertMachineCommand,
@@ -132,6 +132,11 @@ export class ReplicatedFSM implements BatchingFSM, CheckingFSM, MachineVersions 
   /** False until the cluster has finished bootstrapping. */
   get isOpen(): boolean {
     return this.#sessions.isOpen;
+  }
+
+  /** Returns a server's session as of the last applied entry. */
+  sessionOf(server: ServerID): Session | undefined {
+    return this.#sessions.get(server);
   }
 
   /** Returns true for a voter that lost its disk, until it is promoted again or finally removed. */

@@ -1,4 +1,4 @@
-import type { Timeout } from '../../../index.ts';
+import { ErrEnqueueTimeout, type Timeout } from '../../../index.ts';
 import { abortedBy, onAbort } from '../../../internal/abort.ts';
 import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -17,7 +17,10 @@ import type {
 } from './client-session.ts';
 import { encodeEntry, type SessionEntry } from './entry.ts';
 
-/** The leader's permanent rejection of a command. */
+/**
+ * The leader's rejection of a command. It is permanent unless `error` is `ErrEnqueueTimeout`, which
+ * means that the leader was too busy for this command and the ones after it.
+ */
 export interface Rejection {
   /** The command's index within the proposed batch. */
   readonly batchIndex: number;
@@ -32,7 +35,7 @@ export interface SessionRunnerOptions {
   readonly maxCommandSize: number | undefined;
   /**
    * Asks the leader to append entries in order. Resolves with `null` once they are applied, or with
-   * the first permanent rejection. Rejects if the outcome is unknown or there is no leader.
+   * the first rejection. Rejects if the outcome is unknown or there is no leader.
    */
   readonly propose: (entries: readonly Uint8Array[]) => Promise<Rejection | null>;
 }
@@ -61,7 +64,7 @@ export class SessionRunner {
   #batch: SessionEntry[] = [];
   #batchAttempt = 0;
   /**
-   * Why the latest attempt failed; cleared when a leader appears. Never a per-command rejection.
+   * Why the latest attempt failed; cleared when a leader appears. Never a permanent rejection.
    */
   #lastFailure: Error | null = null;
   #whenIdle: () => void = () => {};
@@ -160,7 +163,10 @@ export class SessionRunner {
         const { batchIndex, error } = rejection;
         const entry = entries[batchIndex];
         if (entry === undefined || entry.kind === 'open') this.#onFailure(attempt, error);
-        else this.notify({ kind: 'refused', attempt, number: entry.number, error });
+        else if (error === ErrEnqueueTimeout) {
+          this.#lastFailure = error;
+          this.notify({ kind: 'busy', entry });
+        } else this.notify({ kind: 'refused', attempt, number: entry.number, error });
       },
       (error: unknown) => this.#onFailure(attempt, asError(error)),
     );

@@ -1,6 +1,7 @@
 import type { MaybePromise, ServerID, Timeout } from '../../../index.ts';
 import { assertOptions, throwInvalid } from '../../../internal/checks.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { rejectNextTurn } from '../../../internal/time/next-turn.ts';
 import { readTimeout } from '../arguments/call-timeout.ts';
 import type { LockMode } from './lock-command.ts';
 import { type LockRequestOptions, parseLockCall } from './lock-options.ts';
@@ -91,13 +92,14 @@ export type SyncUntil = (timeout: Timeout, isReached: () => boolean) => Promise<
 
 /** Creates the public `replica.locks` API. */
 export function newLockManager(locks: LockRunner, syncUntil: SyncUntil): LockManager {
+  const fail = (error: unknown): Promise<never> => rejectNextTurn(locks.options.clock, error);
   return {
     async request<T>(name: string, ...rest: unknown[]): Promise<T> {
       const { call, callback } = parseRequestArguments(name, rest);
-      return await locks.hold<T>(call, (lock) => callback(lock));
+      return await locks.hold<T>(call, (lock) => callback(lock)).catch(fail);
     },
     async query(timeout) {
-      await syncUntil(readTimeout(timeout), locks.caughtUpPredicate());
+      await syncUntil(readTimeout(timeout), locks.caughtUpPredicate()).catch(fail);
       const found: LockManagerSnapshot = { held: [], pending: [] };
       for (const { name, mode, server, token } of locks.table.list()) {
         (token === null ? found.pending : found.held).push({ name, mode, clientId: server });

@@ -1,5 +1,6 @@
 import {
   type ApplyFuture,
+  ErrEnqueueTimeout,
   ErrNotLeader,
   type Raft,
   RaftState,
@@ -16,6 +17,7 @@ import { asError, hasCode, SettableFuture, serverOf } from '../../../raft/intern
 import { isDisklessWorker } from '../../admin/diskless-workers.ts';
 import { encodeEntry, serverOpeningSession } from '../commands/entry.ts';
 import type { ReplicatedFSM } from '../commands/replicated-fsm.ts';
+import { SessionGaps } from '../commands/session-gaps.ts';
 import type { Rejection } from '../commands/session-runner.ts';
 import type { VersionList } from '../commands/version-list.ts';
 import { outdatedCodeError } from '../commands/version-table.ts';
@@ -66,6 +68,7 @@ export class LeaderDuties {
   readonly voters: VoterWatch;
   readonly #raft: Raft;
   readonly #options: LeaderDutiesOptions;
+  readonly #gaps = new SessionGaps((server) => this.#options.fsm.sessionOf(server));
   /** The servers that are being admitted or added, with the addresses in their requests. */
   readonly #pendingJoins = new Map<ServerID, ServerAddress>();
 
@@ -85,7 +88,8 @@ export class LeaderDuties {
     for (const entry of entries) this.#checkSession(entry);
     const futures: ApplyFuture[] = [];
     for (const entry of entries) {
-      const future = this.#raft.apply(entry);
+      const future = this.#append(entry);
+      if (future === null) break;
       futures.push(future);
       // Raft rejected this entry immediately. Sessions apply commands strictly in order, so later
       // entries would be dropped anyway; the sender will resend them.
@@ -96,6 +100,15 @@ export class LeaderDuties {
       if (error instanceof RaftError && PERMANENT.has(error.code)) return { batchIndex, error };
       if (error !== null) throw error;
     }
+    if (futures.length === entries.length) return null;
+    return { batchIndex: futures.length, error: ErrEnqueueTimeout };
+  }
+
+  /** Submits an entry to Raft. Returns `null` if the leader is too busy to accept it. */
+  #append(entry: Uint8Array): ApplyFuture | null {
+    if (!this.#gaps.admit(entry)) return null;
+    if (!this.#raft.access.isBacklogged()) return this.#raft.apply(entry);
+    this.#gaps.record(entry);
     return null;
   }
 

@@ -103,9 +103,11 @@ export const parseIntroduction = bodyParser(
   }),
 );
 
-export const parseRejection = bodyParser(
-  'rejection',
-  orNull(objectOf({ batchIndex: assertIndex, message: assertString })),
+const readBusy = objectOf({ busyIndex: assertIndex });
+const readPermanent = orNull(objectOf({ batchIndex: assertIndex, message: assertString }));
+
+export const parseRejection = bodyParser('rejection', (name, body) =>
+  'busyIndex' in Object(body) ? readBusy(name, body) : readPermanent(name, body),
 );
 
 /** Avoids `listOf(readBytes)`, which would allocate a name string for each forwarded command. */

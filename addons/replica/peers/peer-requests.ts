@@ -1,4 +1,10 @@
-import { RaftState, type Server, type ServerAddress, type ServerID } from '../../../index.ts';
+import {
+  ErrEnqueueTimeout,
+  RaftState,
+  type Server,
+  type ServerAddress,
+  type ServerID,
+} from '../../../index.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
@@ -141,6 +147,8 @@ export class PeerRequests {
     const response = this.#send(leader, RequestKind.Propose, entries, PROPOSE_TIMEOUT_MS);
     const rejection = parseRejection(await response);
     if (rejection === null) return null;
+    if ('busyIndex' in rejection)
+      return { batchIndex: rejection.busyIndex, error: ErrEnqueueTimeout };
     const error = new RaftError('ERR_INVALID_COMMAND', truncateErrorText(rejection.message));
     return { batchIndex: rejection.batchIndex, error };
   }

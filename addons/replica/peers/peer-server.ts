@@ -1,3 +1,4 @@
+import { ErrEnqueueTimeout } from '../../../index.ts';
 import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
@@ -94,6 +95,8 @@ export class PeerServer {
     switch (kind) {
       case RequestKind.Propose: {
         const rejection = await duties.propose(parseEntries(items));
+        // Not `batchIndex`, which an older replica would take for a permanent rejection.
+        if (rejection?.error === ErrEnqueueTimeout) return { busyIndex: rejection.batchIndex };
         return (
           rejection && {
             batchIndex: rejection.batchIndex,

@@ -51,6 +51,7 @@ export class TappedNetwork {
     wallTime: () => new Timestamp(1_700_000_000, 0),
     setTimer: (delayMs, fire) => this.time.setTimer(delayMs, fire),
     afterIO: (resume) => this.time.afterIO(resume),
+    nextTurn: (resume) => this.time.nextTurn(resume),
   };
   readonly #layers = new Map<string, MessageStreamLayer>();
 

@@ -65,7 +65,6 @@ class ReplicaRun {
       scheduler,
       ids,
       limits: this.#limits,
-      nodeLimits: this.#world.profile.limits,
       maxCommandBytes: profile.maxCommandBytes,
       write: (who, text) => write?.(who, text),
       violated: (rule, message) => checker.violated(rule, message),

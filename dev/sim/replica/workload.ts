@@ -5,7 +5,6 @@ import type { ReplicaLimits } from '../../../addons/replica/replica-limits.ts';
 import type { Random } from '../../../internal/random.ts';
 import type { ServerID } from '../../../raft/configuration.ts';
 import type { Log } from '../../../raft/ports/log.ts';
-import type { NodeLimits } from '../../../raft/runtime/node-limits.ts';
 import type { Scheduler, SimProcess } from '../../../testing/sim/world/scheduler.ts';
 import type { SimulatedDatabase } from '../durable/simulated-database.ts';
 
@@ -19,7 +18,6 @@ export interface ReplicaWorld {
   readonly ids: readonly ServerID[];
   /** This run's reduced limits. */
   readonly limits: ReplicaLimits;
-  readonly nodeLimits: NodeLimits;
   /** The leader rejects larger commands. */
   readonly maxCommandBytes: number;
   /** Adds a line to the trace that is printed on failure. */

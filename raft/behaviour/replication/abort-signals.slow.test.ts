@@ -126,7 +126,7 @@ describe('an AbortSignal', () => {
     const { signal } = caller;
     raft.addNonvoter('y', 'y:1');
     await time.pass(1);
-    for (let i = 0; i < 65_536; i += 1) raft.removeServer('nobody', 0, { signal });
+    for (let i = 0; i < 524_288; i += 1) raft.removeServer('nobody', 0, { signal });
     expect(await time.error(raft.removeServer('one too many'))).toBe(ErrEnqueueTimeout);
     caller.abort();
     nodes.connect();

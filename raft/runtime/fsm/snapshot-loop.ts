@@ -101,7 +101,7 @@ export class SnapshotLoop {
 
   /** Takes a snapshot after those in progress. */
   take(): UserSnapshotFuture {
-    const future = new UserSnapshotFuture();
+    const future = new UserSnapshotFuture(this.#context.clock);
     if (this.#stopped) {
       future.fail(ErrRaftShutdown);
       return future;

@@ -33,14 +33,14 @@ export class LinearizableReader {
   /** Confirms with a quorum that this node is still the leader. */
   verifyLeader(): Future<void> {
     this.#context.telemetry.record('raft.verify_leader', 1);
-    const future = new SettableFuture<void>();
+    const future = new SettableFuture<void>(this.#context.clock);
     this.#verifications.submit(future);
     return future;
   }
 
   /** Requests an index to read at, and waits until the FSM has applied it. */
   readIndex(timeout: Timeout): Future<number> {
-    const future = new SettableFuture<number>();
+    const future = new SettableFuture<number>(this.#context.clock);
     const waitingFor = 'quorum confirmation or for the FSM to catch up';
     this.#enforceTimeout(
       future,
@@ -61,7 +61,7 @@ export class LinearizableReader {
     const pending = fsm.untilFinished(index);
     if (pending !== undefined) return pending.then(() => this.#readAt(index));
     if (fsm.fsmIndex <= this.#context.node.commitIndex) return index;
-    const retry = new SettableFuture<number>();
+    const retry = new SettableFuture<number>(this.#context.clock);
     this.#reads.submit(retry);
     return Promise.resolve(retry);
   }
@@ -69,7 +69,7 @@ export class LinearizableReader {
   /** Waits until the FSM has applied an index that may not be in the log yet. */
   waitForApplied(index: number, timeout: Timeout): Future<void> {
     assertIndex('index', index);
-    const future = new SettableFuture<void>();
+    const future = new SettableFuture<void>(this.#context.clock);
     this.#enforceTimeout(future, timeout, (limitMs) => {
       const upTo = this.#fsm.fsmIndex;
       return `entry ${index} was not applied within ${limitMs} ms (last applied: ${upTo})`;

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { standaloneTransport } from '../../../dev/fixtures/behaviour.ts';
 import { headerOf } from '../../../dev/fixtures/core.ts';
 import { ExtendedHookedStore } from '../../../dev/fixtures/hooked-store.ts';
@@ -85,7 +85,29 @@ describe('request ordering', () => {
   });
 });
 
+describe('an idle leader', () => {
+  it('does not count the caller’s synchronous work against the timeout', async () => {
+    const { nodes, time, raft } = await startSingleLeader();
+    const futures = [raft.addNonvoter('z', 'z:1', 0, 50), raft.apply(utf8('x'), 50)];
+    vi.spyOn(time.clock, 'monotonicMs').mockImplementation(() => time.scheduler.nowMs + 60);
+    for (const future of futures) expect(await time.error(future)).toBeNull();
+    await nodes.close();
+  });
+});
+
 describe('a blocked main lane', () => {
+  it('keeps more than 65,536 commands waiting, and a barrier behind them', async () => {
+    const { nodes, time, raft, leader, free: unblock } = await startBlockedLeader();
+    const command = utf8('x');
+    for (let i = 0; i < 70_000; i += 1) raft.apply(command, 0);
+    const barrier = raft.barrier();
+    await time.pass(1000);
+    unblock();
+    await time.result(barrier);
+    expect(leader.applied).toHaveLength(70_000);
+    await nodes.close();
+  });
+
   it('rejects requests at their deadline', async () => {
     const { nodes, time, raft, free: unblock, change } = await startBlockedLeader();
     const start = time.scheduler.nowMs;

@@ -59,14 +59,19 @@ export class MainLane {
     this.#timers = timers;
     this.#hasCapacity = hasCapacity;
     this.#limits = context.parts.limits;
-    this.#proposals = new RequestQueue(context.clock, this.#limits);
-    this.#changes = new RequestQueue(context.clock, this.#limits);
+    this.#proposals = new RequestQueue(context.clock, context.node.log, this.#limits);
+    this.#changes = new RequestQueue(context.clock, context.node.log, this.#limits);
     context.telemetry.mainThreadSaturation?.sleeping();
   }
 
   /** Start time of the current step. */
   get stepStartedMs(): number {
     return this.#stepStartedMs;
+  }
+
+  /** True while so many proposals are waiting that forwarded commands must be rejected. */
+  get isBacklogged(): boolean {
+    return this.#proposals.length >= this.#limits.forwardingBacklog || this.#proposals.isFull;
   }
 
   /** Adds an input to the inbox. */

@@ -1,11 +1,13 @@
 import { describe, expect, it } from 'vitest';
+import { recordingLogger } from '../../../dev/fixtures/core.ts';
 import { VirtualTime } from '../../../dev/fixtures/runtime.ts';
 import { ErrEnqueueTimeout, ErrRaftShutdown } from '../../errors.ts';
 import { type QueuedRequest, RequestQueue } from './request-queue.ts';
 
 function setUp() {
   const time = new VirtualTime();
-  const queue = new RequestQueue<QueuedRequest>(time.clock);
+  const { log, lines } = recordingLogger();
+  const queue = new RequestQueue<QueuedRequest>(time.clock, log);
   const rejected: string[] = [];
   const request = (name: string, deadlineMs = 0, sizeBytes = 1) => ({
     deadlineMs,
@@ -17,7 +19,7 @@ function setUp() {
     item.isCancelled = true;
     queue.cancel(item);
   };
-  return { time, room: queue, refused: rejected, request, cancel };
+  return { time, room: queue, refused: rejected, request, cancel, lines };
 }
 
 describe('RequestQueue', () => {
@@ -32,14 +34,29 @@ describe('RequestQueue', () => {
     ]);
   });
 
-  it('rejects and skips requests whose deadline has passed', async () => {
+  it('accepts a late request at its first chance to be dequeued', async () => {
     const { time, room: queue, refused: rejected, request } = setUp();
-    const noDeadline = request('patient');
-    queue.enqueue(request('hasty', 10));
-    queue.enqueue(noDeadline);
+    const late = request('late', 10);
+    queue.enqueue(late);
     await time.pass(11);
-    expect(queue.dequeue()).toBe(noDeadline);
-    expect(rejected).toEqual([`hasty: ${ErrEnqueueTimeout.message}`]);
+    expect([queue.dequeue(), rejected]).toEqual([late, []]);
+  });
+
+  it('does not let the timer of an earlier request expire one from the current turn', async () => {
+    const { time, room: queue, request } = setUp();
+    queue.enqueue(request('earlier', 10));
+    queue.watchDeadlines();
+    const late = request('late', 10);
+    let dequeued: QueuedRequest | undefined;
+    time.clock.setTimer(10, () => {
+      queue.dequeue();
+      queue.enqueue(late);
+      time.clock.afterIO(() => {
+        dequeued = queue.dequeue();
+      });
+    });
+    await time.pass(20);
+    expect(dequeued).toBe(late);
   });
 
   it('rejects at the deadline even if nothing is dequeued', async () => {
@@ -78,9 +95,9 @@ describe('RequestQueue', () => {
     expect([queue.dequeue(), queue.dequeue()]).toEqual([a, c]);
   });
 
-  it('rejects immediately when the count or byte limit is reached (S2)', () => {
+  it('rejects immediately at 256 MiB, counting 512 extra bytes for each request (S2)', () => {
     const byCount = setUp();
-    for (let i = 0; i < 65_536; i += 1) byCount.room.enqueue(byCount.request(`${i}`));
+    for (let i = 0; i < 262_144; i += 1) byCount.room.enqueue(byCount.request(`${i}`, 0, 512));
     expect(byCount.room.enqueue(byCount.request('one too many'))).toBe(false);
     expect(byCount.refused).toEqual([`one too many: ${ErrEnqueueTimeout.message}`]);
 
@@ -93,15 +110,26 @@ describe('RequestQueue', () => {
     expect(byBytes.room.enqueue(byBytes.request('d', 0, 1))).toBe(true);
   });
 
-  it('frees count and byte capacity for each cancelled request (S2)', () => {
+  it('logs an error once a minute while it is full', async () => {
+    const { time, room: queue, request, lines } = setUp();
+    queue.enqueue(request('large', 0, 256 * 1024 * 1024));
+    expect(lines).toEqual([]);
+    for (let i = 0; i < 100; i += 1) queue.enqueue(request('rejected'));
+    expect(lines).toEqual([expect.stringMatching(/^error: rejecting requests because too many/)]);
+    await time.pass(60_000);
+    queue.enqueue(request('rejected'));
+    expect(lines).toHaveLength(2);
+  });
+
+  it('frees the capacity for each cancelled request (S2)', () => {
     const { room: queue, refused: rejected, request, cancel } = setUp();
-    const requests = Array.from({ length: 65_536 }, (_, i) => request(`${i}`, 0, 4096));
+    const requests = Array.from({ length: 65_536 }, (_, i) => request(`${i}`, 0, 4096 - 512));
     for (const item of requests) queue.enqueue(item);
     const [first, ...others] = requests;
     if (first === undefined) throw new Error('expected requests');
     expect(queue.enqueue(request('one too many'))).toBe(false);
     cancel(first);
-    expect(queue.enqueue(request('in its place', 0, 4096))).toBe(true);
+    expect(queue.enqueue(request('in its place', 0, 4096 - 512))).toBe(true);
     expect(queue.enqueue(request('one too many'))).toBe(false);
     for (const item of others) cancel(item);
     expect(queue.length).toBe(1);

@@ -1,8 +1,16 @@
+import { RateLimitedLogger } from '../../../internal/log/component-logger.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
 import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../../internal/time/deadline-timer.ts';
 import { ErrEnqueueTimeout } from '../../errors.ts';
 import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
+
+/** The memory charged for a request's future and bookkeeping, in addition to its size. */
+const OVERHEAD_BYTES = 512;
+
+const QUEUE_FULL =
+  'rejecting requests because too many are waiting: await earlier calls before making more';
 
 /** A request in the queue. */
 export interface QueuedRequest {
@@ -18,26 +26,36 @@ export interface QueuedRequest {
 /**
  * A FIFO queue of requests for the main lane (the node's serial main loop), each with its own
  * deadline. In Go, callers block on an unbuffered channel; here they hold a future, so the queue
- * needs a size limit.
+ * needs a memory limit.
+ *
+ * Only a timer expires requests. One that can be dequeued is accepted however late it is, because
+ * the delay may be the caller's own synchronous work.
  */
 export class RequestQueue<T extends QueuedRequest> {
   readonly #clock: Clock;
   readonly #limits: NodeLimits;
+  readonly #log: RateLimitedLogger;
   /** Includes cancelled requests, which are removed lazily. */
   readonly #requests = new RingBuffer<T>();
   #length = 0;
+  /** The total size of the queued requests, without their overhead. */
   #bytes = 0;
   /** Expires at the earliest deadline, or before it. */
   readonly #timer: DeadlineTimer;
   /** The earliest deadline in the queue; 0 for none. May be too early, never too late. */
   #earliestMs = 0;
 
-  constructor(clock: Clock, limits = NODE_LIMITS) {
+  constructor(clock: Clock, log: Logger, limits = NODE_LIMITS) {
     this.#clock = clock;
     this.#limits = limits;
+    this.#log = new RateLimitedLogger(log);
     this.#timer = new DeadlineTimer(clock, () => {
-      this.#rejectExpired();
-      this.watchDeadlines();
+      // Requests from the current turn get their first chance to be dequeued before they expire.
+      const nowMs = clock.monotonicMs();
+      clock.afterIO(() => {
+        this.#rejectExpired(nowMs);
+        this.watchDeadlines();
+      });
     });
   }
 
@@ -46,20 +64,24 @@ export class RequestQueue<T extends QueuedRequest> {
     return this.#length;
   }
 
-  /** Adds `request`, or rejects it immediately if the queue is full. */
+  /** True once the queued requests have reached the memory limit. */
+  get isFull(): boolean {
+    return this.#bytes + this.#length * OVERHEAD_BYTES >= this.#limits.waitingBytes;
+  }
+
+  /**
+   * Adds `request`, or rejects it immediately if the queue is full. Its own size does not matter,
+   * so a barrier cannot slip in behind a larger command that was just rejected.
+   */
   enqueue(request: T): boolean {
-    if (this.#isFull()) {
+    if (this.isFull) {
+      const fields = { waiting: this.#length, 'limit-bytes': this.#limits.waitingBytes };
+      this.#log.error(QUEUE_FULL, this.#clock.monotonicMs(), fields, QUEUE_FULL);
       request.reject(ErrEnqueueTimeout);
       return false;
     }
     this.#add(request);
     return true;
-  }
-
-  #isFull(): boolean {
-    if (this.#length >= this.#limits.waitingRequests) return true;
-    if (this.#bytes > this.#limits.waitingBytes) return true;
-    return false;
   }
 
   /** Frees the capacity held by a request that its caller has aborted. */
@@ -70,7 +92,7 @@ export class RequestQueue<T extends QueuedRequest> {
     if (this.#requests.length > 2 * this.#length) this.#retain(() => true);
   }
 
-  /** Removes and returns the next request. Rejects those whose deadline has passed. */
+  /** Removes and returns the next request. */
   dequeue(): T | undefined {
     for (
       let request = this.#requests.shift();
@@ -80,9 +102,7 @@ export class RequestQueue<T extends QueuedRequest> {
       if (request.isCancelled) continue;
       this.#length -= 1;
       this.#bytes -= request.sizeBytes;
-      if (request.deadlineMs === 0 || this.#clock.monotonicMs() <= request.deadlineMs)
-        return request;
-      request.reject(ErrEnqueueTimeout);
+      return request;
     }
     this.#earliestMs = 0;
     return undefined;
@@ -111,8 +131,7 @@ export class RequestQueue<T extends QueuedRequest> {
     if (this.#earliestMs === 0 || deadlineMs < this.#earliestMs) this.#earliestMs = deadlineMs;
   }
 
-  #rejectExpired(): void {
-    const nowMs = this.#clock.monotonicMs();
+  #rejectExpired(nowMs: number): void {
     const late: T[] = [];
     this.#retain((request) => {
       const isLate = request.deadlineMs > 0 && request.deadlineMs <= nowMs;

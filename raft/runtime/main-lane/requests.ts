@@ -54,11 +54,16 @@ export class Requests {
     this.#restores = restores;
   }
 
+  /** See {@link MainLane.isBacklogged}. */
+  get isBacklogged(): boolean {
+    return this.#main.isBacklogged;
+  }
+
   /** Proposes a log entry. Copies the bytes, so the caller may reuse its buffers. */
   propose<Response>({ type, data, extensions }: Proposal, timeout: Timeout): EntryFuture<Response> {
     this.#context.telemetry.record(type === LogType.LogBarrier ? 'raft.barrier' : 'raft.apply', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
-    const future = new EntryFuture<Response>();
+    const future = new EntryFuture<Response>(this.#context.clock);
     const { fsm, config } = this.#context.parts;
     if (type === LogType.LogCommand) {
       const error = commandError(fsm, { data, extensions }, config.maxCommandSize);
@@ -97,7 +102,7 @@ export class Requests {
     checkChange(change);
     const { timeoutMs, signal } = parseTimeout(timeout, 'unchecked');
     const { node, pendingReplies, post } = this.#context;
-    const future = new EntryFuture<void>();
+    const future = new EntryFuture<void>(this.#context.clock);
     this.#main.flush(); // The node may stop during this call.
     if (node.config.protocolVersion < minimumVersion) future.rejected(ErrUnsupportedProtocol);
     else if (!this.#rejectIfStoppedOrAborted(future, signal)) {
@@ -135,7 +140,7 @@ export class Requests {
     assertServerName('peer', address);
     const change = { command, serverID: address, serverAddress: address, prevIndex: 0 };
     if (this.#context.node.config.protocolVersion > 2)
-      return rejectedFuture(ErrUnsupportedProtocol);
+      return rejectedFuture(ErrUnsupportedProtocol, this.#context.clock);
     return this.change(1, change, 0);
   }
 
@@ -163,14 +168,15 @@ export class Requests {
       assertString('address', target.address);
     }
     const { node } = this.#context;
-    if (node.config.protocolVersion < 3) return rejectedFuture(ErrUnsupportedProtocol);
+    if (node.config.protocolVersion < 3)
+      return rejectedFuture(ErrUnsupportedProtocol, this.#context.clock);
     if (target?.id === node.self.id) {
       const error = new RaftError(
         'ERR_INVALID_TRANSFER_TARGET',
         'cannot transfer leadership to itself',
       );
       node.log.info({}, error.message);
-      return rejectedFuture(error);
+      return rejectedFuture(error, this.#context.clock);
     }
     this.#main.flush();
     return this.#submit((requestID) => ({ kind: 'transfer', target, requestID }));
@@ -211,7 +217,7 @@ export class Requests {
     this.#context.telemetry.record('raft.restore', 1);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const { pendingReplies, post } = this.#context;
-    const future = new EntryFuture<void>();
+    const future = new EntryFuture<void>(this.#context.clock);
     this.#main.flush(); // The node may stop during this call.
     if (this.#rejectIfStoppedOrAborted(future, signal)) return future;
     if (pendingReplies.isFull) future.rejected(ErrEnqueueTimeout);
@@ -234,7 +240,7 @@ export class Requests {
 
   /** Posts a request whose result has no value. */
   #submit(input: (requestID: RequestID) => MainInput): Future<void> {
-    const future = new SettableFuture<void>();
+    const future = new SettableFuture<void>(this.#context.clock);
     const settle = (): void => void future.succeed(undefined);
     const fail = (error: Error): void => void future.fail(error);
     const { isStopped, pendingReplies, post } = this.#context;

@@ -54,6 +54,9 @@ const nextTurn: (next: () => void) => void =
 /** Turns are scheduled in batches, since an event loop iteration costs more than most turns. */
 const TURNS_PER_BATCH = 64;
 
+/** After this many `nextTurn` callbacks at one virtual instant, further ones take a millisecond. */
+const TURNS_PER_INSTANT = 8;
+
 /**
  * Runs all nodes' events from a single queue in virtual time. Events run one at a time, and
  * microtasks are drained after each. Time advances only between events.
@@ -62,6 +65,7 @@ export class Scheduler {
   #nowMs = 0;
   #order = 0;
   #eventsRun = 0;
+  #activeRuns = 0;
   readonly #queue = new EventQueue<SimEvent>();
   readonly #afterEvent: (() => void) | null;
 
@@ -76,6 +80,11 @@ export class Scheduler {
   /** Milliseconds since the simulation began. */
   get nowMs(): number {
     return this.#nowMs;
+  }
+
+  /** True while {@link Scheduler.run} is in progress. */
+  get isRunning(): boolean {
+    return this.#activeRuns > 0;
   }
 
   /** How many events have run. */
@@ -125,6 +134,7 @@ export class Scheduler {
       let ran: SimEvent | null = null;
       let turnsLeft = 0;
       let hasEnded = false;
+      this.#activeRuns += 1;
       const schedule = (): void => {
         for (turnsLeft = 0; turnsLeft < TURNS_PER_BATCH; turnsLeft += 1) {
           nextTurn(turn);
@@ -140,12 +150,15 @@ export class Scheduler {
           hasEnded = ran === null;
         } catch (error) {
           hasEnded = true;
+          this.#activeRuns -= 1;
           this.#afterEvent?.();
           reject(error);
           return;
         }
-        if (hasEnded) resolve(isDone());
-        else if (turnsLeft === 0) schedule();
+        if (hasEnded) {
+          this.#activeRuns -= 1;
+          resolve(isDone());
+        } else if (turnsLeft === 0) schedule();
       };
       schedule();
     });
@@ -212,6 +225,8 @@ export class SimProcess implements Clock {
   #paused = false;
   #held: SimEvent[] = [];
   #resumedMs = 0;
+  /** The last virtual instant at which `nextTurn` callbacks ran, and how many did. */
+  #turns = { atMs: 0, count: 0 };
   /** The total wall-clock adjustment, in milliseconds. */
   #wallJumpMs = 0;
   /** Called when the process is paused, resumed or killed. */
@@ -260,6 +275,23 @@ export class SimProcess implements Clock {
 
   afterIO(resume: () => void): void {
     this.#scheduler.scheduleLast(resume, this);
+  }
+
+  /**
+   * Like `afterIO`, but a long chain of turns takes time, as it does in reality. Otherwise a retry
+   * loop would stop the clock. Uses the real event loop while nothing runs the scheduler.
+   */
+  nextTurn(resume: () => void): void {
+    if (!this.#scheduler.isRunning) return nextTurn(resume);
+    const { atMs, count } = this.#turns;
+    const run = (): void => {
+      const { nowMs } = this.#scheduler;
+      if (this.#turns.atMs !== nowMs) this.#turns = { atMs: nowMs, count: 0 };
+      this.#turns.count += 1;
+      resume();
+    };
+    if (atMs === this.#scheduler.nowMs && count >= TURNS_PER_INSTANT) this.setTimer(1, run);
+    else this.afterIO(run);
   }
 
   /** Delivers an I/O event to this process after `delayMs`. */

@@ -8,8 +8,8 @@ export type Ranges<Names extends string> = Readonly<Record<Names, readonly [numb
 
 /** Ranges for node limits, low enough to be reached in a two-second run. */
 const ranges: Ranges<keyof NodeLimits> = {
-  waitingRequests: [1, 12],
-  waitingBytes: [1, 600],
+  forwardingBacklog: [1, 12],
+  waitingBytes: [1, 6000],
   waiters: [1, 8],
   inbox: [0, 4],
   coalescedRequests: [1, 4],

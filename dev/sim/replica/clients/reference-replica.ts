@@ -1,4 +1,3 @@
-import { decodeEntry } from '../../../../addons/replica/commands/entry.ts';
 import { ReplicatedFSM } from '../../../../addons/replica/commands/replicated-fsm.ts';
 import { LOCKS } from '../../../../addons/replica/locks/lock-command.ts';
 import { LockTable } from '../../../../addons/replica/locks/lock-table.ts';
@@ -26,7 +25,6 @@ export class ReferenceReplica {
   readonly #journal: Journal;
   readonly #map = replicatedMap<Key, unknown>();
   readonly #fsm: ReplicatedFSM;
-  readonly #sequenceKeys = new Set<string>();
   #command: string | null = null;
 
   constructor(history: History, code: number) {
@@ -64,22 +62,10 @@ export class ReferenceReplica {
       steps.push({
         index: log.index,
         seenAt: now(),
-        isResent: this.#isResent(log),
         command: this.#command,
         version: this.#journal.lastVersion,
         entries: namedEntries(this.#map.list()),
       });
     }
-  }
-
-  /** Records the entry's sequence number, and returns true if the log already has it. */
-  #isResent({ type, data }: Log): boolean {
-    if (type !== LogType.LogCommand || data === null) return false;
-    const entry = decodeEntry(data);
-    if (entry.kind !== 'command' && entry.kind !== 'nothing') return false;
-    const key = `${entry.session}/${entry.number}`;
-    const isResent = this.#sequenceKeys.has(key);
-    this.#sequenceKeys.add(key);
-    return isResent;
   }
 }

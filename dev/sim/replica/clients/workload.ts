@@ -1,5 +1,4 @@
 import { replicatedMap } from '../../../../addons/replica/map/replicated-map.ts';
-import { NODE_LIMITS } from '../../../../raft/runtime/node-limits.ts';
 import type { SimProcess } from '../../../../testing/sim/world/scheduler.ts';
 import type { SimulatedDatabase } from '../../durable/simulated-database.ts';
 import type {
@@ -72,9 +71,6 @@ export class Workload implements ReplicaWorkload {
     const { inFlightCommands, inFlightBytes } = world.limits;
     // A renewal waits for the commands in flight, so there must be few of them.
     this.#isBurstDue = inFlightCommands <= 4 || inFlightBytes <= 200;
-    const { waitingRequests, waitingBytes } = world.nodeLimits;
-    this.#run.history.mayOverflowQueue =
-      waitingRequests < NODE_LIMITS.waitingRequests || waitingBytes < NODE_LIMITS.waitingBytes;
     this.#poll();
   }
 

@@ -113,8 +113,6 @@ export interface Step {
   readonly index: number;
   /** An upper bound on the commit time. */
   readonly seenAt: number;
-  /** True if an earlier entry has the same session and sequence number. */
-  readonly isResent?: boolean;
   /** The client command that the entry applied, if any. */
   readonly command: string | null;
   /** The version under which the journal has applied its last command; 0 before the first. */
@@ -227,8 +225,6 @@ export class History {
   readonly lastEvents: LastEvent[] = [];
   /** The replicas that were voters in every configuration. */
   voters: readonly string[] = [];
-  /** True if the leader's proposal queue is small enough to overflow, which causes resends. */
-  mayOverflowQueue = false;
   /** No fault or election occurs after this time. */
   stableAt = NEVER;
   endAt = NEVER;

@@ -90,19 +90,6 @@ export const LOCK_CASES = [
     h.attempt(11_000, 11_010, 11_100);
     for (let count = isBad ? 100 : 2; count > 0; count -= 1) h.step(null, 11_100 - count);
   }),
-  breaks('few-entries', 'entries are resent although the queue cannot overflow', (h, isBad) => {
-    h.mayOverflowQueue = !isBad;
-    for (let index = 1; index <= 100; index += 1) {
-      h.steps.push({
-        index,
-        seenAt: 11_000 + index,
-        isResent: true,
-        command: null,
-        version: 1,
-        entries: [],
-      });
-    }
-  }),
   breaks('idle-log', 'the log keeps growing while idle', (h, isBad) => {
     h.step(null, h.endAt - (isBad ? 250 : 1000));
   }),

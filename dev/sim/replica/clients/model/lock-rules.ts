@@ -264,9 +264,7 @@ export function* fewEntries(history: History): Iterable<string> {
     forTicks,
   ];
   const allowed = Math.floor(parts.reduce((sum, part) => sum + part, SPARE_ENTRIES));
-  const count = steps.filter(
-    ({ seenAt, isResent }) => seenAt > stableAt && !(isResent && history.mayOverflowQueue),
-  ).length;
+  const count = steps.filter(({ seenAt }) => seenAt > stableAt).length;
   if (count > allowed) yield `expected at most ${allowed} entries without faults, got ${count}`;
 }
 

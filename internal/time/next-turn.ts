@@ -1,0 +1,41 @@
+import { type Clock, newMacrotaskScheduler } from './clock.ts';
+
+type Schedule = (resume: () => void) => void;
+
+/** The part of a clock that decides when the next turn of the event loop begins. */
+export type TurnSource = Pick<Clock, 'nextTurn'>;
+
+/**
+ * The platform's own `setImmediate`, captured before a test can replace it. Jest's jsdom
+ * environment removes the global, and the fake timers of Vitest, Jest and Sinon have a `clock`.
+ */
+const realSetImmediate = [
+  globalThis.setImmediate,
+  globalThis.process?.getBuiltinModule?.('node:timers')?.setImmediate,
+].find((candidate) => typeof candidate === 'function' && !('clock' in candidate));
+
+let schedule: Schedule | undefined = realSetImmediate;
+
+/**
+ * Calls `resume` in a later turn of the event loop, even if a test has installed fake timers or
+ * does not advance its clock. Only a simulated clock, which replaces the event loop, has a say.
+ */
+export function onNextTurn(clock: TurnSource | undefined, resume: () => void): void {
+  if (clock?.nextTurn !== undefined) return clock.nextTurn(resume);
+  schedule ??= newMacrotaskScheduler();
+  schedule(resume);
+}
+
+/** Resolves in a later turn of the event loop; see {@link onNextTurn}. */
+export function nextTurn(clock: TurnSource): Promise<void> {
+  return new Promise((resume) => onNextTurn(clock, resume));
+}
+
+/**
+ * Rejects with `error` in a later turn of the event loop. A caller that retries a failed call
+ * would otherwise loop in microtasks, and starve the timers and I/O that could let it succeed.
+ */
+export async function rejectNextTurn(clock: TurnSource, error: unknown): Promise<never> {
+  await nextTurn(clock);
+  throw error;
+}
