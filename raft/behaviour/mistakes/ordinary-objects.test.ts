@@ -10,7 +10,7 @@ import { utf8 } from '../../../internal/bytes.ts';
 import { InmemSnapshotStore } from '../../../snapshot/inmem-snapshot-store.ts';
 import { InmemStore } from '../../../store/inmem-store.ts';
 import { Configuration } from '../../configuration.ts';
-import type { Observation } from '../../observation.ts';
+import type { Observation } from '../../node.ts';
 import type { FSM } from '../../ports/fsm.ts';
 import type { Meter, MetricLabels } from '../../ports/metrics.ts';
 import type { SnapshotSink } from '../../ports/snapshot.ts';
