@@ -179,6 +179,7 @@ export {
   type WithRPCHeader,
 } from './raft/ports/messages.ts';
 export {
+  type ClosableReader,
   type CorruptionAwareSnapshotStore,
   type CountingReader,
   type OpenSnapshot,

@@ -1,3 +1,6 @@
+import { RaftError } from './raft-error.ts';
+import { hasMethod } from './type-guards.ts';
+
 /**
  * A byte stream that another component may read completely, partly or not at all. Its owner can
  * release the rest afterwards, exactly once.
@@ -7,9 +10,20 @@ export class HeldReader implements AsyncIterable<Uint8Array> {
   readonly source: AsyncIterable<Uint8Array>;
   #iterator: AsyncIterator<Uint8Array> | null = null;
   #released = false;
+  #isBorrowed = false;
 
   constructor(source: AsyncIterable<Uint8Array>) {
     this.source = source;
+  }
+
+  /**
+   * Holds a stream that a caller or a transport has opened. Releasing it ends the iteration but
+   * does not call `close()`, which might close the connection that the response needs.
+   */
+  static borrow(source: AsyncIterable<Uint8Array>): HeldReader {
+    const held = new HeldReader(source);
+    held.#isBorrowed = true;
+    return held;
   }
 
   /** Returns the same iterator on every call. */
@@ -27,5 +41,81 @@ export class HeldReader implements AsyncIterable<Uint8Array> {
     } catch {
       // Errors in unread data are irrelevant.
     }
+    // `return()` does not reach a stream that was never read, or was read through another iterator.
+    if (!this.#isBorrowed) await closeStream(this.source).catch(() => {});
+  }
+}
+
+/** Calls the stream's `close()` or `Symbol.asyncDispose`, if it has one. */
+export async function closeStream(stream: object): Promise<void> {
+  const method: unknown = Reflect.get(
+    stream,
+    hasMethod(stream, 'close') ? 'close' : Symbol.asyncDispose,
+  );
+  if (typeof method === 'function') await method.call(stream);
+}
+
+/** Implements the public `ClosableReader` for any stream. */
+export class ClosingReader implements AsyncIterable<Uint8Array> {
+  readonly #chunks: HeldReader;
+  readonly #release: (() => Promise<void>) | undefined;
+  #ending: Promise<void> | null = null;
+  /** True if `close()` came first, so the end of the iteration is not the end of the data. */
+  #isInterrupted = false;
+
+  /**
+   * @param release frees what `chunks` reads from. A generator cannot do that itself, because its
+   *   `finally` block does not run unless it has started
+   */
+  constructor(chunks: AsyncIterable<Uint8Array>, release?: () => Promise<void>) {
+    this.#chunks = new HeldReader(chunks);
+    this.#release = release;
+  }
+
+  [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array, undefined> {
+    return {
+      [Symbol.asyncIterator]() {
+        return this;
+      },
+      next: () => this.#next(),
+      return: () => this.#end().then(() => ({ done: true, value: undefined })),
+    };
+  }
+
+  close(): Promise<void> {
+    if (this.#ending === null) this.#isInterrupted = true;
+    return this.#end();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #next(): Promise<IteratorResult<Uint8Array, undefined>> {
+    try {
+      if (this.#ending === null) {
+        const next = await this.#chunks[Symbol.asyncIterator]().next();
+        if (next.done !== true) return next;
+      }
+    } catch (error) {
+      await this.#end();
+      throw error;
+    }
+    await this.#end();
+    if (this.#isInterrupted) {
+      throw new RaftError(
+        'ERR_SNAPSHOT_CLOSED',
+        'the snapshot reader is closed: open the snapshot again',
+      );
+    }
+    return { done: true, value: undefined };
+  }
+
+  #end(): Promise<void> {
+    this.#ending ??= this.#chunks
+      .release()
+      .then(this.#release)
+      .catch(() => {});
+    return this.#ending;
   }
 }

@@ -1,7 +1,7 @@
 import { onNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
 import type { Configuration } from './configuration.ts';
 import { asError } from './errors.ts';
-import type { OpenSnapshot } from './ports/snapshot.ts';
+import type { ClosableReader, OpenSnapshot } from './ports/snapshot.ts';
 
 /**
  * The pending result of an operation. Await it like any promise, or call `error()` as in Go to get
@@ -53,10 +53,11 @@ export interface ConfigurationFuture extends IndexFuture<Configuration> {
 export interface SnapshotFuture extends Future<void> {
   /**
    * Opens the new snapshot for reading. Rejects with `ERR_NO_SNAPSHOT` on a second call, or if the
-   * future is pending or has failed. Errors from the store are passed through.
+   * future is pending or has failed. Errors from the store are passed through. Close the reader
+   * unless you read it to the end.
    * Go: `SnapshotFuture.Open`.
    */
-  open(): Promise<OpenSnapshot>;
+  open(): Promise<OpenSnapshot<ClosableReader>>;
 }
 
 /** The pending result of a leadership transfer. Go: `LeadershipTransferFuture`. */

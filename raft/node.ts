@@ -295,7 +295,8 @@ export interface RaftNode {
    * afterwards. If the node crashes, or an error leaves the outcome unknown, retry on the leader.
    *
    * @param meta the snapshot's version, index and size in bytes, as returned by `open()`
-   * @param reader the snapshot's `meta.size` bytes; consumed once, and only if this node is leader
+   * @param reader the snapshot's `meta.size` bytes; consumed once, and only if this node is leader.
+   *   As in Go, the caller closes it afterwards
    * @param timeout how long the request may wait in the queue, in milliseconds; 0 for no limit
    * @returns a future. Errors, grouped by their effect on the state:
    * - unchanged: {@link ErrNotLeader}, {@link ErrEnqueueTimeout}, `ERR_RESTORE_IN_PROGRESS`,

@@ -1,4 +1,5 @@
 import { checkMethods } from '../internal/checks.ts';
+import { ClosingReader } from '../internal/held-reader.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { type Clock, systemClock } from '../internal/time/clock.ts';
 import { assertBytes, assertString } from '../internal/validators.ts';
@@ -74,7 +75,7 @@ export class InmemSnapshotStore implements SnapshotStore {
         `[ERR] snapshot: failed to open snapshot id: ${id}`,
       );
     }
-    return { meta: latest.meta, reader: readChunks(latest.chunks) };
+    return { meta: latest.meta, reader: new ClosingReader(readChunks(latest.chunks)) };
   }
 
   #commit(closed: StoredSnapshot): void {
@@ -114,7 +115,7 @@ export class InmemSnapshotSink implements ReadableSnapshotSink {
   /** Opens the data written so far for reading. Do not write afterwards. No Go equivalent. */
   async read(): Promise<OpenSnapshot> {
     const { meta, chunks } = this.#contents();
-    return { meta, reader: readChunks(chunks) };
+    return { meta, reader: new ClosingReader(readChunks(chunks)) };
   }
 
   async close(): Promise<void> {

@@ -1,3 +1,4 @@
+import type { ClosableReader } from '../../index.ts';
 import {
   Configuration,
   type NodeStatus,
@@ -324,9 +325,10 @@ export class Replica<
    *
    * @param index the minimum log index that the snapshot must cover. Default: the latest existing
    *   snapshot is used. With a durable state machine, the current state is always used
-   * @returns rejects as `raft.snapshot()` does if a new snapshot is needed and cannot be taken
+   * @returns the bytes; close the reader unless you read it to the end. Rejects as
+   *   `raft.snapshot()` does if a new snapshot is needed and cannot be taken
    */
-  async snapshot(index = 1): Promise<AsyncIterable<Uint8Array>> {
+  async snapshot(index = 1): Promise<ClosableReader> {
     return await this.#call(() => {
       assertIndex('index', index);
       return this.#runner.snapshot(index);

@@ -1,3 +1,4 @@
+import type { ClosableReader } from '../../index.ts';
 import {
   Configuration,
   ErrLeadershipTransferInProgress,
@@ -297,7 +298,7 @@ export class ReplicaRunner {
   }
 
   /** See `Replica.snapshot`. */
-  snapshot(index: number): Promise<AsyncIterable<Uint8Array>> {
+  snapshot(index: number): Promise<ClosableReader> {
     return snapshotUpTo(index, this.raft, this.#parts.snapshots);
   }
 

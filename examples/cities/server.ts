@@ -7,7 +7,6 @@ import {
   bootstrapCluster,
   Channel,
   type Config,
-  Configuration,
   defaultConfig,
   ErrLeadershipLost,
   ErrNotLeader,
@@ -46,7 +45,7 @@ const snapshots = await newFileSnapshotStore(directory, RETAINED_SNAPSHOTS);
 const transport = await newTCPTransport(local.address, null, MAX_POOL, TIMEOUT_MS);
 const isNew = !(await hasExistingState(store, store, snapshots));
 if (isNew) {
-  await bootstrapCluster(config, store, store, snapshots, transport, new Configuration(servers));
+  await bootstrapCluster(config, store, store, snapshots, transport, { servers });
 }
 // Restores the latest snapshot, if there is one.
 const raft = await newRaft(config, fsm, store, store, snapshots, transport);

@@ -1,4 +1,4 @@
-import { HeldReader } from '../../internal/held-reader.ts';
+import { ClosingReader, HeldReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import type { OpenSnapshot, SnapshotStore } from '../ports/snapshot.ts';
 
@@ -53,11 +53,6 @@ async function openNewest(store: Store, { convert }: FullSnapshotOptions): Promi
     await read.release();
     throw error;
   }
-  const chunks = convert(read)[Symbol.asyncIterator]();
-  const iterator: AsyncIterator<Uint8Array> = {
-    next: () => chunks.next(),
-    // Calling return() on an unstarted generator would not close its source.
-    return: () => read.release().then(() => ({ done: true, value: undefined })),
-  };
-  return { meta: { ...opened.meta, size }, reader: { [Symbol.asyncIterator]: () => iterator } };
+  const reader = new ClosingReader(convert(read), () => read.release());
+  return { meta: { ...opened.meta, size }, reader };
 }

@@ -39,14 +39,47 @@ export interface SnapshotMeta {
 }
 
 /**
- * A snapshot opened for reading. The reader may be iterated once; ending the loop early closes it.
- * In Go these are the two results of `SnapshotStore.Open`.
+ * The bytes of a snapshot, as the library returns them. Reading to the end or leaving the loop
+ * closes the reader. Close it yourself if you might not read it. Go: `io.ReadCloser`.
+ *
+ * @example
+ * ```ts
+ * import type { Raft } from 'quorate';
+ *
+ * async function rewind(raft: Raft): Promise<void> {
+ *   const future = raft.snapshot();
+ *   await future;
+ *   const opened = await future.open();
+ *   await using reader = opened.reader;
+ *   await raft.restore(opened.meta, reader);
+ * }
+ * ```
  */
-export interface OpenSnapshot {
+export interface ClosableReader extends AsyncIterable<Uint8Array> {
+  /**
+   * Releases the snapshot, after any read in progress. Idempotent, and never rejects. If the reader
+   * was still open, further reads reject with `ERR_SNAPSHOT_CLOSED`. Go: `io.Closer.Close`.
+   */
+  close(): Promise<void>;
+  /** Closes the reader at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/**
+ * A snapshot opened for reading. In Go these are the two results of `SnapshotStore.Open`.
+ *
+ * The built-in stores return a {@link ClosableReader}. A custom store may return any async
+ * iterable. When the library has finished with a reader, even an unread one, it calls the
+ * iterator's `return()`, and then the reader's `close()` or `Symbol.asyncDispose` if it has one.
+ */
+export interface OpenSnapshot<Reader = AsyncIterable<Uint8Array> & { close?(): unknown }> {
   /** The metadata. */
   readonly meta: SnapshotMeta;
-  /** The snapshot's `meta.size` bytes. Iteration rejects on a read error or corruption. */
-  readonly reader: AsyncIterable<Uint8Array>;
+  /**
+   * The snapshot's `meta.size` bytes, which may be iterated once. Iteration rejects on a read error
+   * or corruption.
+   */
+  readonly reader: Reader;
 }
 
 /** Writes one snapshot; methods reject when they fail. Go: `SnapshotSink`. */

@@ -2,6 +2,7 @@ import { bytesEqual, utf8ToString } from '../../internal/bytes.ts';
 import { Crc64 } from '../../internal/checksum/crc64.ts';
 import type { FileSystem, ReadableFile } from '../../internal/files/file-system.ts';
 import { fillYoungHeap } from '../../internal/gc.ts';
+import { ClosingReader } from '../../internal/held-reader.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { decodeNamedSnapshotMeta, type StoredSnapshotMeta } from './snapshot-meta-codec.ts';
 import type { StateFile } from './state-file.ts';
@@ -90,8 +91,8 @@ async function* readVerifiedChunks(
     }
     if (held !== null) yield held;
   } finally {
+    // The file is closed next, so let the prefetch finish.
     await next.catch(() => {});
-    await file.close();
   }
 }
 
@@ -108,15 +109,10 @@ function prefetchChunk(
   return reading;
 }
 
-/**
- * A single-use stream of a file's chunks. Closes the file at EOF, on error and on cancellation,
- * including before the first chunk, when a generator's `finally` block would not run.
- */
-export class FileSnapshotReader implements AsyncIterable<Uint8Array> {
+/** A single-use stream of a file's chunks. Closes the file however the stream ends. */
+export class FileSnapshotReader extends ClosingReader {
   /** The file, for worker threads; `null` if they cannot open it. */
   readonly stateFile: StateFile | null;
-  readonly #file: ReadableFile;
-  readonly #chunks: AsyncGenerator<Uint8Array, undefined>;
   #isConsumed = false;
 
   /**
@@ -129,25 +125,17 @@ export class FileSnapshotReader implements AsyncIterable<Uint8Array> {
     stateFile: StateFile | null = null,
     chunkBytes = CHUNK_BYTES,
   ) {
+    super(readVerifiedChunks(file, crc, chunkBytes), () => file.close());
     this.stateFile = stateFile;
-    this.#file = file;
-    this.#chunks = readVerifiedChunks(file, crc, chunkBytes);
   }
 
   /** Throws a `RaftError` (`ERR_SNAPSHOT_CLOSED`) if called twice. */
-  [Symbol.asyncIterator](): AsyncIterator<Uint8Array, undefined> {
+  override [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array, undefined> {
     if (this.#isConsumed) {
       const text = 'a snapshot reader can be iterated only once: open the snapshot again';
       throw new RaftError('ERR_SNAPSHOT_CLOSED', text);
     }
     this.#isConsumed = true;
-    return {
-      next: () => this.#chunks.next(),
-      return: async () => {
-        await this.#chunks.return(undefined);
-        await this.#file.close();
-        return { done: true, value: undefined };
-      },
-    };
+    return super[Symbol.asyncIterator]();
   }
 }

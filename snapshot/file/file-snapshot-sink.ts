@@ -7,6 +7,7 @@ import { RaftError } from '../../internal/raft-error.ts';
 import { isBytes } from '../../internal/type-guards.ts';
 import { asError } from '../../raft/errors.ts';
 import type {
+  ClosableReader,
   OpenSnapshot,
   ReadableSnapshotSink,
   SnapshotMeta,
@@ -113,7 +114,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
    * I/O error, the snapshot must be cancelled. Rejects with `ERR_SNAPSHOT_CLOSED` after `close()`
    * or `cancel()`. No Go equivalent.
    */
-  read(): Promise<OpenSnapshot> {
+  read(): Promise<OpenSnapshot<ClosableReader>> {
     if (this.#outcome !== null) return Promise.reject(this.#closedError());
     return this.#enqueue(() => this.#open());
   }
@@ -217,7 +218,7 @@ export class FileSnapshotSink implements ReadableSnapshotSink, WorkerSnapshotSin
     if (this.#failure !== null) throw this.#failure;
   }
 
-  async #open(): Promise<OpenSnapshot> {
+  async #open(): Promise<OpenSnapshot<ClosableReader>> {
     const { fileSystem, meta, temporaryDirectory, chunkBytes } = this.#init;
     await this.#finishStateFile();
     const { sizeBytes, crc } = this.#fileSummary();

@@ -7,6 +7,7 @@ import { type Clock, systemClock } from '../../internal/time/clock.ts';
 import { assertString } from '../../internal/validators.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import { asError, hasCode, performStep } from '../../raft/errors.ts';
+import type { ClosableReader } from '../../raft/ports/snapshot.ts';
 import {
   type CorruptionAwareSnapshotStore,
   type OpenSnapshot,
@@ -167,14 +168,14 @@ export class FileSnapshotStore implements CorruptionAwareSnapshotStore, WithLogg
 
   /**
    * Opens a snapshot after verifying its size and checksum. To close the file, read it to the end
-   * or call its iterator's `return()`. It stays readable even if the snapshot is reaped. The
+   * or call the reader's `close()`. It stays readable even if the snapshot is reaped. The
    * checksum is verified again during the read, which fails with `ERR_SNAPSHOT_CORRUPT` before the
    * last chunk if the file has changed.
    *
    * Rejects with `ERR_SNAPSHOT_NOT_FOUND`, `ERR_SNAPSHOT_CORRUPT`, `ERR_MALFORMED_SNAPSHOT_META`,
    * `ERR_UNSUPPORTED_SNAPSHOT` (unknown version) or an I/O error. Go: `FileSnapshotStore.Open`.
    */
-  async open(id: string): Promise<OpenSnapshot> {
+  async open(id: string): Promise<OpenSnapshot<ClosableReader>> {
     assertString('id', id);
     const stored = await this.#logOnError('failed to get meta data to open snapshot', () =>
       this.#readMeta(id),

@@ -220,6 +220,15 @@ const faults: Record<string, () => SnapshotStore> = {
         }
       }
     })(),
+  "allows a reader's optional close() to be repeated, without affecting other readers": () =>
+    new (class extends MinimalStore {
+      override open(id: string): OpenSnapshot {
+        const { meta, reader } = super.open(id);
+        // Clears the bytes that every reader of this snapshot shares.
+        const close = () => this.snapshots[0]?.bytes.fill(0);
+        return { meta, reader: Object.assign(reader, { close }) };
+      }
+    })(),
   'fails to open a missing or invalid snapshot ID': () =>
     new (class extends MinimalStore {
       override open(id: string): OpenSnapshot {

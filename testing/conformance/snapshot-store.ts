@@ -1,6 +1,7 @@
 import { assert } from '../../internal/assert.ts';
 import { concatBytes, utf8, utf8ToString } from '../../internal/bytes.ts';
 import { Channel } from '../../internal/channel.ts';
+import { closeStream, HeldReader } from '../../internal/held-reader.ts';
 import { isError } from '../../internal/type-guards.ts';
 import { Configuration, ServerSuffrage } from '../../raft/configuration.ts';
 import { encodePeers } from '../../raft/configuration-codec.ts';
@@ -59,8 +60,8 @@ async function newestIndex(store: SnapshotStore): Promise<number> {
 }
 
 async function readAll(store: SnapshotStore, id: string): Promise<Uint8Array> {
-  const { reader } = await store.open(id);
-  return allBytes(reader);
+  const reader = new HeldReader((await store.open(id)).reader);
+  return allBytes(reader).finally(() => reader.release());
 }
 
 async function assertContent(store: SnapshotStore, id: string, text: string): Promise<void> {
@@ -80,7 +81,7 @@ const listChecks: Checks<SnapshotStore> = {
     const listed = await store.list();
     assertSame('snapshots listed', listed.length, 1);
     const { meta, reader } = await store.open(sink.id());
-    await reader[Symbol.asyncIterator]().return?.();
+    await new HeldReader(reader).release();
     for (const { version, id, index, term, configurationIndex, size, peers } of [meta, ...listed]) {
       assertSame('version', version, 1);
       assertSame('id', id, sink.id());
@@ -218,6 +219,7 @@ const openChecks: Checks<SnapshotStore> = {
       assertSame('chunk', utf8ToString(chunk), 'whole');
       chunk.fill(0);
     }
+    for (const { reader } of [first, second]) await closeStream(reader);
     await assertContent(store, id, 'whole');
   },
 
@@ -225,8 +227,25 @@ const openChecks: Checks<SnapshotStore> = {
     const id = await writeSnapshot(store, 'left');
     const unread = await store.open(id);
     await unread.reader[Symbol.asyncIterator]().return?.();
-    for await (const _ of (await store.open(id)).reader) break;
+    const started = await store.open(id);
+    for await (const _ of started.reader) break;
+    for (const { reader } of [unread, started]) await closeStream(reader);
     await assertContent(store, id, 'left');
+  },
+
+  async "allows a reader's optional close() to be repeated, without affecting other readers"(
+    store,
+  ) {
+    const id = await writeSnapshot(store, 'shared');
+    const closed = await store.open(id);
+    const other = new HeldReader((await store.open(id)).reader);
+    try {
+      await closeStream(closed.reader);
+      await closeStream(closed.reader);
+      assertSame('content', utf8ToString(await allBytes(other)), 'shared');
+    } finally {
+      await Promise.all([new HeldReader(closed.reader).release(), other.release()]);
+    }
   },
 
   async 'fails to open a missing or invalid snapshot ID'(store) {

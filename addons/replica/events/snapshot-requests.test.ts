@@ -25,7 +25,7 @@ async function download(index: number) {
     configurationIndex: 1,
   } as const;
   const source = { meta: { ...meta, peers: null, size: 10 }, reader: bytes() };
-  const chunks = encodeSnapshot(source);
+  const chunks = encodeSnapshot(source)[Symbol.asyncIterator]();
   const stream = new ReadableStream<Uint8Array>({
     async pull(controller) {
       const { value } = await chunks.next();
@@ -83,4 +83,11 @@ describe('an external snapshot', () => {
     // The first request needs a response, or its connection would stay open.
     expect(responses).toMatchObject([{ index: 10, error: { code: 'ERR_ABORTED' } }]);
   });
+});
+
+it('closes a snapshot whose encoded stream is cancelled before the first read', async () => {
+  const { snapshot, cancelled } = await download(1);
+  await encodeSnapshot(snapshot)[Symbol.asyncIterator]().return?.();
+  const stillOpen = new Promise((resolve) => setImmediate(resolve, 'open'));
+  expect(await Promise.race([cancelled.then(() => 'closed'), stillOpen])).toBe('closed');
 });

@@ -1,4 +1,5 @@
 import {
+  type ClosableReader,
   decodeConfiguration,
   encodeConfiguration,
   type OpenSnapshot,
@@ -7,7 +8,7 @@ import {
   SnapshotVersionMax,
 } from '../../../index.ts';
 import { unknownVersion } from '../../../internal/checks.ts';
-import { HeldReader } from '../../../internal/held-reader.ts';
+import { ClosingReader, HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import { asError, openState } from '../../../raft/internal.ts';
@@ -50,7 +51,7 @@ export async function snapshotUpTo(
   index: number,
   raft: Raft | null,
   store: SnapshotStore,
-): Promise<AsyncIterable<Uint8Array>> {
+): Promise<ClosableReader> {
   if (raft === null) throw new RaftError('ERR_NOT_STARTED', 'this replica has not started');
   const [newest] = await store.list();
   if (newest === undefined || newest.index < index) {
@@ -61,10 +62,15 @@ export async function snapshotUpTo(
 }
 
 /** Encodes a snapshot and its metadata as one stream. */
-export async function* encodeSnapshot({
-  meta,
-  reader,
-}: OpenSnapshot): AsyncGenerator<Uint8Array, void> {
+export function encodeSnapshot({ meta, reader }: OpenSnapshot): ClosableReader {
+  const state = new HeldReader(reader);
+  return new ClosingReader(withHeader(meta, state), () => state.release());
+}
+
+async function* withHeader(
+  meta: OpenSnapshot['meta'],
+  state: HeldReader,
+): AsyncGenerator<Uint8Array, void> {
   const { index, term, configurationIndex, size, clusterID = '' } = meta;
   const configuration = encodeConfiguration(meta.configuration);
   const fields = [VERSION, index, term, configurationIndex, configuration, size, clusterID];
@@ -72,13 +78,8 @@ export async function* encodeSnapshot({
   const bytes = new Uint8Array(LENGTH_BYTES + header.length);
   new DataView(bytes.buffer).setUint32(0, header.length);
   bytes.set(header, LENGTH_BYTES);
-  const state = new HeldReader(reader);
-  try {
-    yield bytes;
-    yield* state;
-  } finally {
-    await state.release();
-  }
+  yield bytes;
+  yield* state;
 }
 
 /**

@@ -231,12 +231,16 @@ class Simulation {
       this.#checker.ended();
     } else if (!(await this.#waitWithProgress(() => this.#allAreUp(), limitMs))) {
       this.#checker.violated('liveness', `a node did not start in ${limitMs} ms`);
-    } else if (
-      !(await this.#waitWithProgress(() => this.#durable.databases.areReleased, limitMs))
-    ) {
+    } else if (!(await this.#waitWithProgress(() => this.#snapshotsAreReleased(), limitMs))) {
       this.#checker.violated('snapshots-are-released', `a snapshot stayed open for ${limitMs} ms`);
     }
     this.#checkClusterID();
+  }
+
+  /** True if no database snapshot and no reader of a stored snapshot is open. */
+  #snapshotsAreReleased(): boolean {
+    const isReading = this.#cluster.nodes.some((node) => node.hasOpenSnapshot);
+    return !isReading && this.#durable.databases.areReleased;
   }
 
   /** Idles the cluster while `WatchedTransport` checks that RPCs complete in time. */

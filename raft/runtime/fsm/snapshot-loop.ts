@@ -1,4 +1,5 @@
 import { requireSync } from '../../../internal/callbacks.ts';
+import { ClosingReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { captureAsyncContext } from '../../../internal/time/async-context.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
@@ -14,6 +15,7 @@ import {
 import { reasonOf } from '../../failure.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
 import type { SnapshotFailure } from '../../node-status.ts';
+import type { ClosableReader } from '../../ports/snapshot.ts';
 import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../ports/snapshot.ts';
 import { type SnapshotBuilder, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
 import type { NodeContext } from '../context.ts';
@@ -42,11 +44,12 @@ export class UserSnapshotFuture extends SettableFuture<void> implements Snapshot
     this.succeed(undefined);
   }
 
-  async open(): Promise<OpenSnapshot> {
+  async open(): Promise<OpenSnapshot<ClosableReader>> {
     const open = this.#open;
     this.#open = null;
     if (open === null) throw new RaftError('ERR_NO_SNAPSHOT', 'no snapshot available');
-    return open();
+    const { meta, reader } = await open();
+    return { meta, reader: reader instanceof ClosingReader ? reader : new ClosingReader(reader) };
   }
 }
 

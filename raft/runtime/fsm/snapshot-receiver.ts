@@ -43,7 +43,7 @@ export class SnapshotReceiver {
 
   /** Registers the data stream of an InstallSnapshot request. */
   registerStream(requestID: RequestID, reader: AsyncIterable<Uint8Array>): void {
-    this.#readers.set(requestID, new HeldReader(reader));
+    this.#readers.set(requestID, HeldReader.borrow(reader));
   }
 
   /** Records that a newer request with entries or a snapshot is waiting for the main lane. */

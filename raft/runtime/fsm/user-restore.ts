@@ -127,7 +127,7 @@ export class UserRestores {
     if (requested === undefined) throw ErrLeadershipLost;
     requested.enqueueTimer?.cancel();
     requested.startMs = this.#context.telemetry.nowMs();
-    const reader = new HeldReader(requested.source);
+    const reader = HeldReader.borrow(requested.source);
     requested.reader = reader;
     const sink = await this.#create(effect, requested.pump);
     requested.sink = sink;

@@ -92,7 +92,7 @@ export class Inbound {
     const version = command.rpcHeader.protocolVersion;
     const oldest = Math.max(ProtocolVersionMin, this.#context.node.config.protocolVersion - 1);
     if (version < oldest || version > ProtocolVersionMax) {
-      if (rpc.reader !== null) void new HeldReader(rpc.reader).release();
+      if (rpc.reader !== null) void HeldReader.borrow(rpc.reader).release();
       rpc.respond(null, ErrUnsupportedProtocol);
       return undefined;
     }

@@ -35,12 +35,18 @@ export class SimFileSystem implements EditableFileSystem {
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
   readonly #readDelayMs: number;
+  readonly #openReaders = new Set<ReadableFile>();
 
   /** @param readDelayMs the latency of each read, excluding opening the file */
   constructor(disk: SimDisk, process: SimProcess, readDelayMs = 0) {
     this.#disk = disk;
     this.#process = process;
     this.#readDelayMs = readDelayMs;
+  }
+
+  /** Whether a file that was opened for reading has not been closed. */
+  get hasOpenReaders(): boolean {
+    return this.#openReaders.size > 0;
   }
 
   get #files(): FileTree {
@@ -99,7 +105,12 @@ export class SimFileSystem implements EditableFileSystem {
     this.#disk.fileFaults.assertCanRead();
     const file = this.#files.file(path);
     await this.#process.sleep(READ_MS);
-    return this.#reader(file);
+    const reader: ReadableFile = {
+      ...this.#reader(file),
+      close: async () => void this.#openReaders.delete(reader),
+    };
+    this.#openReaders.add(reader);
+    return reader;
   }
 
   async edit(path: string): Promise<EditableFile> {

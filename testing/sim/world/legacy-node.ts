@@ -1,3 +1,4 @@
+import { HeldReader } from '../../../internal/held-reader.ts';
 import type { MaybePromise } from '../../../raft/ports/log.ts';
 import type { SnapshotStore } from '../../../raft/ports/snapshot.ts';
 import {
@@ -40,12 +41,23 @@ export class LegacyStableStore implements StableStore {
   }
 }
 
-/** Wraps a snapshot store so that its metadata omits the cluster ID. */
+/**
+ * Wraps a snapshot store so that its metadata omits the cluster ID. As in Go, only `close()`
+ * releases a reader that has not been read to the end.
+ */
 export function legacySnapshotStore(store: SnapshotStore): SnapshotStore {
   return {
     create: (version, index, term, configuration, configurationIndex, trans) =>
       store.create(version, index, term, configuration, configurationIndex, trans),
     list: () => store.list(),
-    open: (id) => store.open(id),
+    async open(id) {
+      const { meta, reader } = await store.open(id);
+      const held = new HeldReader(reader);
+      const next = () => held[Symbol.asyncIterator]().next();
+      return {
+        meta,
+        reader: { [Symbol.asyncIterator]: () => ({ next }), close: () => held.release() },
+      };
+    },
   };
 }

@@ -67,6 +67,8 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   #running: R | null = null;
   #startFailure: Error | null = null;
   #isLost = false;
+  /** The file systems of the snapshot stores that the current process has opened. */
+  #snapshotFiles: SimFileSystem[] = [];
 
   constructor(world: World, random: Random, id: ServerID, program: Program<R>) {
     const { profile, site = 'sim' } = world;
@@ -118,6 +120,11 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   /** Whether the process is alive. */
   get isUp(): boolean {
     return this.#process !== null;
+  }
+
+  /** Whether the process has a snapshot file open for reading. */
+  get hasOpenSnapshot(): boolean {
+    return this.#snapshotFiles.some((files) => files.hasOpenReaders);
   }
 
   /** Its one or two disks. */
@@ -192,6 +199,7 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
     for (const disk of this.disks) disk.crash(kind);
     this.#process = null;
     this.#running = null;
+    this.#snapshotFiles = [];
     this.fsm = null;
   }
 
@@ -226,8 +234,10 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   /** Opens the node's snapshot store. */
   openSnapshots(process: SimProcess): Promise<FileSnapshotStore> {
     const { disk, profile } = this;
+    const fileSystem = new SimFileSystem(disk, process);
+    if (process === this.#process) this.#snapshotFiles.push(fileSystem);
     return FileSnapshotStore.open('data', profile.retainedSnapshots, {
-      fileSystem: new SimFileSystem(disk, process),
+      fileSystem,
       logger: checkingLogger(disk, process, this.world.checker),
       clock: process,
       chunkBytes: Math.min(profile.chunkBytes, MAX_CHUNK_BYTES),
