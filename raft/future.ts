@@ -92,6 +92,11 @@ export class SettableFuture<T> implements IndexFuture<T> {
     return this.#state !== 'pending';
   }
 
+  /** The error of a failed future, without the delay of `error()`; otherwise `null`. */
+  get failure(): Error | null {
+    return this.#error;
+  }
+
   /** Sets the index of the entry. */
   setIndex(index: number): void {
     this.#index = index;

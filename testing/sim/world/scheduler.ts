@@ -1,3 +1,4 @@
+import { RingBuffer } from '../../../internal/ring-buffer.ts';
 import {
   type Clock,
   clampDelayMs,
@@ -227,6 +228,8 @@ export class SimProcess implements Clock {
   #resumedMs = 0;
   /** The last virtual instant at which `nextTurn` callbacks ran, and how many did. */
   #turns = { atMs: 0, count: 0 };
+  /** Waiting `nextTurn` callbacks. They run in order, even if only some of them take time. */
+  readonly #turnCallbacks = new RingBuffer<() => void>();
   /** The total wall-clock adjustment, in milliseconds. */
   #wallJumpMs = 0;
   /** Called when the process is paused, resumed or killed. */
@@ -288,8 +291,9 @@ export class SimProcess implements Clock {
       const { nowMs } = this.#scheduler;
       if (this.#turns.atMs !== nowMs) this.#turns = { atMs: nowMs, count: 0 };
       this.#turns.count += 1;
-      resume();
+      this.#turnCallbacks.shift()?.();
     };
+    this.#turnCallbacks.push(resume);
     if (atMs === this.#scheduler.nowMs && count >= TURNS_PER_INSTANT) this.setTimer(1, run);
     else this.afterIO(run);
   }

@@ -1,6 +1,7 @@
 import { RaftError } from '../../../../internal/raft-error.ts';
 import type { Random } from '../../../../internal/random.ts';
-import type { Future } from '../../../../raft/future.ts';
+import { runMicrotask } from '../../../../internal/time/microtask.ts';
+import { type Future, SettableFuture } from '../../../../raft/future.ts';
 import type {
   ClientCall,
   InvariantChecker,
@@ -51,6 +52,8 @@ export class Calls {
   readonly #random: Random;
   readonly #settled: { readonly question: ClientCall; readonly describe: () => string }[] = [];
   readonly #open = new Map<ClientCall, OpenCall>();
+  /** Calls whose result has not reached their caller yet. */
+  readonly #undelivered = new Map<ClientCall, SimProcess | null>();
   readonly #signals = new WeakMap<SimProcess, AbortController>();
   #count = 0;
 
@@ -73,6 +76,7 @@ export class Calls {
   /** True if no running process has a pending call. */
   get areSettled(): boolean {
     for (const { process } of this.#open.values()) if (process?.isAlive) return false;
+    for (const process of this.#undelivered.values()) if (process?.isAlive) return false;
     return true;
   }
 
@@ -99,13 +103,18 @@ export class Calls {
     const question: ClientCall = { number: this.#count, kind, node, timeoutMs: limit.timeout };
     this.#open.set(question, { process: node.process, signal: limit.signal });
     this.#checker.asked(question);
-    future.error().then((error) => {
+    const complete = (error: Error | null): void => {
       const describeResult = (): string => `${describeError(error)} ${describe?.() ?? ''}`;
       this.#open.delete(question);
       this.#settled.push({ question, describe: describeResult });
       this.#checker.completed(question, describeResult());
       ended?.(error);
-    });
+    };
+    if (!(future instanceof SettableFuture)) return void future.error().then(complete);
+    // The invariants judge the step in which a call settles. Its caller hears of a failure later.
+    future.whenSettled(() => runMicrotask(() => complete(future.failure)));
+    this.#undelivered.set(question, node.process);
+    void future.error().then(() => this.#undelivered.delete(question));
   }
 
   /** Aborts the signal shared by the callers in a node's process. */
