@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Future, type RaftNode, RaftState, silentLogger } from '../../index.ts';
+import { newDeferred } from '../../internal/deferred.ts';
 import { seededRandom } from '../../internal/random.ts';
 import { FakeRaft, inmemConfig, MockFSM, makeClusterCustom, newVirtualClock } from '../index.ts';
 
@@ -104,6 +105,31 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
     expect(await codeOf(raft.apply(command))).toBe('ERR_NOT_LEADER');
   });
 
+  it('verifies and transfers leadership while the FSM is busy, and catches up afterwards', async () => {
+    const gate = newDeferred<void>();
+    const { raft, settle } = await start({ apply: () => gate.promise });
+    const [term, index] = [raft.currentTerm(), raft.lastIndex()];
+    const future = raft.apply(command);
+    await settle();
+    await raft.verifyLeader();
+    await raft.leadershipTransfer();
+    await settle();
+    expect([raft.currentTerm(), raft.appliedIndex()]).toEqual([term + 1, index + 2]);
+    expect(raft.status().fsmIndex).toBe(index);
+    gate.resolve();
+    await future;
+    await raft.waitForApplied(index + 2);
+  });
+
+  it('applies a command that follows a restore to the restored state', async () => {
+    const { raft } = await start();
+    const { meta, reader } = await openSnapshot(raft);
+    await raft.apply(command);
+    const restored = raft.restore(meta, reader);
+    expect(await raft.apply(command)).toBe(2);
+    await restored;
+  });
+
   it('takes a snapshot only after the FSM has applied an entry, and opens it once', async () => {
     const { raft, peer } = await start();
     expect(await codeOf(raft.snapshot())).toBe('ERR_NOTHING_NEW_TO_SNAPSHOT');
@@ -141,9 +167,10 @@ describe.each(['Raft', 'FakeRaft'])('RaftNode contract: %s', (kind) => {
   ])('fails a restore with %s', async (_name, methods, fields, code, state) => {
     const { raft, settle } = await start(methods);
     const { meta, reader } = await openSnapshot(raft);
+    const index = raft.lastIndex();
     expect(await codeOf(raft.restore({ ...meta, ...fields }, reader))).toBe(code);
     await settle();
-    expect(raft.state()).toBe(state);
+    expect([raft.state(), raft.lastIndex()]).toEqual([state, index]);
   });
 
   it('reports lost leadership and rejects requests after shutdown', async () => {

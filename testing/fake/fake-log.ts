@@ -4,9 +4,9 @@ import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { assertIndex } from '../../internal/validators.ts';
 import { asError, ErrRaftShutdown } from '../../raft/errors.ts';
-import { EntryFuture, type Future, SettableFuture } from '../../raft/future.ts';
+import { type EntryFuture, SettableFuture } from '../../raft/future.ts';
 import type { LogInput } from '../../raft/node.ts';
-import { copyLog, type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
+import { copyLog, type Log, type MaybePromise } from '../../raft/ports/log.ts';
 import { abortOnSignal, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 
 /** An entry that has no index yet. */
@@ -28,7 +28,7 @@ class AppliedIndex {
   }
 
   /** See `RaftNode.waitForApplied`. */
-  waitFor(index: number, timeout: Timeout): Future<void> {
+  waitFor(index: number, timeout: Timeout): SettableFuture<void> {
     assertIndex('index', index);
     const { timeoutMs, signal } = parseTimeout(timeout);
     const future = new SettableFuture<void>();
@@ -41,8 +41,8 @@ class AppliedIndex {
       future.whenSettled(() => timer.cancel());
     }
     abortOnSignal(signal, future, (error) => future.fail(error));
-    if (this.#isClosed) future.fail(ErrRaftShutdown);
-    else if (index <= this.#index) future.succeed();
+    if (index <= this.#index) future.succeed();
+    else if (this.#isClosed) future.fail(ErrRaftShutdown);
     return future;
   }
 
@@ -57,11 +57,6 @@ class AppliedIndex {
 class SerialQueue {
   readonly #detached = captureAsyncContext();
   #tail: Promise<void> | null = null;
-
-  /** Whether no task is running or queued. */
-  get isIdle(): boolean {
-    return this.#tail === null;
-  }
 
   /** @param task must not fail */
   run(task: () => MaybePromise<void>): void {
@@ -100,6 +95,7 @@ export class FakeLog {
   term = 1;
   lastIndex = 1;
   readonly #inFlight = new Set<EntryFuture>();
+  readonly #failedOnClose = new Set<SettableFuture<void>>();
   readonly #onFatal: (error: Error) => void;
   #isClosed = false;
 
@@ -112,20 +108,23 @@ export class FakeLog {
   beginTerm(): void {
     this.term += 1;
     this.lastIndex += 1;
-    if (this.work.isIdle) this.applied.advance(this.lastIndex);
+    const index = this.lastIndex;
+    this.work.run(() => {
+      if (!this.#isClosed) this.applied.advance(index);
+    });
   }
 
   /** Appends an entry, and passes a copy to `run` when all earlier ones are applied. */
   append<Response>(
     { type, data = null, extensions = null }: NewEntry,
-    signal: AbortSignal | undefined,
+    future: EntryFuture<Response>,
     run: (log: Log) => MaybePromise<Response>,
-  ): EntryFuture<Response> {
-    const future = new EntryFuture<Response>();
+  ): void {
     this.lastIndex += 1;
     const { lastIndex: index, term } = this;
     const appendedAt = systemClock.wallTime();
     const log = copyLog({ index, term, type, data, extensions, appendedAt });
+    future.markDequeued();
     future.setIndex(index);
     this.#inFlight.add(future);
     future.whenSettled(() => this.#inFlight.delete(future));
@@ -134,19 +133,12 @@ export class FakeLog {
       this.applied.advance(index);
       future.applied(response);
     };
-    const fail = (thrown: unknown): void => {
-      if (type !== LogType.LogNoop) return this.#onFatal(asError(thrown));
-      // A no-op entry stands for a restore, which reports its own fatal errors.
-      if (!this.#isClosed) this.applied.advance(index);
-      future.rejected(asError(thrown));
-    };
+    const fail = (thrown: unknown): void => this.#onFatal(asError(thrown));
     const apply = (): MaybePromise<Response> => {
       if (this.#isClosed) throw ErrRaftShutdown;
       return run(log);
     };
-    abortOnSignal(signal, future, (error) => future.lost(error));
     this.work.settle(apply, finish, fail);
-    return future;
   }
 
   /** Fails pending futures with `reason` and applies no further entries. */
@@ -154,6 +146,14 @@ export class FakeLog {
     this.#isClosed = true;
     this.failInFlight(reason);
     this.applied.close();
+    for (const future of this.#failedOnClose) future.fail(ErrRaftShutdown);
+  }
+
+  /** Fails `future` as soon as the log is closed, even if the state machine is still busy. */
+  failOnClose(future: SettableFuture<void>): void {
+    this.#failedOnClose.add(future);
+    future.whenSettled(() => this.#failedOnClose.delete(future));
+    if (this.#isClosed) future.fail(ErrRaftShutdown);
   }
 
   /** Fails the futures of entries that are not applied yet. The entries are still applied. */

@@ -13,6 +13,7 @@ import {
 } from '../../index.ts';
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { newDeferred } from '../../internal/deferred.ts';
+import type { Future } from '../../raft/future.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
@@ -97,7 +98,7 @@ describe('FakeRaft', () => {
     expect(await raft.addVoter('c', 'c:1').error()).toBe(ErrNotLeader);
     raft.gainLeadership();
     expect(await raft.leaderCh().receive()).toEqual({ done: false, value: true });
-    expect([raft.currentTerm(), raft.leaderWithID()]).toEqual([2, { id: 'a', address: 'a:1' }]);
+    expect([raft.currentTerm(), raft.leaderWithID()]).toEqual([3, { id: 'a', address: 'a:1' }]);
     expect(await raft.apply(utf8('y')).error()).toBeNull();
     expect(observed).toMatchObject([
       { kind: 'RaftState', state: RaftState.Follower },
@@ -139,6 +140,30 @@ describe('FakeRaft', () => {
     expect(observed).toHaveLength(2);
     await raft.shutdown();
     expect(await raft.leaderCh().receive()).toMatchObject({ done: true });
+  });
+
+  it('reaches the read index of a term that began while the state machine was busy', async () => {
+    const gate = newDeferred<void>();
+    const raft = new FakeRaft(Object.assign(new MockFSM(), { apply: () => gate.promise }));
+    raft.apply(utf8('x'));
+    raft.loseLeadership();
+    raft.gainLeadership();
+    gate.resolve();
+    await raft.waitForApplied(await raft.readIndex());
+    expect(raft.status().fsmIndex).toBe(3);
+  });
+
+  it.each<[string, (raft: FakeRaft) => Future]>([
+    ['apply', (raft) => raft.apply(utf8('x'))],
+    ['verifyLeader', (raft) => raft.verifyLeader()],
+    ['readIndex', (raft) => raft.readIndex()],
+    ['addVoter', (raft) => raft.addVoter('b', 'b:1')],
+  ])('lets the event loop turn while a failed %s is retried', async (_name, call) => {
+    const raft = new FakeRaft(new MockFSM(), { isLeader: false });
+    setImmediate(() => raft.gainLeadership());
+    let attempts = 1;
+    while (attempts < 1000 && (await call(raft).error()) !== null) attempts += 1;
+    expect(attempts).toBeLessThan(1000);
   });
 
   it('starts each term with a no-op entry', async () => {

@@ -1,4 +1,5 @@
 import { abortedBy } from '../../internal/abort.ts';
+import { copyBytes } from '../../internal/bytes.ts';
 import type { Channel } from '../../internal/channel.ts';
 import { checkStream } from '../../internal/checks.ts';
 import { isPromiseLike, newDeferred } from '../../internal/deferred.ts';
@@ -30,6 +31,7 @@ import {
 import type { ConfigurationInput } from '../../raft/configuration.ts';
 import {
   Configuration,
+  type ConfigurationChange,
   ConfigurationChangeCommand,
   hasVote,
   inConfiguration,
@@ -37,6 +39,7 @@ import {
   type ServerAddress,
   type ServerID,
   ServerSuffrage,
+  votersOf,
 } from '../../raft/configuration.ts';
 import { encodeConfiguration } from '../../raft/configuration-codec.ts';
 import { noTransferTargetError } from '../../raft/core/election/leadership-transfer.ts';
@@ -50,7 +53,7 @@ import {
 import {
   type ApplyFuture,
   type ConfigurationFuture,
-  type EntryFuture,
+  EntryFuture,
   type Future,
   futureOf,
   type IndexFuture,
@@ -76,15 +79,16 @@ import {
   isConfigurationStore,
 } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
-import type { SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { EntryApplier } from '../../raft/runtime/fsm/entry-applier.ts';
+import { restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
 import { UserSnapshotFuture } from '../../raft/runtime/fsm/snapshot-loop.ts';
 import { RaftState, raftStateToString } from '../../raft/state.ts';
 import { abortOnSignal, parseTimeout, type Timeout } from '../../raft/timeout.ts';
 import { commandError } from '../../raft/validate-command.ts';
 import { FakeLog, type NewEntry } from './fake-log.ts';
 import { FakeRole, NO_LEADER } from './fake-role.ts';
-import { restoreChecked, takeSnapshot } from './fake-snapshot.ts';
+import { readChecked, takeSnapshot } from './fake-snapshot.ts';
 
 /** Options for {@link FakeRaft}. */
 export interface FakeRaftOptions {
@@ -130,6 +134,14 @@ function andThen<T, U>(value: MaybePromise<T>, next: (value: T) => U): MaybeProm
   return isPromiseLike(value) ? Promise.resolve(value).then(next) : next(value);
 }
 
+/** Returns a future that has failed with `error`, or succeeded if `error` is null. */
+function settledFuture(error: Error | null): Future<void> {
+  const future = new SettableFuture<void>();
+  if (error === null) future.succeed();
+  else future.fail(error);
+  return future;
+}
+
 /** Rejects durable state machines, whose positions refer to a log that a fake node lacks. */
 function checkFSM(fsm: FSM): void {
   checkComponents({ fsm });
@@ -169,6 +181,9 @@ export class FakeRaft implements RaftNode {
   /** The last entry that counts towards a snapshot. */
   #lastSeen = { index: 0, term: 0 };
   #snapshotIndex = 0;
+  /** The restore in progress, and the requests that wait for it before they append an entry. */
+  #restoring: { readonly future: EntryFuture<void>; readonly waiting: (() => void)[] } | null =
+    null;
   #configuration: Configuration;
   #configurationIndex = 1;
   #reloadable = pickReloadable(defaultConfig());
@@ -192,14 +207,15 @@ export class FakeRaft implements RaftNode {
   }
 
   /**
-   * Makes this node a follower of `leader` (default: no known leader). As on a real node, in-flight
-   * commands fail with `ErrLeadershipLost` but may still be applied.
+   * Makes this node a follower of `leader` (default: no known leader). A new leader starts a new
+   * term. In-flight commands fail with `ErrLeadershipLost` but may still be applied, like a real
+   * node's uncommitted commands.
    */
   loseLeadership(leader: LeaderInfo = NO_LEADER): void {
     assertLeaderInfo('leader', leader);
     if (this.#role.state === RaftState.Shutdown) return;
-    this.#log.failInFlight(ErrLeadershipLost);
-    this.#role.become(RaftState.Follower, leader);
+    if (this.#role.state === RaftState.Leader) this.#log.failInFlight(ErrLeadershipLost);
+    this.#follow(leader);
   }
 
   /** Makes this node the leader of the next term. */
@@ -227,12 +243,21 @@ export class FakeRaft implements RaftNode {
   }
 
   verifyLeader(): Future<void> {
-    return this.#runAsLeader(() => undefined);
+    return settledFuture(this.#requestError());
   }
 
   readIndex(timeout: Timeout = 0): Future<number> {
+    const { signal } = parseTimeout(timeout);
+    const rejection = signal?.aborted ? abortedBy(signal) : this.#role.requestError;
+    if (rejection !== null) return rejectedFuture(rejection);
     const index = this.#log.lastIndex;
-    return this.#runAsLeader(() => index, parseTimeout(timeout).signal);
+    const future = new SettableFuture<number>();
+    const applied = this.#log.applied.waitFor(index, signal === undefined ? 0 : { signal });
+    applied.whenSettled(() => {
+      if (this.#log.applied.index >= index) future.succeed(index);
+      else future.fail(signal?.aborted ? abortedBy(signal) : ErrRaftShutdown);
+    });
+    return future;
   }
 
   waitForApplied(index: number, timeout: Timeout = 0): Future<void> {
@@ -319,9 +344,7 @@ export class FakeRaft implements RaftNode {
 
   /** Transfers leadership to the first other voter. Fails if there is none. */
   leadershipTransfer(): Future<void> {
-    const other = this.#configuration.servers.find(
-      ({ id, suffrage }) => id !== this.#self.id && suffrage === ServerSuffrage.Voter,
-    );
+    const other = this.#otherVoter();
     if (other === undefined) return rejectedFuture(this.#requestError() ?? noTransferTargetError());
     return this.leadershipTransferToServer(other.id, other.address);
   }
@@ -330,8 +353,8 @@ export class FakeRaft implements RaftNode {
     assertString('id', id);
     assertString('address', address);
     const error = this.#role.transferError(this.#configuration, this.#self.id, id);
-    if (error !== null) return rejectedFuture(error);
-    return this.#runAsLeader(() => this.loseLeadership({ id, address }));
+    if (error === null) this.#follow({ id, address });
+    return settledFuture(error);
   }
 
   reloadConfig(config: ReloadableConfig): void {
@@ -344,11 +367,12 @@ export class FakeRaft implements RaftNode {
 
   snapshot(): SnapshotFuture {
     const future = new UserSnapshotFuture();
-    const configuration = this.#configuration.clone();
-    const configurationIndex = this.#configurationIndex;
+    this.#log.failOnClose(future);
     this.#log.work.settle(
       () => {
         if (this.#role.state === RaftState.Shutdown) throw ErrRaftShutdown;
+        const configuration = this.#configuration.clone();
+        const configurationIndex = this.#configurationIndex;
         return takeSnapshot(this.#fsm, { ...this.#lastSeen, configuration, configurationIndex });
       },
       (snapshot) => {
@@ -370,17 +394,27 @@ export class FakeRaft implements RaftNode {
     const { signal } = parseTimeout(timeout);
     const rejection = this.#requestError(signal);
     if (rejection !== null) return rejectedFuture(rejection);
-    // The snapshot takes one index, and a no-op entry follows it.
-    this.#log.lastIndex = Math.max(this.#log.lastIndex, meta.index) + 1;
-    return this.#log.append({ type: LogType.LogNoop }, signal, async ({ index, term }) => {
-      await restoreChecked(this.#fsm, { meta, reader }, (error) => this.#stop(error));
-      this.#snapshotIndex = index - 1;
-      this.#lastSeen = { index: this.#snapshotIndex, term };
-    });
+    if (this.#restoring !== null) {
+      const text = 'a restore is already in progress';
+      return rejectedFuture(new RaftError('ERR_RESTORE_IN_PROGRESS', text));
+    }
+    const future = new EntryFuture<void>();
+    const restoring = { future, waiting: [] };
+    this.#restoring = restoring;
+    abortOnSignal(signal, future, (error) => future.lost(error));
+    void this.#replaceState({ meta, reader }, future)
+      .catch((error: unknown) => future.rejected(asError(error)))
+      .finally(() => {
+        if (this.#restoring === restoring) this.#endRestore();
+      });
+    return future;
   }
 
   shutdown(options: ShutdownOptions = {}): Future<void> {
-    shouldTransferLeadership(options);
+    const successor = shouldTransferLeadership(options) ? this.#otherVoter() : undefined;
+    if (successor !== undefined && this.#role.state === RaftState.Leader) {
+      this.#role.become(RaftState.Follower, { id: successor.id, address: successor.address });
+    }
     this.#stop(null);
     return futureOf(this.stopped.then(() => {}));
   }
@@ -406,7 +440,7 @@ export class FakeRaft implements RaftNode {
   }
 
   status(): NodeStatus {
-    return statusOf(this);
+    return statusOf(this, this.#log.applied.index);
   }
 
   /** Always returns `fake`. */
@@ -427,7 +461,8 @@ export class FakeRaft implements RaftNode {
   }
 
   appliedIndex(): number {
-    return this.#log.applied.index;
+    // As on a real node, this includes entries that the state machine has not finished.
+    return this.#log.lastIndex;
   }
 
   currentTerm(): number {
@@ -443,16 +478,77 @@ export class FakeRaft implements RaftNode {
   }
 
   #propose<Response>(
-    entry: NewEntry,
+    { type, data, extensions }: NewEntry,
     signal: AbortSignal | undefined,
     run: (log: Log) => MaybePromise<Response>,
   ): EntryFuture<Response> {
+    const copy = {
+      type,
+      data: data ? copyBytes(data) : null,
+      extensions: extensions ? copyBytes(extensions) : null,
+    };
+    return this.#submit<Response>(signal, (future) => this.#append(copy, future, run));
+  }
+
+  /** Calls `append` if this node is the leader, after any restore in progress. */
+  #submit<Response>(
+    signal: AbortSignal | undefined,
+    append: (future: EntryFuture<Response>) => void,
+  ): EntryFuture<Response> {
     const rejection = this.#requestError(signal);
     if (rejection !== null) return rejectedFuture(rejection);
-    return this.#log.append(entry, signal, (log) => {
+    const future = new EntryFuture<Response>();
+    abortOnSignal(signal, future, (error) => future.abandon(error));
+    const start = (): void => {
+      const error = this.#role.requestError;
+      if (error !== null) future.rejected(error);
+      if (!future.isSettled) append(future);
+    };
+    if (this.#restoring === null) start();
+    else this.#restoring.waiting.push(start);
+    return future;
+  }
+
+  #append<Response>(
+    entry: NewEntry,
+    future: EntryFuture<Response>,
+    run: (log: Log) => MaybePromise<Response>,
+  ): void {
+    this.#log.append(entry, future, (log) => {
       if (countsForSnapshot(this.#fsm, log)) this.#lastSeen = { index: log.index, term: log.term };
       return run(log);
     });
+  }
+
+  /** Rejects if the snapshot is invalid, and stops the node if the state machine fails. */
+  async #replaceState(snapshot: OpenSnapshot, future: EntryFuture<void>): Promise<void> {
+    const checked = await readChecked(this.#fsm, snapshot);
+    if (future.isSettled) return;
+    const replace = async (): Promise<void> => {
+      if (this.#role.state === RaftState.Shutdown) return;
+      await restoreFsm({ fsm: this.#fsm, log: silentLogger }, checked);
+      // The snapshot takes one index, and a no-op entry follows it.
+      const index = Math.max(this.#log.lastIndex, checked.meta.index) + 1;
+      this.#log.lastIndex = index;
+      this.#snapshotIndex = index;
+      this.#lastSeen = { index, term: this.#log.term };
+      this.#log.append({ type: LogType.LogNoop }, future, () => {});
+    };
+    await new Promise<void>((done) => {
+      this.#log.work.run(() =>
+        replace()
+          .catch((error) => this.#stop(asError(error)))
+          .then(done),
+      );
+    });
+  }
+
+  /** Starts the requests that have waited for a restore. Fails the restore if `error` is given. */
+  #endRestore(error?: Error): void {
+    const restoring = this.#restoring;
+    this.#restoring = null;
+    if (error !== undefined) restoring?.future.lost(error);
+    for (const start of restoring?.waiting ?? []) start();
   }
 
   #stop(fatal: Error | null): void {
@@ -460,6 +556,7 @@ export class FakeRaft implements RaftNode {
     this.#fatal = fatal;
     this.#log.close(fatal ?? ErrRaftShutdown);
     this.#role.become(RaftState.Shutdown, NO_LEADER);
+    this.#endRestore(fatal ?? ErrRaftShutdown);
     this.#log.work.run(() => this.#stopped.resolve(fatal));
   }
 
@@ -473,43 +570,44 @@ export class FakeRaft implements RaftNode {
     const change = { command, serverID, serverAddress, prevIndex, unchecked: isUnchecked(timeout) };
     checkChange(change);
     const { signal } = parseTimeout(timeout, 'unchecked');
-    const rejection = this.#requestError(signal);
-    if (rejection !== null) return rejectedFuture(rejection);
+    return this.#submit<void>(signal, (future) => this.#appendConfiguration(change, future));
+  }
+
+  #appendConfiguration(change: ConfigurationChange, future: EntryFuture<void>): void {
     let next: Configuration;
     try {
       next = nextConfiguration(this.#configuration, this.#configurationIndex, change);
     } catch (error) {
-      return rejectedFuture(asError(error));
+      future.rejected(asError(error));
+      return;
     }
     const entry = { type: LogType.LogConfiguration, data: encodeConfiguration(next) };
-    const future = this.#propose(entry, signal, (log) =>
-      andThen(applyEntry(this.#fsm, log), () => {}),
-    );
+    this.#append(entry, future, (log) => andThen(applyEntry(this.#fsm, log), () => {}));
     this.#configuration = next;
     this.#configurationIndex = this.#log.lastIndex;
-    this.#log.work.run(() => {
-      if (!inConfiguration(next, this.#self.id)) this.#stop(null);
-      else if (!hasVote(next, this.#self.id)) this.loseLeadership();
-    });
-    return future;
+    if (!hasVote(next, this.#self.id)) this.#follow(NO_LEADER);
+    if (!inConfiguration(next, this.#self.id)) this.#log.work.run(() => this.#stop(null));
   }
 
-  #runAsLeader<T>(act: () => T, signal?: AbortSignal): Future<T> {
-    const future = new SettableFuture<T>();
-    abortOnSignal(signal, future, (error) => future.fail(error));
-    const rejection = this.#requestError();
-    if (rejection !== null) future.fail(rejection);
-    else this.#log.work.run(() => void future.succeed(act()));
-    return future;
+  #otherVoter(): LeaderInfo | undefined {
+    return votersOf(this.#configuration).find(({ id }) => id !== this.#self.id);
+  }
+
+  #follow(leader: LeaderInfo): void {
+    if (this.#role.state === RaftState.Shutdown) return;
+    if (leader.id !== '' && leader.id !== this.#role.leader.id) this.#log.beginTerm();
+    this.#role.become(RaftState.Follower, leader);
+    this.#endRestore(ErrLeadershipLost);
   }
 
   #requestError(signal?: AbortSignal): Error | null {
-    return signal?.aborted ? abortedBy(signal) : this.#role.requestError;
+    const isAborted = signal?.aborted && this.#role.state !== RaftState.Shutdown;
+    return isAborted ? abortedBy(signal) : this.#role.requestError;
   }
 }
 
 /** Returns a fake node's status. Fields that it does not track are empty. */
-function statusOf(raft: RaftNode): NodeStatus {
+function statusOf(raft: RaftNode, fsmIndex: number): NodeStatus {
   return {
     ...EMPTY_STATUS,
     role: raftStateToString(raft.state()),
@@ -518,7 +616,7 @@ function statusOf(raft: RaftNode): NodeStatus {
     lastIndex: raft.lastIndex(),
     lastTerm: raft.currentTerm(),
     commitIndex: raft.commitIndex(),
-    fsmIndex: raft.appliedIndex(),
+    fsmIndex,
     members: raft.getConfiguration().configuration().servers,
   };
 }

@@ -1,5 +1,4 @@
 import { concatBytes, copyBytes } from '../../internal/bytes.ts';
-import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { ErrNothingNewToSnapshot, performStep } from '../../raft/errors.ts';
@@ -12,7 +11,7 @@ import {
 } from '../../raft/ports/snapshot.ts';
 import { sizeMismatchError } from '../../raft/runtime/fsm/chunk-pump.ts';
 import { persistInto } from '../../raft/runtime/fsm/persist.ts';
-import { checkRestore, restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
+import { checkRestore } from '../../raft/runtime/fsm/restore-fsm.ts';
 import { snapshotTooEarly } from '../../raft/runtime/fsm/snapshot-configuration.ts';
 
 /** Serializes and releases a snapshot. */
@@ -41,10 +40,13 @@ export async function takeSnapshot(
   at: Pick<SnapshotMeta, 'index' | 'term' | 'configuration' | 'configurationIndex'>,
 ): Promise<OpenSnapshot> {
   if (at.index === 0) throw ErrNothingNewToSnapshot;
-  if (at.index < at.configurationIndex) throw snapshotTooEarly(at.configurationIndex, at.index);
   const snapshot = await performStep('ERR_SNAPSHOT', 'failed to start snapshot', async () =>
     fsm.snapshot(),
   );
+  if (at.index < at.configurationIndex) {
+    await snapshot.release();
+    throw snapshotTooEarly(at.configurationIndex, at.index);
+  }
   const bytes = await performStep('ERR_SNAPSHOT', 'failed to persist snapshot', () =>
     persistToBytes(snapshot),
   );
@@ -58,15 +60,8 @@ async function* readCopies(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8A
   for (const chunk of chunks) yield copyBytes(chunk);
 }
 
-/**
- * Restores a state machine as a node does. Rejects if the snapshot is invalid, and calls `onFatal`
- * if the state machine fails while its state is being replaced.
- */
-export async function restoreChecked(
-  fsm: FSM,
-  { meta, reader }: OpenSnapshot,
-  onFatal: (error: Error) => void,
-): Promise<void> {
+/** Reads a snapshot into memory, and rejects if a node would refuse to restore it. */
+export async function readChecked(fsm: FSM, { meta, reader }: OpenSnapshot): Promise<OpenSnapshot> {
   if (meta.version > SnapshotVersionMax) {
     throw new RaftError('ERR_UNSUPPORTED_SNAPSHOT', `unsupported snapshot version ${meta.version}`);
   }
@@ -75,5 +70,5 @@ export async function restoreChecked(
   const sizeBytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   if (sizeBytes !== meta.size) throw sizeMismatchError(meta.size, sizeBytes);
   await checkRestore(fsm, { meta, reader: readCopies(chunks) }, systemClock);
-  await restoreFsm({ fsm, log: silentLogger }, { meta, reader: readCopies(chunks) }).catch(onFatal);
+  return { meta, reader: readCopies(chunks) };
 }
