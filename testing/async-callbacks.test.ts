@@ -330,7 +330,7 @@ describe('notifications', () => {
     onTestFinished(() => gossip.close());
     gossip.on('user_event', rejecting);
     gossip.sendEvent('deploy', bytes);
-    expect(await logged.promise).toEqual({ error: failure.message });
+    expect(await logged.promise).toEqual({ error: failure.message, err: failure });
   });
 
   it.each(['received', 'ended', 'drained', 'failed'])(
