@@ -1,5 +1,6 @@
 import type { Channel } from '../internal/channel.ts';
 import { checkStream } from '../internal/checks.ts';
+import { WallTimeCache } from '../internal/time/wall-time-cache.ts';
 import { assertBytes } from '../internal/validators.ts';
 import { type NodeAccess, newNodeAccess } from './access.ts';
 import {
@@ -70,6 +71,7 @@ import { setSliceClock } from './typed/time-slicer.ts';
 export class Raft implements RaftNode {
   readonly #runner: NodeRunner;
   readonly #access: NodeAccess;
+  readonly #lastContact = new WallTimeCache();
 
   private constructor(runner: NodeRunner, parts: Parts) {
     this.#access = newNodeAccess(runner, parts);
@@ -283,8 +285,7 @@ export class Raft implements RaftNode {
   lastContact(): Date | null {
     const { node, clock } = this.#runner;
     if (node.lastContactMs === undefined) return null;
-    const agoMs = clock.monotonicMs() - node.lastContactMs;
-    return new Date(clock.wallTime().getTime() - agoMs);
+    return this.#lastContact.dateOf(node.lastContactMs, clock);
   }
 
   lastIndex(): number {

@@ -120,9 +120,8 @@ export class Gossip implements AsyncIterable<GossipEvent> {
    */
   members(): Peer[] {
     const { members, former } = this.#runner.node;
-    const { wallOffsetMs } = this.#runner;
     return [...members, ...former.values()]
-      .map((member) => toPeer(member, wallOffsetMs))
+      .map((member) => toPeer(member, this.#runner.lastContactOf(member)))
       .sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
@@ -288,7 +287,7 @@ export class Gossip implements AsyncIterable<GossipEvent> {
     assertString('name', name);
     const { members, former } = this.#runner.node;
     const member = members.get(name) ?? former.get(name);
-    return member && toPeer(member, this.#runner.wallOffsetMs);
+    return member && toPeer(member, this.#runner.lastContactOf(member));
   }
 
   /** Passes an input, such as a received packet, to the protocol core. @internal */

@@ -38,15 +38,15 @@ const STATUSES: Readonly<Record<MemberStatus, PeerStatus>> = {
   left: 'left',
 };
 
-/** Builds the public view of a member. @param wallOffsetMs wall clock minus monotonic clock */
-export function toPeer(member: Member, wallOffsetMs: number): Peer {
-  const { name, status, meta, lastContactMs, roundTripMs } = member;
+/** Builds the public view of a member. */
+export function toPeer(member: Member, lastContact: Date | null): Peer {
+  const { name, status, meta, roundTripMs } = member;
   return {
     name,
     address: formatEndpoint(member),
     status: STATUSES[status],
     tags: decodeTags(meta),
-    lastContact: lastContactMs === null ? null : new Date(lastContactMs + wallOffsetMs),
+    lastContact,
     roundTrip: roundTripMs,
   };
 }

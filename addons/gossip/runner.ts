@@ -2,8 +2,10 @@ import { RingBuffer } from '../../internal/ring-buffer.ts';
 import { captureAsyncContext } from '../../internal/time/async-context.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { DeadlineTimer } from '../../internal/time/deadline-timer.ts';
+import { WallTimeCache } from '../../internal/time/wall-time-cache.ts';
 import type { Effects, GossipEffect } from './core/effect.ts';
 import type { GossipInput } from './core/input.ts';
+import type { Member } from './core/members/member.ts';
 import type { GossipNode } from './core/node.ts';
 import { nextTimerMs, step } from './core/step.ts';
 import { isCurrent, type StateEntry } from './state-codec.ts';
@@ -15,6 +17,7 @@ import { isCurrent, type StateEntry } from './state-codec.ts';
 export class GossipRunner {
   readonly node: GossipNode;
   readonly #clock: Clock;
+  readonly #contactTimes = new WeakMap<Member, WallTimeCache>();
   readonly #detached = captureAsyncContext();
   readonly #timer: DeadlineTimer;
   readonly #perform: (effect: GossipEffect) => void;
@@ -29,9 +32,12 @@ export class GossipRunner {
     this.#timer = new DeadlineTimer(clock, () => this.input({ kind: 'timer' }));
   }
 
-  /** Wall-clock time minus monotonic time. */
-  get wallOffsetMs(): number {
-    return this.#clock.wallTime().getTime() - this.#clock.monotonicMs();
+  /** Returns when a member was last heard from, or null if never. */
+  lastContactOf(member: Member): Date | null {
+    if (member.lastContactMs === null) return null;
+    const contactTime = this.#contactTimes.get(member) ?? new WallTimeCache();
+    this.#contactTimes.set(member, contactTime);
+    return contactTime.dateOf(member.lastContactMs, this.#clock);
   }
 
   /** Returns a copy of a member's state, without expired entries. */

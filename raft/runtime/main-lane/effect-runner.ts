@@ -1,5 +1,7 @@
 import { AssertionError, assert } from '../../../internal/assert.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
+import { WallTimeCache } from '../../../internal/time/wall-time-cache.ts';
+import type { ServerID } from '../../configuration.ts';
 import {
   type BlockingEffect,
   type Effect,
@@ -64,13 +66,6 @@ export class LazyNow implements Now {
   }
 }
 
-/** An observation with wall-clock timestamps. */
-function withWallTime(data: Observed, now: Now): ObservationData {
-  if (data.kind !== 'FailedHeartbeatObservation') return data;
-  const { lastContactMs, ...rest } = data;
-  return { ...rest, lastContact: new Date(now.wall.getTime() - (now.ms - lastContactMs)) };
-}
-
 /**
  * Performs lists of effects in order. Awaits each durable effect before continuing, and starts the
  * others without awaiting their completion. Drops the rest of the list once the node has stopped.
@@ -80,6 +75,8 @@ export class EffectRunner {
   readonly #handlers: EffectHandlers;
   /** The log store, if it keeps the commit index. */
   readonly #commitStore: CommitTrackingLogStore | null;
+  /** The last contact with each peer whose heartbeats have failed. */
+  readonly #contactTimes = new Map<ServerID, WallTimeCache>();
 
   constructor(context: NodeContext, handlers: EffectHandlers) {
     const { logs } = context.parts;
@@ -238,8 +235,7 @@ export class EffectRunner {
     sendAppend: (effect) => void this.#handlers.peers.append(effect),
     sendSnapshot: (effect) => void this.#handlers.snapshotSender.send(effect),
     closePipeline: ({ peer }) => void this.#handlers.peers.closePipeline(peer),
-    observe: ({ data }) =>
-      this.#handlers.observe(withWallTime(data, new LazyNow(this.#context.clock))),
+    observe: ({ data }) => this.#handlers.observe(this.#withWallTime(data)),
     leadership: ({ isLeader }) => void this.#handlers.leadershipChanged(isLeader),
     compactLog: ({ upTo }) => void this.#handlers.writer.compact(upTo),
     writeRestore: (effect) => void this.#handlers.restores.write(effect),
@@ -247,6 +243,16 @@ export class EffectRunner {
     post: ({ input }) => void this.#context.post(input),
     shutdownSelf: () => void this.#handlers.shutdownSelf(),
   };
+
+  /** Returns an observation with wall-clock timestamps. */
+  #withWallTime(data: Observed): ObservationData {
+    if (data.kind === 'PeerObservation') this.#contactTimes.delete(data.peer.id);
+    if (data.kind !== 'FailedHeartbeatObservation') return data;
+    const { lastContactMs, ...rest } = data;
+    const contactTime = this.#contactTimes.get(data.peerID) ?? new WallTimeCache();
+    this.#contactTimes.set(data.peerID, contactTime);
+    return { ...rest, lastContact: contactTime.dateOf(lastContactMs, this.#context.clock) };
+  }
 
   /**
    * Starts the leader's local write in parallel with replication. It counts toward the quorum only

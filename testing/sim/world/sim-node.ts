@@ -63,6 +63,8 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   /** Whether the node keeps restarting on a corrupt disk until an operator resets it. */
   restartsIfCorrupt = false;
   readonly #program: Program<R>;
+  /** The node's last contact with a leader, by its wall clock and in virtual time. */
+  #contact: { readonly wallMs: number; readonly atMs: number } | null = null;
   #process: SimProcess | null = null;
   #running: R | null = null;
   #startFailure: Error | null = null;
@@ -93,8 +95,12 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   get lastContactMs(): number | null {
     const heard = this.raft?.lastContact() ?? null;
     if (heard === null || this.#process === null) return null;
-    const agoMs = this.#process.wallTime().getTime() - heard.getTime();
-    return this.world.scheduler.nowMs - agoMs;
+    // The node's result stays the same when the wall clock jumps, so convert each contact once.
+    if (this.#contact?.wallMs !== heard.getTime()) {
+      const agoMs = this.#process.wallTime().getTime() - heard.getTime();
+      this.#contact = { wallMs: heard.getTime(), atMs: this.world.scheduler.nowMs - agoMs };
+    }
+    return this.#contact.atMs;
   }
 
   get resumedMs(): number {
