@@ -170,12 +170,12 @@ export class NodeRunner implements NodeContext {
       throw error;
     });
     const runner = new NodeRunner(userParts, started, owner);
-    runner.#listen();
     if (userParts.config.restoreCommittedLogs === true) {
       await runner.fsm.untilFinished(runner.node.lastApplied)?.catch(async (error: unknown) => {
         throw (await runner.ended) ?? error;
       });
     }
+    runner.#startLanes();
     return runner;
   }
 
@@ -266,15 +266,27 @@ export class NodeRunner implements NodeContext {
     if (input.kind === 'appended') this.#main.wake();
   };
 
-  #listen(): void {
-    const { trans } = this.parts;
-    trans.setHeartbeatHandler((rpc) => void this.#inbound.handle(rpc));
-    this.#inbound.run(trans.consumer()).catch((error: unknown) => this.fail(asError(error)));
+  #startLanes(): void {
     this.post({ kind: 'start' });
+    // Requests may already be waiting in the transport. Leave them until the next turn of the event
+    // loop, so that an observer registered right after `await newRaft()` misses nothing.
+    this.clock.afterIO(() => this.#listen());
     this.snapshots.start();
     if (this.durable === null) return;
     this.durable.onCheckpointDue = () => this.snapshots.take();
     if (this.durable.needsCheckpoint) this.snapshots.take();
+  }
+
+  #listen(): void {
+    if (this.#isStopped) return;
+    const { trans } = this.parts;
+    const fail = (error: unknown): void => this.fail(asError(error));
+    try {
+      trans.setHeartbeatHandler((rpc) => void this.#inbound.handle(rpc));
+      this.#inbound.run(trans.consumer()).catch(fail);
+    } catch (error) {
+      fail(error);
+    }
   }
 
   /** False while a leader has too many entries in flight. Non-leaders reject instead of queuing. */
