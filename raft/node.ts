@@ -41,9 +41,10 @@ export interface AddVoterOptions extends TimeoutOptions {
    * Skips the leader's safety checks and makes the change immediately, as Go does. Default: false.
    *
    * A server is then added even if it is unreachable or holds another cluster's data. An
-   * unreachable voter still counts towards quorum, so a single-node cluster cannot commit until the
-   * new server is up. A voter is demoted or removed even if a quorum of the remaining voters is
-   * unreachable, which leaves the cluster leaderless until they return.
+   * unreachable voter still counts towards quorum. On a single-node cluster, the call succeeds
+   * without the new voter, but nothing else commits until that server is up. A voter is demoted or
+   * removed even if a quorum of the remaining voters is unreachable, which leaves the cluster
+   * leaderless until they return.
    */
   readonly unchecked?: boolean | undefined;
 }
@@ -245,7 +246,7 @@ export interface RaftNode {
    *
    * @returns resolves when this node is no longer the leader. Errors:
    * - still the leader: `ERR_NO_TRANSFER_TARGET`, `ERR_LEADERSHIP_TRANSFER_FAILED`,
-   *   `ERR_LEADERSHIP_TRANSFER_TIMEOUT` (each of two steps may take one election timeout),
+   *   `ERR_LEADERSHIP_TRANSFER_TIMEOUT` (each of three steps may take one election timeout),
    *   {@link ErrLeadershipTransferInProgress}
    * - {@link ErrUnsupportedProtocol}, {@link ErrNotLeader}, {@link ErrRaftShutdown}
    */
@@ -371,7 +372,8 @@ export interface RaftNode {
   clusterID(): string;
 
   /**
-   * Returns when this node last heard from a leader, or `null` if never. Go: `Raft.LastContact`.
+   * Returns when this node last heard from a leader or stopped being one, or `null` if never. The
+   * result does not change between those events. Go: `Raft.LastContact`.
    */
   lastContact(): Date | null;
 
@@ -393,7 +395,8 @@ export interface RaftNode {
   currentTerm(): number;
 
   /**
-   * Subscribes `observer` to this node's events. Go: `Raft.RegisterObserver`.
+   * Subscribes `observer` to this node's events. Past events are not replayed: to see the first
+   * leader, register right after `await newRaft()`. Go: `Raft.RegisterObserver`.
    *
    * @param observer see `newObserver`; registering it twice has no effect
    */

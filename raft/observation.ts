@@ -38,7 +38,7 @@ export interface FailedHeartbeatObservation {
   readonly kind: 'FailedHeartbeatObservation';
   /** The ID of the server that did not respond. */
   readonly peerID: ServerID;
-  /** When the last request that the server responded to was sent. */
+  /** When the server last responded. */
   readonly lastContact: Date;
 }
 

@@ -147,6 +147,8 @@ interface WithPeer {
 interface PeerResult<Reply> extends WithPeer {
   readonly round: number;
   readonly sentAtMs: number;
+  /** When this process read the outcome, which a pause can delay long after its arrival. */
+  readonly receivedAtMs: number;
   readonly outcome: RPCOutcome<Reply>;
 }
 

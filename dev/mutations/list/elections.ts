@@ -50,10 +50,19 @@ export const electionMutants: readonly Mutant[] = [
   {
     name: 'lease-from-response-time',
     title: 'a response renews the lease regardless of when the request was sent (rule 13)',
-    file: 'raft/runtime/replication/peer-sender.ts',
-    find: 'round, sentAtMs, outcome }',
-    replace: 'round, sentAtMs: this.#context.clock.monotonicMs(), outcome }',
+    file: 'raft/core/replication/peer-replies.ts',
+    find: 'Math.min(receivedAtMs, sentAtMs + config.leaderLeaseTimeoutMs)',
+    replace: 'receivedAtMs',
     search: 'raft',
-    test: 'raft/runtime/replication/peer-sender.test.ts',
+    test: 'raft/core/election/lease.test.ts',
+  },
+  {
+    name: 'lease-from-request-time',
+    title: 'the round trip counts against the lease, so a distant leader steps down',
+    file: 'raft/core/replication/peer-replies.ts',
+    find: 'Math.min(receivedAtMs, sentAtMs + config.leaderLeaseTimeoutMs)',
+    replace: 'sentAtMs',
+    search: 'raft',
+    test: 'raft/core/election/lease.test.ts',
   },
 ];

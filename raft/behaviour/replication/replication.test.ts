@@ -54,7 +54,7 @@ describe('a partitioned follower', () => {
     const { node } = newLeader();
     const peer = peerOf(node, 'b');
     const error = new Error('unreachable');
-    const known = { peer, round: 1, sentAtMs: 0, outcome: { error } };
+    const known = { peer, round: 1, sentAtMs: 0, receivedAtMs: 0, outcome: { error } };
     stepPeerLane(node, { kind: 'heartbeatReply', ...known });
     expect([peer.heartbeatFailures, peer.failures]).toEqual([1, 0]);
     const sent = { epoch: peer.epoch, prevIndex: 1, count: 1, commitIndex: 0 };

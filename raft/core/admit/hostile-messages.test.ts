@@ -177,7 +177,9 @@ describe('implausibly high terms', () => {
       peer,
       round: sendHeartbeat.round,
     } as const;
-    expect(kindsOf(stepPeerLane(node, { ...response, sentAtMs: 0, outcome }))).toEqual(['observe']);
+    expect(
+      kindsOf(stepPeerLane(node, { ...response, sentAtMs: 0, receivedAtMs: 0, outcome })),
+    ).toEqual(['observe']);
   });
 
   it('remains a candidate when a vote reply has an implausible term', () => {

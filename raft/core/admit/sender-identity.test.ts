@@ -109,7 +109,7 @@ describe('a reply from the wrong server', () => {
     const { node } = newLeader();
     const peer = peerOf(node, 'b');
     step(node, { kind: 'verify', requestID: 5 });
-    const sent = { peer, epoch: peer.epoch, round: 99, sentAtMs: 400 };
+    const sent = { peer, epoch: peer.epoch, round: 99, sentAtMs: 400, receivedAtMs: 400 };
     const reply = new AppendEntriesResponse({ rpcHeader, term: 99, success: true, lastLog: 2 });
     const heartbeatEffects = stepPeerLane(node, {
       kind: 'heartbeatReply',
@@ -149,7 +149,7 @@ describe('a reply from the wrong server', () => {
   ])('logs an error with a remedy when the sender is %s', (id, remedy) => {
     const { log, lines } = recordingLogger();
     const { node } = newLeader({ logger: log });
-    const sent = { peer: peerOf(node, 'b'), round: 99, sentAtMs: 0 };
+    const sent = { peer: peerOf(node, 'b'), round: 99, sentAtMs: 0, receivedAtMs: 0 };
     const reply = new AppendEntriesResponse({ rpcHeader: headerOf(id), term: 2, success: true });
     stepPeerLane(node, { kind: 'heartbeatReply', ...sent, outcome: { reply } });
     expect(lines.some((line) => line.startsWith('error: ') && line.includes(remedy))).toBe(true);

@@ -84,7 +84,7 @@ describe('adding a non-voter', () => {
     const node = establishedLeader();
     const { peer, round } = add(node, 'd', nonvoter);
     const outcome = { error: new Error('ECONNREFUSED') };
-    const known = { peer, round, sentAtMs: 0, outcome };
+    const known = { peer, round, sentAtMs: 0, receivedAtMs: 0, outcome };
     runMainLane(node, stepPeerLane(node, { kind: 'heartbeatReply', ...known }));
     expect(isMember(node)).toBe(true);
   });

@@ -42,7 +42,16 @@ function receiveReply(node: NodeState, id = 'b'): Effects {
   const { round } = leadership;
   const known = { term: leadership.term, lastLog: prevIndex };
   const reply = new AppendEntriesResponse({ ...known, success: true });
-  const sent = { peer, epoch, prevIndex, count: 0, commitIndex: 0, round, sentAtMs: 0 };
+  const sent = {
+    peer,
+    epoch,
+    prevIndex,
+    count: 0,
+    commitIndex: 0,
+    round,
+    sentAtMs: 0,
+    receivedAtMs: 0,
+  };
   return stepPeerLane(node, { kind: 'appendReply', ...sent, outcome: { reply } });
 }
 
@@ -52,7 +61,13 @@ function failRequest(node: NodeState, id: string): Effects {
   const { epoch, matchIndex: prevIndex } = peer;
   const sent = { peer, epoch, prevIndex, count: 0, commitIndex: 0, round: 1 };
   const outcome = { error: new Error('unreachable') };
-  return stepPeerLane(node, { kind: 'appendReply', ...sent, sentAtMs: 0, outcome });
+  return stepPeerLane(node, {
+    kind: 'appendReply',
+    ...sent,
+    sentAtMs: 0,
+    receivedAtMs: 0,
+    outcome,
+  });
 }
 
 /** Starts a transfer to a server that has every entry; returns after TimeoutNow was sent. */

@@ -127,6 +127,8 @@ export function maybeSendTimeoutNow(
   if (transfer.phase !== 'catching-up' || peer.matchIndex < lastIndexOf(node)) return;
   if (round <= transfer.round) return;
   transfer.phase = 'timeout-now-sent';
+  // Go does not wait for that reply, so it must not use up the time allowed for TimeoutNow.
+  out.setTimer('transfer', node.config.electionTimeoutMs);
   const { id } = transfer;
   out.push({ kind: 'sendTimeoutNow', transfer, id, address: node.addresses.of(transfer) });
 }

@@ -26,6 +26,15 @@ describe('leader lease', () => {
     expect(node.role).toBe(RaftState.Leader);
   });
 
+  it('runs from the reply, so that the round trip does not count against it', () => {
+    const node = newNode();
+    const { out } = elect(node);
+    for (const sent of effectsOfKind(out, 'sendHeartbeat'))
+      heartbeatReplied(node, sent, {}, 0, 450);
+    expect(timersOf(checkLease(node, 900))).toEqual(['lease=50']);
+    expect(node.role).toBe(RaftState.Leader);
+  });
+
   it('is checked at most every 10 ms (S51)', () => {
     const { node } = newLeader();
     peerOf(node, 'b').lastContactMs = 501;
@@ -128,7 +137,8 @@ describe('a leader whose process was suspended (S54)', () => {
   it('steps down if all replies are to requests sent before the pause (rule 13)', () => {
     const node = newNode();
     const { out } = elect(node);
-    for (const sent of effectsOfKind(out, 'sendHeartbeat')) heartbeatReplied(node, sent, {}, 400);
+    for (const sent of effectsOfKind(out, 'sendHeartbeat'))
+      heartbeatReplied(node, sent, {}, 400, 1300);
     checkLease(node, 1300, 800);
     expect(node.role).toBe(RaftState.Leader);
     checkLease(node, 1500);

@@ -25,6 +25,9 @@ export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
   const leaseMs = node.config.leaderLeaseTimeoutMs;
   // Stepping down now would let the next leader reuse the index that the restored snapshot skips.
   if (leadership.restore?.isStoring) return out.setTimer('lease', leaseMs);
+  // A sole voter is its own quorum until it has committed the entry that adds a second one.
+  if (node.commitIndex < leadership.commitment.soleVoterIndex)
+    return out.setTimer('lease', leaseMs);
   let contacted = 0;
   let missedDuringPause = 0;
   let longestSilenceMs = 0;

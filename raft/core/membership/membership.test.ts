@@ -252,7 +252,13 @@ describe('replication to a removed server', () => {
   it('ignores heartbeat replies and timers', () => {
     const { node, leadership, b, request } = removing();
     const round = leadership.round + 9;
-    const late = { kind: 'heartbeatReply', peer: b, round, sentAtMs: 77 } as const;
+    const late = {
+      kind: 'heartbeatReply',
+      peer: b,
+      round,
+      sentAtMs: 77,
+      receivedAtMs: 77,
+    } as const;
     const reply = new AppendEntriesResponse({ term: 9 });
     expect(stepPeerLane(node, { ...late, outcome: { reply } }).list).toEqual([]);
     expect(b).toMatchObject({ lastContactMs: 0, heartbeatInFlight: false });

@@ -12,6 +12,7 @@ import {
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
+import { hasOtherVoter } from '../election/resign.ts';
 import type { Now } from '../input.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
 import { resolveConfirmedReads } from '../read/verify-leader.ts';
@@ -151,7 +152,11 @@ function changeConfiguration(
     'updating configuration',
   );
   const proposal = configurationProposal(next, node.self, node.config.protocolVersion < 2);
+  // As in Go, a sole voter does not wait for the voter that it adds, which may not be serving yet.
+  // It cannot remove or demote itself, because a configuration needs a voter.
+  const commitsAlone = change.unchecked === true && !hasOtherVoter(node);
   const index = dispatch(node, leadership, [proposal], now, out);
+  if (commitsAlone) leadership.commitment.commitAlone(node.self.id, index);
   out.push({ kind: 'bindEntry', requestID, index });
   if (leadership.commitment.setConfiguration(next)) {
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });

@@ -125,7 +125,7 @@ describe('a new voter', () => {
     const { peer, round } = add(node, 'd');
     const rpcHeader = { ...headerOf('d'), clusterID };
     const reply = new AppendEntriesResponse({ rpcHeader, term: 2, lastLog: 50 });
-    const known = { kind: 'heartbeatReply', peer, round, sentAtMs: 0 } as const;
+    const known = { kind: 'heartbeatReply', peer, round, sentAtMs: 0, receivedAtMs: 0 } as const;
     const out = stepPeerLane(node, { ...known, outcome: { reply } });
     expect(singleEffect(out, 'sendAppend')).toMatchObject({ prevIndex: 2, last: 2 });
   });
@@ -134,7 +134,7 @@ describe('a new voter', () => {
     const node = establishedLeader();
     const { peer, round } = add(node, 'd', { serverAddress: 'x:1' });
     const reply = new AppendEntriesResponse({ rpcHeader: headerOf('b'), term: 0, success: true });
-    const known = { kind: 'heartbeatReply', peer, round, sentAtMs: 0 } as const;
+    const known = { kind: 'heartbeatReply', peer, round, sentAtMs: 0, receivedAtMs: 0 } as const;
     const out = runMainLane(node, stepPeerLane(node, { ...known, outcome: { reply } }));
     expect(out.list.at(-1)).toEqual(failure(/from server "d" at x:1, got one from "b"$/));
   });
@@ -156,7 +156,7 @@ describe('a new voter', () => {
     const node = establishedLeader();
     const { peer, round } = add(node, 'd');
     const error = new Error('getaddrinfo ENOTFOUND d');
-    const known = { peer, round, sentAtMs: 0 };
+    const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
     stepPeerLane(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
     const fire = () => stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
     for (let i = 1; i < 10; i += 1) expect(fire().list).toEqual([]);
@@ -170,7 +170,7 @@ describe('a new voter', () => {
     const node = establishedLeader();
     const { peer, round } = add(node, 'd');
     const error = new RaftError('ERR_CONNECTION_LOST', 'EOF: d:1 closed the connection');
-    const known = { peer, round, sentAtMs: 0 };
+    const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
     stepPeerLane(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
     const fire = () => stepPeerLane(node, { kind: 'peerTimer', peer, timer: 'catchUp' });
     for (let i = 1; i < 10; i += 1) fire();
@@ -182,7 +182,7 @@ describe('a new voter', () => {
     const node = establishedLeader();
     const { peer, round } = add(node, 'd');
     const error = new RaftError('ERR_INVALID_ADDRESS', 'expected host:port, got "d"');
-    const known = { peer, round, sentAtMs: 0 };
+    const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
     const out = stepPeerLane(node, { kind: 'heartbeatReply', ...known, outcome: { error } });
     const refusal = failure(/^d at d:1 did not become a voter: expected host:port, got "d"$/);
     expect(runMainLane(node, out).list.at(-1)).toEqual(refusal);

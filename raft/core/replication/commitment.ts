@@ -15,6 +15,8 @@ export class Commitment {
    */
   readonly startIndex: number;
   #commitIndex = 0;
+  /** The entries up to `index` need only the copy on `server`; see {@link commitAlone}. */
+  #soleVoter: { readonly server: ServerID; readonly index: number } | null = null;
 
   constructor(configuration: Configuration, startIndex: number) {
     this.startIndex = startIndex;
@@ -52,15 +54,39 @@ export class Commitment {
     return this.#recalculate();
   }
 
+  /**
+   * Lets `server` commit the configuration entry at `index` with its own copy. It must be the only
+   * voter before that entry, and remain a voter after it. With one or two voters, every quorum then
+   * contains `server`, so no leader can be elected without the entry. Later entries need a quorum
+   * of the new configuration as usual (rule 39).
+   */
+  commitAlone(server: ServerID, index: number): void {
+    this.#soleVoter = { server, index };
+  }
+
+  /** The index of the latest entry passed to {@link commitAlone}, or 0. */
+  get soleVoterIndex(): number {
+    return this.#soleVoter?.index ?? 0;
+  }
+
   /** Returns a voter's match index, or undefined for a non-voter. */
   matchIndexOf(server: ServerID): number | undefined {
     return this.#matchIndexes.get(server);
   }
 
   #recalculate(): boolean {
-    const majority = reachedByQuorum([...this.#matchIndexes.values()]);
+    const majority = Math.max(
+      reachedByQuorum([...this.#matchIndexes.values()]),
+      this.#reachedBySoleVoter(),
+    );
     if (majority <= this.#commitIndex || majority < this.startIndex) return false;
     this.#commitIndex = majority;
     return true;
+  }
+
+  #reachedBySoleVoter(): number {
+    if (this.#soleVoter === null) return 0;
+    const { server, index } = this.#soleVoter;
+    return Math.min(index, this.#matchIndexes.get(server) ?? 0);
   }
 }

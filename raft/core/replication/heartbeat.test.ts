@@ -49,7 +49,14 @@ function fire({ node, peer }: HeartbeatFixture): Effects {
 function fail({ node, peer, sent }: HeartbeatFixture): Effects {
   const { round } = sent;
   const outcome = { error: new Error('unreachable') };
-  const input = { kind: 'heartbeatReply', peer, round, sentAtMs: 0, outcome } as const;
+  const input = {
+    kind: 'heartbeatReply',
+    peer,
+    round,
+    sentAtMs: 0,
+    receivedAtMs: 0,
+    outcome,
+  } as const;
   return stepPeerLane(node, input);
 }
 

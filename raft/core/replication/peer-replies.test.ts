@@ -37,7 +37,7 @@ it('backs off after sending a snapshot that the follower already had', () => {
   const pausesAfterSnapshot = (): boolean => {
     Object.assign(peer, { state: 'snapshot', snapshotIndex: 5, nextIndex: 1, sending: false });
     const outcome = { reply: new InstallSnapshotResponse({ term: 2, success: true }) };
-    const sent = { peer, epoch: peer.epoch, round: 1, index: 5, sentAtMs: 0 };
+    const sent = { peer, epoch: peer.epoch, round: 1, index: 5, sentAtMs: 0, receivedAtMs: 0 };
     stepPeerLane(node, { kind: 'snapshotReply', ...sent, outcome });
     return peer.backingOff;
   };
@@ -48,7 +48,7 @@ describe('backoff after an InstallSnapshot timeout', () => {
   function leader() {
     const { node } = newLeader({ log: [1, 1], first: 6, snapshot: { index: 5, term: 1 } });
     const peer = peerOf(node, 'c');
-    const sent = { peer, round: 1, sentAtMs: 0 };
+    const sent = { peer, round: 1, sentAtMs: 0, receivedAtMs: 0 };
     const timeOut = (): void => {
       Object.assign(peer, { state: 'snapshot', snapshotIndex: 5, nextIndex: 1, sending: false });
       const outcome = { error: new Error('i/o timeout') };

@@ -48,7 +48,7 @@ export const onHeartbeatReply: PeerRule<'heartbeatReply'> = (node, sent, out) =>
     heartbeatFailed(node, peer, error, out);
     return;
   }
-  recordContact(peer, sent.sentAtMs);
+  recordContact(node, sent);
   if (peer.heartbeatFailures > 0) {
     peer.heartbeatFailures = 0;
     const data = { kind: 'ResumedHeartbeatObservation', peerID: peer.server.id } as const;
@@ -110,7 +110,7 @@ export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
     backOff(peer, out);
     return;
   }
-  recordContact(peer, sent.sentAtMs);
+  recordContact(node, sent);
   if (stepDownIfNewerTerm(node, peer, reply.term, out)) return;
   peer.hasClusterID = isFromThisCluster(node, reply);
   if (detectFollowerDataLoss(node, peer, sent.round, reply, out)) return;
@@ -191,7 +191,7 @@ export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
     backOff(peer, out);
     return;
   }
-  recordContact(peer, sent.sentAtMs);
+  recordContact(node, sent);
   if (stepDownIfNewerTerm(node, peer, reply.term, out)) return;
   if (!reply.success) return backOff(peer, out);
   const isNew = sent.index > peer.matchIndex;
@@ -208,9 +208,17 @@ export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
   out.push({ kind: 'post', input: { kind: 'announceFormerMembers', leadership } });
 };
 
-/** Records that the peer is alive, as of the time when the request was sent. */
-function recordContact(peer: Progress, sentAtMs: number): void {
-  peer.lastContactMs = Math.max(peer.lastContactMs, sentAtMs);
+/**
+ * Records that the peer is alive as of its reply, as Go does. Dating contact from the request would
+ * charge two round trips to the lease. A reply may have waited out a process pause, however, so
+ * contact is never dated later than one lease after the request (rule 13).
+ */
+function recordContact(
+  { config }: NodeState,
+  { peer, sentAtMs, receivedAtMs }: InputOf<'heartbeatReply' | 'appendReply' | 'snapshotReply'>,
+): void {
+  const contactMs = Math.min(receivedAtMs, sentAtMs + config.leaderLeaseTimeoutMs);
+  peer.lastContactMs = Math.max(peer.lastContactMs, contactMs);
 }
 
 /** Returns true if the peer has a newer term, and asks the main lane to step down. */

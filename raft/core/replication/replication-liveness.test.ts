@@ -139,7 +139,7 @@ class ReplicationModel {
     const { send, count, index } = completed;
     const error = new Error('lost');
     const { peer, round } = send;
-    const known = { peer, round, sentAtMs: 0 };
+    const known = { peer, round, sentAtMs: 0, receivedAtMs: 0 };
     const { term } = peer.leadership;
     if (send.kind === 'sendHeartbeat') {
       const lastLog = this.log.length;
@@ -228,7 +228,7 @@ class ReplicationModel {
     const reply = new AppendEntriesResponse({ term, lastLog, success: true });
     this.step({ kind: 'appendSent', ...known, count });
     this.step({ kind: 'senderReady', ...known });
-    const sent = { ...known, round, prevIndex, commitIndex, count, sentAtMs: 0 };
+    const sent = { ...known, round, prevIndex, commitIndex, count, sentAtMs: 0, receivedAtMs: 0 };
     this.step({ kind: 'appendReply', ...sent, outcome: { reply } });
   }
 }
@@ -268,7 +268,13 @@ describe('replication liveness', () => {
     const { node, leadership } = newLeader();
     const peer = peerOf(node, 'b');
     const error = new Error('unreachable');
-    const heartbeat = { kind: 'heartbeatReply', peer, round: 1, sentAtMs: 0 } as const;
+    const heartbeat = {
+      kind: 'heartbeatReply',
+      peer,
+      round: 1,
+      sentAtMs: 0,
+      receivedAtMs: 0,
+    } as const;
     peer.failures = 20;
     const failed = stepPeerLane(node, { kind: 'sendFailed', peer, epoch: peer.epoch, error });
     expect(peerTimersOf(failed, peer)).toEqual(['retry=10240']);
@@ -283,7 +289,13 @@ describe('replication liveness', () => {
     const { node, leadership } = newLeader();
     const peer = peerOf(node, 'b');
     const error = new Error('unreachable');
-    const heartbeat = { kind: 'heartbeatReply', peer, round: 1, sentAtMs: 0 } as const;
+    const heartbeat = {
+      kind: 'heartbeatReply',
+      peer,
+      round: 1,
+      sentAtMs: 0,
+      receivedAtMs: 0,
+    } as const;
     peer.failures = 20;
     stepPeerLane(node, { ...heartbeat, outcome: { error } });
     const reply = new AppendEntriesResponse({ term: leadership.term, success: true });

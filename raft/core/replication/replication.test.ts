@@ -162,7 +162,7 @@ describe('replication to an unreachable peer', () => {
   function failing(node: NodeState, request: EffectOf<'sendAppend'>): Effects {
     const { peer, epoch, round, prevIndex } = request;
     const input = { kind: 'appendReply', peer, epoch, round, prevIndex } as const;
-    const more = { count: 1, commitIndex: 0, sentAtMs: 90, outcome: lost };
+    const more = { count: 1, commitIndex: 0, sentAtMs: 90, receivedAtMs: 90, outcome: lost };
     return stepPeerLane(node, { ...input, ...more });
   }
 
@@ -305,7 +305,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     const { peer, epoch, round } = effect;
     const reply = new InstallSnapshotResponse({ term: 2, success: true, ...fields });
     const input = { kind: 'snapshotReply', peer, epoch, round, index } as const;
-    return stepPeerLane(node, { ...input, sentAtMs: 33, outcome: { reply } });
+    return stepPeerLane(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome: { reply } });
   }
 
   it('sends the snapshot and pauses log replication (S79)', () => {
@@ -345,7 +345,7 @@ describe('replication to a peer that needs compacted entries (§7)', () => {
     const { epoch, round } = effect;
     const input = { kind: 'snapshotReply', peer, epoch, round, index: 5 } as const;
     const outcome = { error: new Error('unreachable') };
-    const out = stepPeerLane(node, { ...input, sentAtMs: 33, outcome });
+    const out = stepPeerLane(node, { ...input, sentAtMs: 33, receivedAtMs: 33, outcome });
     expect([out.list, peerTimersOf(out, peer)]).toEqual([[], ['retry=10']]);
     expect(peer.lastContactMs).toBe(0);
     expect(lines.at(-1)).toBe('error: failed to send snapshot to');

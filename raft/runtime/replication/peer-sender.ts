@@ -63,7 +63,15 @@ export class PeerSenders {
         if (outcome.reply !== undefined) {
           this.#context.telemetry.measureSince('raft.replication.heartbeat', sentAtMs, id);
         }
-        this.#context.stepPeer({ kind: 'heartbeatReply', peer, round, sentAtMs, outcome });
+        const receivedAtMs = this.#context.clock.monotonicMs();
+        this.#context.stepPeer({
+          kind: 'heartbeatReply',
+          peer,
+          round,
+          sentAtMs,
+          receivedAtMs,
+          outcome,
+        });
       },
     );
   }
@@ -302,6 +310,7 @@ export class PeerSenders {
         commitIndex,
         round,
         sentAtMs,
+        receivedAtMs: clock.monotonicMs(),
         outcome,
       });
     };

@@ -50,6 +50,7 @@ export class SnapshotSender {
         index,
         round,
         sentAtMs,
+        receivedAtMs: clock.monotonicMs(),
         outcome,
       });
     let reader: HeldReader | null = null;

@@ -28,6 +28,8 @@ export class Facts {
   readonly nodes: NodeView[] = [];
   /** The replies sent to candidates and leaders. */
   readonly replies = new ReplyTracker();
+  /** The servers that a client has asked to add as voters with `{ unchecked: true }`. */
+  readonly uncheckedVoters = new Set<ServerID>();
   readonly #now: () => number;
   readonly #leaders = new Map<number, ServerID>();
   readonly #entries = new Map<number, EntryFact>();

@@ -41,6 +41,8 @@ export interface Watcher {
   requestArrived?(node: NodeView, request: RPCRequest): void;
   /** A node replied to a request. */
   replySent?(node: NodeView, request: RPCRequest, reply: RPCReply, to: NodeView | undefined): void;
+  /** A node read a reply. */
+  replyReceived?(node: NodeView): void;
   /** A node's connection attempt to `to` was refused. */
   dialRefused?(node: NodeView, to: NodeView | undefined): void;
   /** A node issued a disk write. */
@@ -211,6 +213,13 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
     this.facts.replies.replySent(node.id, request, reply, this.facts.nowMs);
     const receiver = this.#byName.get(to);
     for (const handler of this.#handlersFor('replySent')) handler(node, request, reply, receiver);
+  }
+
+  /** A node read a reply. */
+  replyReceived(to: ServerAddress, reply: RPCReply): void {
+    const node = this.#node(to);
+    this.facts.replies.replyReceived(node.id, reply, this.facts.nowMs);
+    for (const handler of this.#handlersFor('replyReceived')) handler(node);
   }
 
   /** A connection that a node opened was refused. */

@@ -41,6 +41,11 @@ export function hasMajority(
   return voters.filter(agrees).length * 2 > voters.length;
 }
 
+/** True when the other voters cannot form a majority without this server. */
+export function isInEveryQuorum(configuration: Configuration, id: ServerID): boolean {
+  return !hasMajority(configuration, (other) => other !== id);
+}
+
 /** The highest number that more than half of the voters reach. */
 export function reachedByMajority(
   configuration: Configuration,

@@ -1,5 +1,6 @@
 import type { ServerID } from '../../../raft/configuration.ts';
 import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
+import type { NodeView } from './node-view.ts';
 
 /** A summary of one server's replies to the leader of one term. */
 export interface PeerProgress {
@@ -21,10 +22,29 @@ export class ReplyTracker {
   readonly #sentMs = new WeakMap<RPCRequest, number>();
   readonly #toLeaders = new Map<number, Map<ServerID, PeerProgress>>();
   readonly #votes = new Set<string>();
+  /** When each server last read a reply from each other server. */
+  readonly #receivedMs = new Map<string, number>();
 
   /** Returns the progress that server `id` has reported to the leader of `term`. */
   of(term: number, id: ServerID): PeerProgress {
     return this.#toLeaders.get(term)?.get(id) ?? NO_PROGRESS;
+  }
+
+  /**
+   * Returns the latest time from which the leader of `term` may date its contact with server `id`:
+   * when it read a reply, but at most one lease after it sent the request.
+   */
+  contactMs({ id: leader, profile }: NodeView, term: number, id: ServerID): number {
+    const { heardMs } = this.of(term, id);
+    if (heardMs < 0) return heardMs;
+    const receivedMs = this.#receivedMs.get(`${leader} ${id}`) ?? heardMs;
+    return Math.max(heardMs, Math.min(receivedMs, heardMs + profile.leaseTimeoutMs));
+  }
+
+  /** Records that server `id` read a reply. */
+  replyReceived(id: ServerID, { kind, rpcHeader }: RPCReply, nowMs: number): void {
+    if (kind !== 'AppendEntriesResponse' && kind !== 'InstallSnapshotResponse') return;
+    this.#receivedMs.set(`${id} ${String.fromCharCode(...(rpcHeader.id ?? []))}`, nowMs);
   }
 
   /** Returns whether server `id` voted for `candidate` in `term`. */

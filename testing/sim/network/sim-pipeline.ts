@@ -174,6 +174,7 @@ export class SimPipeline implements AppendPipeline {
     const oldest = this.#inFlight.shift();
     if (oldest === undefined) return;
     const isReply = response instanceof AppendEntriesResponse && error === null;
+    if (isReply) this.#network.watcherOf(this.#from).replyReceived?.(this.#from, response);
     if (isReply) this.#finish(oldest, null, response);
     else this.#finish(oldest, new Error(error?.message ?? 'unexpected response type'), null);
     this.#waiters.shift()?.();

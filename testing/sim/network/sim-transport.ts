@@ -195,8 +195,11 @@ export class SimTransport
       disconnect();
       timer.cancel();
       stream?.stop();
-      if (response !== null && error === null) resolve(response);
-      else reject(error ?? new Error('RPC completed with neither a response nor an error'));
+      if (response === null || error !== null) {
+        return reject(error ?? new Error('RPC completed with neither a response nor an error'));
+      }
+      this.#network.watcherOf(this.address).replyReceived?.(this.address, response);
+      resolve(response);
     };
     const isLegacy = this.#network.isLegacy(this.address, target);
     const copy = copyMessage(request, isLegacy, this.#network.advertisedAddressOf(this.address));

@@ -165,7 +165,6 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     id: ServerID,
     target: ServerAddress,
   ): Promise<AppendPipeline> {
-    const { delivery } = this.#network;
     const pipeline = await super.appendEntriesPipeline(id, target);
     const sequence = new RequestSequence();
     return {
@@ -175,7 +174,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
         this.#recordSent(target, request, sequence);
         const future = await pipeline.appendEntries(request);
         void future.error().then((error) => {
-          if (error === null) this.#reportIfAny(delivery.replyReceived(request, future.response()));
+          if (error === null) this.#recordReceived(request, future.response());
           else this.#checkFailure(target, sentMs, error);
         });
         return future;
@@ -281,6 +280,11 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     return request;
   }
 
+  #recordReceived(request: RPCRequest, reply: RPCReply): void {
+    this.#network.watcherOf(this.address).replyReceived?.(this.address, reply);
+    this.#reportIfAny(this.#network.delivery.replyReceived(request, reply));
+  }
+
   /** Awaits a peer's response, checks it and returns it. */
   async #checkResponse<T extends RPCReply>(
     target: ServerAddress,
@@ -290,7 +294,7 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     const sentMs = this.#network.scheduler.nowMs;
     try {
       const reply = await pending;
-      this.#reportIfAny(this.#network.delivery.replyReceived(request, reply));
+      this.#recordReceived(request, reply);
       return reply;
     } catch (error) {
       this.#checkFailure(target, sentMs, error);

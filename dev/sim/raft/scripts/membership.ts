@@ -1,7 +1,8 @@
-import type { Random } from '../../../../internal/random.ts';
+import { type Random, randomInteger } from '../../../../internal/random.ts';
 import type { RaftNode } from '../../../../raft/node.ts';
 import { isVoter } from '../../../../testing/sim/checker/reference-rules.ts';
 import { flood, isolate, partition } from '../../../../testing/sim/faults/inject-fault.ts';
+import { oneOf } from '../../../../testing/sim/world/one-of.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 import type { SupervisedCluster } from '../../../../testing/sim/world/supervised-cluster.ts';
 import { runOnLeader } from './run-on-leader.ts';
@@ -98,4 +99,43 @@ export function promoteAfterLoss(cluster: SupervisedCluster, random: Random): vo
     request(leader, (raft) => raft.addNonvoter(spare.id, spare.address));
     scheduler.schedule(300, () => begin(leader, spare));
   });
+}
+
+/**
+ * Repeatedly grows a cluster from one voter with unchecked changes, and shrinks it again. A new
+ * voter is often unreachable at first, and the leader often crashes around the write of the change.
+ */
+export function joinUnchecked(cluster: SupervisedCluster, random: Random): void {
+  const { scheduler, network, checker } = cluster.world;
+  const add = async (leader: SimNode, raft: RaftNode, joiner: SimNode): Promise<void> => {
+    const { id, address } = joiner;
+    if (random.next() < 0.7) {
+      isolate(cluster, joiner);
+      scheduler.schedule(randomInteger(random, 10, 200), () => network.heal());
+    }
+    if (random.next() < 0.3) {
+      const kind = random.next() < 0.5 ? 'kill' : 'power-loss';
+      scheduler.schedule(random.next() * 5, () => cluster.crash(leader, kind, 20));
+    }
+    checker.facts.uncheckedVoters.add(id);
+    const future = raft.addVoter(id, address, 0, { unchecked: true });
+    const error = await future.error();
+    if (error === null) checker.changed(leader, { kind: 'add-voter', id, index: future.index() });
+  };
+  const change = (leader: SimNode, raft: RaftNode): void => {
+    const members = raft.getConfiguration().configuration();
+    const voters = cluster.nodes.filter(({ id }) => isVoter(members, id));
+    const others = cluster.nodes.filter((node) => !voters.includes(node));
+    const isGrowing = voters.length === 1 || random.next() < 0.2;
+    const target = oneOf(random, isGrowing ? others : voters);
+    if (target === undefined) return;
+    if (isGrowing) void add(leader, raft, target);
+    else raft.demoteVoter(target.id, 0, { unchecked: true });
+  };
+  for (let atMs = 300; atMs < 1700; atMs += randomInteger(random, 20, 150)) {
+    scheduler.schedule(atMs, () => {
+      const leader = cluster.someLeader(random);
+      leader?.process?.deliver(0, () => leader.raft && change(leader, leader.raft));
+    });
+  }
 }

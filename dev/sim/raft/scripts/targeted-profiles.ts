@@ -258,3 +258,24 @@ export const CONTINUOUS_SNAPSHOTS: Partial<Profile> = {
   proposalsPerSecond: 100,
   diskSpeed: { minSyncMs: 0.5, maxSyncMs: 3 },
 };
+
+/** Clusters for `joinUnchecked`: the script makes every membership change. */
+export const UNCHECKED_JOINS: Partial<Profile> = {
+  ...JOINS,
+  nodes: 1,
+  oldNodes: false,
+  heartbeatTimeoutMs: 100,
+  electionTimeoutMs: 100,
+  leaseTimeoutMs: 50,
+  diskSpeed: { minSyncMs: 0.5, maxSyncMs: 3 },
+};
+
+/** Clusters for `leadFromAfar`: the default timeouts, divided by five. */
+export const DISTANT_SERVERS: Partial<Profile> = {
+  ...WITH_A_NONVOTER,
+  spares: 0,
+  heartbeatTimeoutMs: 200,
+  electionTimeoutMs: 200,
+  leaseTimeoutMs: 100,
+  commitTimeoutMs: 10,
+};

@@ -11,7 +11,8 @@ import {
   WIPE_RUN_MS,
   wipeInitialVoter,
 } from './disk-rollbacks.ts';
-import { joinTogether, orphanChanges, promoteAfterLoss } from './membership.ts';
+import { leadFromAfar } from './latency.ts';
+import { joinTogether, joinUnchecked, orphanChanges, promoteAfterLoss } from './membership.ts';
 import {
   deliverStaleResponses,
   pauseDuringElections,
@@ -48,6 +49,7 @@ import {
   CONTINUOUS_SNAPSHOTS,
   DELAYED_RESPONSES,
   DISK_ROLLBACKS,
+  DISTANT_SERVERS,
   FAILING_RESTORES,
   GROWN_FROM_ONE,
   JOINS,
@@ -64,6 +66,7 @@ import {
   SNAPSHOTS,
   STALE_RESPONSES,
   TRANSFERS,
+  UNCHECKED_JOINS,
   USER_RESTORES,
   WITH_A_NONVOTER,
 } from './targeted-profiles.ts';
@@ -199,6 +202,10 @@ const replacedChanges = scripted(
   restartAfterOrphans,
 );
 const siblings: TargetedRun = { ...scripted(SIBLINGS, writeToNeighbours), profile: SIBLINGS };
+/** A sole voter adds voters without waiting for them. */
+export const uncheckedJoins = scripted(UNCHECKED_JOINS, joinUnchecked);
+/** A healthy network whose round-trip time is close to the leader lease. */
+export const distantServers = scripted(DISTANT_SERVERS, leadFromAfar, 3000);
 /** Snapshot builds that race with compaction, InstallSnapshot, user restores and shutdown. */
 export const interruptedBuilds: TargetedRun = {
   ...scripted(CONTINUOUS_SNAPSHOTS, interruptBuilds),
@@ -250,6 +257,9 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [1, largeState],
   [2, manySnapshots],
   [4, interruptedBuilds],
+  [3, uncheckedJoins],
+  [1, { ...uncheckedJoins, faults: [...PARTITION_FAULTS, 'power-loss', 'slow-disk'] }],
+  [3, distantServers],
 ];
 const targetedRuns = weightedRuns.flatMap(([weight, run]) =>
   new Array<TargetedRun>(weight).fill(run),

@@ -23,12 +23,12 @@ interface Writes {
 
 const NO_WRITES: Writes = { count: 0, sinceMs: 0 };
 
-/** Returns the latest request send time acknowledged by a majority, including the leader. */
+/** Returns the time of the leader's latest contact with a majority, including itself. */
 function quorumContactMs(facts: Facts, node: NodeView, term: number): number {
   const [newest] = facts.configurationsOf(node);
   if (newest === undefined) return facts.nowMs;
   return reachedByMajority(newest.configuration, (id) =>
-    id === node.id ? facts.nowMs : facts.replies.of(term, id).heardMs,
+    id === node.id ? facts.nowMs : facts.replies.contactMs(node, term, id),
   );
 }
 
@@ -46,8 +46,8 @@ interface Lease {
 }
 
 /**
- * A leader steps down unless a majority replies to requests sent within the lease timeout. A
- * delayed reply counts from its request's send time.
+ * A leader steps down unless a majority replies within the lease timeout. A delayed reply counts as
+ * if it had arrived one lease after its request was sent.
  */
 export const leaderLeaseEnforced: Invariant = {
   name: 'leader-lease-enforced',
@@ -59,6 +59,14 @@ export const leaderLeaseEnforced: Invariant = {
     const isStalled = (id: string): boolean => {
       const { count, sinceMs } = writes.get(id) ?? NO_WRITES;
       return count > 0 && facts.nowMs - sinceMs > STALL_MS;
+    };
+    /** A reply may renew the lease before the leader notices that it expired. */
+    const renew = (leader: NodeView): void => {
+      const lease = leases.get(leader.id);
+      if (!lease?.isExpired) return;
+      const untilMs = quorumContactMs(facts, leader, lease.term) + leader.profile.leaseTimeoutMs;
+      if (untilMs < facts.nowMs) return;
+      leases.set(leader.id, { ...lease, sinceMs: facts.nowMs, untilMs, isExpired: false });
     };
     return {
       started({ id }) {
@@ -77,14 +85,8 @@ export const leaderLeaseEnforced: Invariant = {
         const { count } = writes.get(id) ?? NO_WRITES;
         writes.set(id, { count: Math.max(count - 1, 0), sinceMs: facts.nowMs });
       },
-      replySent(_node, _request, _reply, leader) {
-        const lease = leases.get(leader?.id ?? '');
-        if (leader === undefined || !lease?.isExpired) return;
-        // A reply may renew the lease before the leader notices that it expired.
-        const untilMs = quorumContactMs(facts, leader, lease.term) + leader.profile.leaseTimeoutMs;
-        if (untilMs < facts.nowMs) return;
-        leases.set(leader.id, { ...lease, sinceMs: facts.nowMs, untilMs, isExpired: false });
-      },
+      replySent: (_node, _request, _reply, leader) => leader && renew(leader),
+      replyReceived: renew,
       stepped(node) {
         const { id, raft } = node;
         const { leaseTimeoutMs } = node.profile;

@@ -1,12 +1,33 @@
 import { LogType } from '../../../../raft/ports/log.ts';
+import type { Facts } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
-import { reachedByMajority } from '../../checker/reference-rules.ts';
+import {
+  hasMajority,
+  isInEveryQuorum,
+  reachedByMajority,
+  voterIDs,
+} from '../../checker/reference-rules.ts';
+
+/**
+ * Returns whether the leader's own copy decides the entry at `index`: the leader belongs to every
+ * quorum both before and after a configuration entry at that index or later, and was the only voter
+ * before it.
+ */
+function decidesAlone(facts: Facts, leader: NodeView, index: number): boolean {
+  const newestFirst = facts.configurationsOf(leader, Number.POSITIVE_INFINITY);
+  return newestFirst.some((change, at) => {
+    const before = newestFirst[at + 1]?.configuration;
+    if (before === undefined || change.index < index || voterIDs(before).length > 1) return false;
+    return [before, change.configuration].every((servers) => isInEveryQuorum(servers, leader.id));
+  });
+}
 
 /**
  * A leader commits only entries that a majority acknowledged in its own term. Acknowledgements to
  * earlier leaders do not count, even if the entries are still on disk. The majority is defined by
- * the latest configuration in the leader's log, committed or not.
+ * the latest configuration in the leader's log, committed or not. The one exception is a sole
+ * voter, which needs only its own durable copy up to the entry that adds a second voter.
  */
 export const commitRequiresQuorumAcks: Invariant = {
   name: 'commit-requires-quorum-acks',
@@ -49,7 +70,10 @@ export const commitRequiresQuorumAcks: Invariant = {
           violated(
             `${node.id} commits ${index} in term ${term}, which no majority acknowledged to it`,
           );
-        facts.requireMajority(node, holds, report, facts.configurationsOf(node, 1));
+        const latest = facts.configurationsOf(node, 1);
+        const hasQuorum = latest.some(({ configuration }) => hasMajority(configuration, holds));
+        if (hasQuorum || (holds(node.id) && decidesAlone(facts, node, index))) return;
+        facts.requireMajority(node, holds, report, latest);
       },
     };
   },

@@ -18,6 +18,7 @@ interface Appended {
  * A leader promotes a server only if it replied within the lease timeout and has acknowledged
  * everything committed up to one election timeout ago, the limit for the final catch-up round.
  * Times are relative to when the change was appended, because a slow disk may write it much later.
+ * A caller can waive this check with `{ unchecked: true }`.
  */
 export const newVotersHaveCaughtUp: Invariant = {
   name: 'new-voters-have-caught-up',
@@ -37,7 +38,8 @@ export const newVotersHaveCaughtUp: Invariant = {
       const { id, profile } = leader;
       const own = appended.get(leader);
       const atMs = (own?.term === term ? own.atMs.get(index) : undefined) ?? facts.nowMs;
-      const { heardMs, matchIndex: heldUpTo } = facts.replies.of(term, voter);
+      const { matchIndex: heldUpTo } = facts.replies.of(term, voter);
+      const heardMs = facts.replies.contactMs(leader, term, voter);
       const needed = committedAt(atMs - profile.electionTimeoutMs, term);
       const what = `${id} promoted ${voter}`;
       if (atMs - heardMs > profile.leaseTimeoutMs) violated(`${what}, which is unresponsive`);
@@ -64,7 +66,8 @@ export const newVotersHaveCaughtUp: Invariant = {
           const next = decodeConfiguration(log.data ?? new Uint8Array());
           for (const voter of voterIDs(next)) {
             if (log.term !== raft.currentTerm() || before === undefined) break;
-            if (!isVoter(before, voter)) check(node, voter, log);
+            if (!isVoter(before, voter) && !facts.uncheckedVoters.has(voter))
+              check(node, voter, log);
           }
           before = next;
         }
