@@ -84,6 +84,8 @@ export class NodeRunner implements NodeContext {
   readonly #timers: NodeTimers;
   readonly #leadershipNotifier: LeadershipNotifier;
   readonly #owner: () => RaftNode | null;
+  /** The latest role and leader observations, while `newRaft` waits for a replay. */
+  #heldObservations: Map<ObservationData['kind'], ObservationData> | null = null;
   #published: Published;
   readonly #publishWaiters: (() => void)[] = [];
   #leaderLostMs: number;
@@ -170,12 +172,8 @@ export class NodeRunner implements NodeContext {
       throw error;
     });
     const runner = new NodeRunner(userParts, started, owner);
-    if (userParts.config.restoreCommittedLogs === true) {
-      await runner.fsm.untilFinished(runner.node.lastApplied)?.catch(async (error: unknown) => {
-        throw (await runner.ended) ?? error;
-      });
-    }
     runner.#startLanes();
+    if (userParts.config.restoreCommittedLogs === true) await runner.#awaitReplay();
     return runner;
   }
 
@@ -277,6 +275,24 @@ export class NodeRunner implements NodeContext {
     if (this.durable.needsCheckpoint) this.snapshots.take();
   }
 
+  /**
+   * Waits until the FSM has applied the committed entries. The node takes part in the cluster
+   * meanwhile, so its latest role and leader are held back until observers can be registered.
+   */
+  async #awaitReplay(): Promise<void> {
+    const replay = this.fsm.untilFinished(this.node.lastApplied);
+    if (replay === undefined) return;
+    const held = new Map<ObservationData['kind'], ObservationData>();
+    this.#heldObservations = held;
+    await replay.catch(async (error: unknown) => {
+      throw (await this.ended) ?? error;
+    });
+    this.clock.afterIO(() => {
+      this.#heldObservations = null;
+      for (const data of held.values()) void this.#observe(data);
+    });
+  }
+
   #listen(): void {
     if (this.#isStopped) return;
     const { trans } = this.parts;
@@ -317,6 +333,11 @@ export class NodeRunner implements NodeContext {
   }
 
   #observe(data: ObservationData): Promise<void> | undefined {
+    const isRoleOrLeader = data.kind === 'RaftState' || data.kind === 'LeaderObservation';
+    if (this.#heldObservations !== null && isRoleOrLeader) {
+      this.#heldObservations.set(data.kind, data);
+      return undefined;
+    }
     const raft = this.#owner();
     // Observers are registered through the owner, so there are none until it exists.
     return raft === null ? undefined : this.observers.notify({ raft, data });

@@ -31,13 +31,14 @@ it('performs startup validation, reads and writes in the same order as Go (S11)'
   const info = (_: object, text: string) => record(text);
   node.config = { ...node.config, logger: { ...node.log, info } };
   await node.start();
+  await nodes.time.pass(1);
   expect(order).toEqual([
     'read 1',
     'CurrentTerm=4',
     'list snapshots',
     'initial configuration',
-    'heartbeat handler',
     'entering follower state',
+    'heartbeat handler', // one turn later than in Go, so that observers can be registered first
   ]);
   await nodes.close();
 

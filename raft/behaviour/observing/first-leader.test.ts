@@ -41,7 +41,7 @@ describe('an observer registered right after newRaft', () => {
     fsm.onApply = () => leader.clock.sleep(500);
     leader.prepareRestart(fsm);
     const leaders = await time.result(leader.start().then(observeLeaders));
-    await nodes.leader();
+    await time.pass(1);
     expect(leaders).toEqual([leader.id]);
     await nodes.close();
   });

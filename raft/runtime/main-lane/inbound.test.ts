@@ -330,6 +330,7 @@ describe('inbound RPCs on a running node', () => {
     const store = new ExtendedHookedStore();
     const node = await startSingleNode(store);
     const { time } = node.cluster;
+    await time.pass(1);
     const gate = new Gate();
     store.onWrite = gate.pass;
     const consumer = node.transport.consumer();
