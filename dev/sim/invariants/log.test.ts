@@ -33,6 +33,25 @@ function delayHeartbeat(fixture: CheckerFixture, first: () => void): void {
 }
 
 /** Scenarios for the invariants in `testing/sim/invariants/log`. */
+/** Shrinks the cluster to `a` alone, which then stores the entry that adds `b`, at index 5. */
+function addSecondVoter(fixture: CheckerFixture): void {
+  const change = (index: number, voters: number): void => {
+    const servers = members.servers.slice(0, voters);
+    fixture.store('a', configurationEntry(index, 1, servers));
+    fixture.step('a', { servers: new Configuration(servers), serversAt: index, last: index });
+  };
+  fixture.elect(2);
+  fixture.step('a', { commit: 2 });
+  change(3, 2);
+  fixture.store('b', configurationEntry(3, 1, members.servers.slice(0, 2)));
+  fixture.acknowledge('b', 1, 3);
+  fixture.step('a', { commit: 3 });
+  change(4, 1);
+  fixture.step('a', { commit: 4 });
+  fixture.checker.facts.uncheckedVoters.add('b');
+  change(5, 2);
+}
+
 const scenarios: Scenarios = {
   'rejects a leader truncating its log': breaks('leader-append-only', (fixture) => {
     fixture.elect(4);
@@ -153,6 +172,21 @@ const scenarios: Scenarios = {
       fixture.acknowledge('b', 1, 3);
       fixture.step('a', { commit: 3 });
     }),
+
+  'accepts a sole voter committing the entry that adds a second voter': passes((fixture) => {
+    addSecondVoter(fixture);
+    fixture.step('a', { commit: 5 });
+  }),
+
+  'rejects a former sole voter committing a later entry alone': breaks(
+    'commit-requires-quorum-acks',
+    (fixture) => {
+      addSecondVoter(fixture);
+      fixture.step('a', { commit: 5 });
+      fixture.store('a', entry(6, 1));
+      fixture.step('a', { last: 6, commit: 6 });
+    },
+  ),
 
   'rejects deleting an acknowledged entry': breaks('acknowledged-entries-retained', (fixture) => {
     fixture.elect(3);

@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { newInmemTransportWithTimeout } from '../../../transport/inmem-transport.ts';
 import { defaultConfig } from '../../config.ts';
+import { Configuration } from '../../configuration.ts';
 import { ErrPipelineReplicationNotSupported } from '../../errors.ts';
+import { RaftState } from '../../state.ts';
 
 const { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, commitTimeout } = defaultConfig();
 const config = { heartbeatTimeout, electionTimeout, leaderLeaseTimeout, commitTimeout };
@@ -65,3 +68,33 @@ describe.each([100, 250, 300, 400, 450, 490])(
     });
   },
 );
+
+// hashicorp/raft survives this too, because it pipelines its periodic empty requests.
+it('keeps an established leader while the round trip rises to 800 ms', async () => {
+  const nodes = new TestCluster();
+  const { time } = nodes;
+  const { clock } = time;
+  let roundTripMs = 0;
+  const all = [nodes.add({ config }), nodes.add({ config })] as const;
+  const newTransport = (address: string) =>
+    newInmemTransportWithTimeout(address, 10_000, { clock, consumerCapacity: 256 })[1];
+  for (const node of all) node.transport = newTransport(node.address);
+  for (const node of all) {
+    const proxy = newTransport(node.address);
+    for (const { transport } of all) transport.connect(node.address, proxy);
+    void (async () => {
+      for await (const rpc of proxy.consumer()) {
+        clock.setTimer(roundTripMs, () => void node.transport.consumer().trySend(rpc));
+      }
+    })();
+    await node.start();
+  }
+  const members = new Configuration(all.map(({ id, address }) => ({ id, address })));
+  await time.result(all[0].raft.bootstrapCluster(members));
+  const { raft } = await nodes.leader();
+  const term = raft.currentTerm();
+  for (; roundTripMs < 800; roundTripMs += 20) await time.pass(200);
+  await time.pass(30_000);
+  expect([raft.state(), raft.currentTerm()]).toEqual([RaftState.Leader, term]);
+  await nodes.close();
+});

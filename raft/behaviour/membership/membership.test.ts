@@ -205,13 +205,13 @@ describe('an accepted membership change', () => {
     await nodes.close();
   });
 
-  it('takes effect before it is committed, so the new voter counts toward quorum (S24, S129)', async () => {
+  it('takes effect immediately, so the new voter counts toward the next quorum (S24, S129)', async () => {
     const { nodes, time, raft } = await cluster(1);
     const change = raft.addVoter('z', 'z:1', 0, { unchecked: true });
     await time.pass(20);
     expect(raft.getConfiguration().configuration().servers).toHaveLength(2);
     const command = raft.apply(utf8('x'));
-    expect(await time.error(change)).toBe(ErrLeadershipLost);
+    expect(await time.error(change)).toBeNull();
     expect(await time.error(command)).toBe(ErrLeadershipLost);
     await nodes.close();
   });

@@ -282,11 +282,11 @@ describe('replication to a caught-up peer', () => {
     expect(peerTimersOf(out, peer).at(-1)).toBe('commit=50');
     completeSend(node, requestTo(out, peer));
     const again = stepPeerLane(node, fire);
-    expect([again.list, peerTimersOf(again, peer)]).toEqual([[], ['commit=50']]);
+    // As in Go, the next one does not wait for the reply.
+    expect(requestTo(again, peer)).toMatchObject({ first: 3, last: 2, pipelined: true });
+    completeSend(node, requestTo(again, peer));
     const before = { matchIndex: peer.matchIndex, nextIndex: peer.nextIndex };
-    expect(effectsOfKind(appendReplied(node, requestTo(out, peer), {}), 'sendAppend')).toHaveLength(
-      1,
-    );
+    expect(effectsOfKind(appendReplied(node, requestTo(out, peer), {}), 'sendAppend')).toEqual([]);
     expect(peer).toMatchObject(before);
   });
 });

@@ -54,8 +54,11 @@ export function endReplication(peer: Progress, out: Effects): void {
 /**
  * Sends a follower entries starting at its next index (§5.3): one request at a time while probing,
  * then pipelined while requests succeed. Go: `replicateTo`, `pipelineSend`.
+ *
+ * @param isIdle true if nothing was sent for a commit timeout. An empty request is then pipelined
+ *   too, so that on a slow network, replies renew the lease more often than once per round trip
  */
-export function replicate(node: NodeState, peer: Progress, out: Effects): void {
+export function replicate(node: NodeState, peer: Progress, out: Effects, isIdle = false): void {
   if (peer.hasEnded || peer.sending || peer.backingOff || peer.state === 'snapshot') return;
   const pipelined = peer.state === 'pipeline' && peer.canPipeline;
   if (!pipelined && peer.inFlight > 0) return;
@@ -64,7 +67,7 @@ export function replicate(node: NodeState, peer: Progress, out: Effects): void {
   const lastIndex =
     peer.joining === null ? Math.min(lastIndexOf(node), peer.lastIndexToSend) : node.commitIndex;
   const hasEntries = peer.sendIndex <= lastIndex;
-  if (!hasEntries && !(peer.mustSend && peer.inFlight === 0)) return;
+  if (!hasEntries && !isIdle && !(peer.mustSend && peer.inFlight === 0)) return;
 
   peer.mustSend = false;
   const prevIndex = peer.sendIndex - 1;
@@ -194,5 +197,5 @@ export function onReplicationTimer(
   peer.mustSend = true;
   const waitMs = randomTimeoutMs(node.random, node.config.commitTimeoutMs);
   if (timer === 'commit') out.setPeerTimer(peer, 'commit', waitMs);
-  replicate(node, peer, out);
+  replicate(node, peer, out, timer === 'commit');
 }
