@@ -4,6 +4,7 @@ import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
 import type { Raft } from '../../raft.ts';
+import { NODE_LIMITS } from '../../runtime/node-limits.ts';
 import type { Timeout } from '../../timeout.ts';
 
 const x = utf8('x');
@@ -120,13 +121,14 @@ describe('an AbortSignal', () => {
   });
 
   it('frees the capacity that aborted requests used in a full queue', async () => {
-    const { raft, time, nodes, others } = await startWithLeader(3);
+    const limits = { ...NODE_LIMITS, waitingBytes: 100 * 512 };
+    const { raft, time, nodes, others } = await startWithLeader(3, { limits });
     nodes.isolate(...others);
     const caller = new AbortController();
     const { signal } = caller;
     raft.addNonvoter('y', 'y:1');
     await time.pass(1);
-    for (let i = 0; i < 524_288; i += 1) raft.removeServer('nobody', 0, { signal });
+    for (let i = 0; i < 100; i += 1) raft.removeServer('nobody', 0, { signal });
     expect(await time.error(raft.removeServer('one too many'))).toBe(ErrEnqueueTimeout);
     caller.abort();
     nodes.connect();
