@@ -60,7 +60,7 @@ export { RaftError, type RaftErrorCode } from './internal/raft-error.ts';
 export { type Random, seededRandom } from './internal/random.ts';
 export { type Clock, systemClock, type TimerHandle } from './internal/time/clock.ts';
 export { Timestamp } from './internal/time/timestamp.ts';
-export { newObserver, type ObservationChannel, Observer } from './observer/observer.ts';
+export { newObserver, Observer } from './observer/observer.ts';
 export { bootstrapCluster, hasExistingState } from './raft/bootstrap.ts';
 export {
   type Config,

@@ -28,5 +28,5 @@ export {
   type WithMeter,
 } from '../raft/ports/metrics.ts';
 export { type LoggerOptions, newLogger } from './logger.ts';
-export { newObserver, type ObservationChannel, Observer } from './observer.ts';
+export { newObserver, Observer } from './observer.ts';
 export { openTelemetryMeter } from './open-telemetry.ts';

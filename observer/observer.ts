@@ -2,29 +2,33 @@ import { checkSyncFunction, requireSync } from '../internal/callbacks.ts';
 import type { Channel } from '../internal/channel.ts';
 import { checkMethods, throwInvalid } from '../internal/checks.ts';
 import { assertBoolean } from '../internal/validators.ts';
-import type { FilterFn, Observation, ObservationSink, RaftNode } from '../raft/node.ts';
+import type { FilterFn, Observation, ObservationSink } from '../raft/node.ts';
 
 /** Maximum number of observations queued for a blocking observer. */
 const MAX_WAITING = 1024;
 
-/** The sending side of a `Channel<Observation>`. */
-export interface ObservationChannel<Node = RaftNode>
-  extends Pick<Channel<Observation<Node>>, 'send' | 'trySend' | 'closed'> {}
+/** An observer never looks at the node, so it can pass on observations of any node type. */
+type AnyChannel = Pick<Channel<Observation<unknown>>, 'send' | 'trySend' | 'closed'>;
+type AnyFilter = { filter(observation: Observation<unknown>): boolean }['filter'];
 
 /**
  * Delivers a node's events to a channel. Register it with `raft.registerObserver`, then read from
  * the channel. Go: `Observer`.
  */
 export class Observer implements ObservationSink {
-  readonly #channel: ObservationChannel<unknown> | null;
+  readonly #channel: AnyChannel | null;
   readonly #blocking: boolean;
-  readonly #filter: FilterFn<unknown> | null;
+  readonly #filter: AnyFilter | null;
   #observedCount = 0;
   #droppedCount = 0;
   #waitingCount = 0;
 
   /** See {@link newObserver}. */
-  constructor(channel: ObservationChannel | null, blocking: boolean, filter: FilterFn | null) {
+  constructor(
+    channel: Channel<Observation> | Channel<Observation<unknown>> | null,
+    blocking: boolean,
+    filter: FilterFn | null,
+  ) {
     if (channel !== null) checkMethods('channel', channel, ['send', 'trySend']);
     assertBoolean('blocking', blocking);
     if ((filter ?? null) !== null && typeof filter !== 'function') {
@@ -76,10 +80,7 @@ export class Observer implements ObservationSink {
     }
   }
 
-  async #deliver(
-    channel: ObservationChannel<unknown>,
-    observation: Observation<unknown>,
-  ): Promise<void> {
+  async #deliver(channel: AnyChannel, observation: Observation<unknown>): Promise<void> {
     this.#waitingCount += 1;
     try {
       await channel.send(observation);
@@ -103,7 +104,7 @@ export class Observer implements ObservationSink {
  *   synchronously, so it must be fast
  */
 export function newObserver(
-  channel: ObservationChannel | null,
+  channel: Channel<Observation> | Channel<Observation<unknown>> | null,
   blocking: boolean,
   filter: FilterFn | null,
 ): Observer {

@@ -434,6 +434,4 @@ export interface ObservationSink {
  * Decides which observations an observer gets; it must not block. It is declared as a method so
  * that a filter may name a more specific node type, as in `Observation<Raft>`. Go: `FilterFn`.
  */
-export type FilterFn<Node = RaftNode> = {
-  filter(observation: Observation<Node>): boolean;
-}['filter'];
+export type FilterFn = { filter(observation: Observation): boolean }['filter'];

@@ -53,7 +53,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
     'Interfaces to implement': 'WorkerSnapshotSink',
   },
   'quorate/observer': {
-    Observability: 'newObserver Observer ObservationChannel',
+    Observability: 'newObserver Observer',
     Logs: 'newLogger *Log*',
     Metrics: '*Meter METRICS Metric* Counter Recorder Instrument*',
   },
