@@ -69,10 +69,9 @@ describe('a configuration', () => {
 
   it('is printed as Go prints it', () => {
     expect(formatConfiguration(mixed)).toBe(
-      '{Servers:[{Suffrage:Voter ID:v Address:v:1} {Suffrage:Nonvoter ID:n Address:n:1} ' +
-        '{Suffrage:Staging ID:s Address:s:1}]}',
+      '{[{Voter v v:1} {Nonvoter n n:1} {Staging s s:1}]}',
     );
-    expect(formatConfiguration(configuration())).toBe('{Servers:[]}');
+    expect(formatConfiguration(configuration())).toBe('{[]}');
   });
 });
 
@@ -104,7 +103,7 @@ describe('suffrage and change command names', () => {
 
 describe('checkConfiguration', () => {
   it.each([
-    ['an empty server list', [], /^need at least one voter in configuration: {Servers:\[\]}$/],
+    ['an empty server list', [], /^need at least one voter in configuration: {\[\]}$/],
     ['nonvoters only', [server('n', Nonvoter)], /^need at least one voter/],
     ['an empty ID', [server('')], /^empty ID in configuration: /],
     ['an empty address', [server('a', Voter, '')], /^empty address in configuration: /],

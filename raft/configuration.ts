@@ -146,9 +146,10 @@ export function checkConfiguration(configuration: Configuration): void {
   const ids = new Set<ServerID>();
   const addresses = new Set<ServerAddress>();
   let voters = 0;
-  for (const { id, address, suffrage } of configuration.servers) {
+  for (const server of configuration.servers) {
+    const { id, address, suffrage } = server;
     if (id === '') throw invalid('empty ID in configuration', all());
-    if (address === '') throw invalid('empty address in configuration', all());
+    if (address === '') throw invalid('empty address in configuration', formatPeer(server));
     if (ids.has(id)) throw invalid('found duplicate ID in configuration', id);
     ids.add(id);
     if (addresses.has(address)) throw invalid('found duplicate address in configuration', address);
@@ -233,7 +234,7 @@ export function formatServers(servers: readonly Server[]): string {
   return `[${inside.join(' ')}]`;
 }
 
-/** Formats a configuration like Go's `%+v`. */
+/** Formats a configuration like Go's `%v`: `{[{Voter a b} …]}`. */
 export function formatConfiguration(configuration: Configuration): string {
-  return `{Servers:${formatServers(configuration.servers)}}`;
+  return `{[${configuration.servers.map(formatPeer).join(' ')}]}`;
 }
