@@ -68,9 +68,7 @@ describe('a configuration', () => {
   });
 
   it('is printed as Go prints it', () => {
-    expect(formatConfiguration(mixed)).toBe(
-      '{[{Voter v v:1} {Nonvoter n n:1} {Staging s s:1}]}',
-    );
+    expect(formatConfiguration(mixed)).toBe('{[{Voter v v:1} {Nonvoter n n:1} {Staging s s:1}]}');
     expect(formatConfiguration(configuration())).toBe('{[]}');
   });
 });

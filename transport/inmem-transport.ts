@@ -330,7 +330,7 @@ interface Exchange {
   readonly done: (result: RPCResponse) => void;
 }
 
-/** Returns `response` after checking its type. As in Go, `null` yields a zero-valued response. */
+/** Returns `response` after checking its type. As over TCP, `null` yields a zero-valued one. */
 export function expectResponse<T extends RPCReply>(
   response: RPCReply | null,
   kind: new (fields: Record<string, never>) => T,

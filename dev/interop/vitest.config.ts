@@ -9,7 +9,7 @@ const LONGEST = ['mixes.test.ts', 'snapshots.test.ts', 'upgrades.long.test.ts'];
 
 /** Unaffected by the hashicorp/raft version under test, or pinned to a specific one. */
 const SAME_WITH_NEW_GO = [
-  '**/gossip/**',
+  '**/{compare,gossip}/**',
   '**/import/{stores,memory.long}.test.ts',
   '**/{link-proxy,new-go,porcupine,runbook,written-by-go}.test.ts',
 ];
