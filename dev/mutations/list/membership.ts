@@ -45,7 +45,7 @@ export const membershipMutants: readonly Mutant[] = [
     find: 'Math.min(index, this.#matchIndexes.get(server) ?? 0)',
     replace: 'index',
     search: 'raft',
-    test: 'raft/behaviour/membership/unchecked-join.test.ts',
+    test: 'raft/core/replication/commitment.test.ts',
   },
   {
     name: 'deleted-configuration-stays',

@@ -23,6 +23,16 @@ describe('Commitment', () => {
     expect(commitment.commitIndex).toBe(30);
   });
 
+  it('lets a sole voter commit its change alone once it holds the entry (rule 39)', () => {
+    const commitment = new Commitment(voters('a'), 1);
+    commitment.match('a', 4);
+    commitment.commitAlone('a', 5);
+    expect(commitment.setConfiguration(voters('a', 'b'))).toBe(false);
+    expect(commitment.match('b', 5)).toBe(false);
+    expect(commitment.match('a', 6)).toBe(true);
+    expect(commitment.commitIndex).toBe(5);
+  });
+
   it('never decreases a match index (S62, test 89)', () => {
     const commitment = new Commitment(five, 4);
     matches(commitment, { s1: 8, s2: 8 });
