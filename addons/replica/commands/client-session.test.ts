@@ -104,6 +104,20 @@ describe('a busy leader', () => {
     expect(process.take()).toEqual([]);
   });
 
+  it('receives the rest of a batch again if an earlier copy of the rejected command applies', () => {
+    const { process } = sending('1');
+    const [original] = process.take();
+    if (original === undefined) throw new Error('expected an entry');
+    process.step({ kind: 'failed', attempt: process.attempt });
+    process.step({ kind: 'submit', command: commandOf('2') });
+    process.step({ kind: 'retry' });
+    const [copy] = process.take();
+    process.commit(original);
+    process.step(busy(copy)); // The leader dropped command 2 as well.
+    process.step({ kind: 'retry' });
+    expect(numbersOf(process.take())).toEqual(['command 2']);
+  });
+
   it('receives everything again if the commands that it accepted fail', () => {
     const { process } = sending('1', '2');
     const { attempt } = process;

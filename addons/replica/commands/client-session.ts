@@ -309,8 +309,11 @@ export class ClientSession {
    * entries that the leader did accept is still noticed.
    */
   #onBusy(entry: SessionCommand | NoopEntry): void {
+    if (this.#isBackingOff || entry.session !== this.#id) return;
+    // If the command is no longer in flight, an earlier copy was applied. The rest of the rejected
+    // batch must still be resent.
     const pending = this.#inFlight.at(entry.number - this.#oldest());
-    if (this.#isBackingOff || pending?.lastSent !== entry) return;
+    if (pending !== undefined && pending.lastSent !== entry) return;
     if (this.#resendFrom === null) this.#wait();
     this.#resendFrom = Math.min(this.#resendFrom ?? entry.number, entry.number);
   }
