@@ -83,6 +83,36 @@ describe('RequestQueue', () => {
     expect(rejected).toEqual([`short: ${ErrEnqueueTimeout.message}`]);
   });
 
+  it('rejects at the deadline although the main lane wakes up in every turn', async () => {
+    const { time, room: queue, refused: rejected, request } = setUp();
+    queue.enqueue(request('a', 10));
+    const wakeUp = (): void => {
+      queue.watchDeadlines();
+      time.clock.setTimer(1, wakeUp);
+    };
+    wakeUp();
+    await time.pass(15);
+    expect(rejected).toHaveLength(1);
+  });
+
+  it('does not scan a long queue once for each deadline', async () => {
+    const { time, room: queue, refused: rejected, request } = setUp();
+    let scans = 0;
+    queue.enqueue({
+      ...request('patient'),
+      get isCancelled() {
+        scans += 1;
+        return false;
+      },
+    });
+    for (let i = 0; i < 50_000; i += 1) queue.enqueue(request('patient'));
+    for (let ms = 1; ms <= 100; ms += 1) queue.enqueue(request('hurried', ms));
+    queue.watchDeadlines();
+    await time.pass(130);
+    expect(rejected).toHaveLength(100);
+    expect(scans).toBeLessThan(10);
+  });
+
   it('keeps the order when requests are cancelled', async () => {
     const { time, room: queue, request } = setUp();
     const a = request('a');

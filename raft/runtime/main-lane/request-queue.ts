@@ -9,6 +9,12 @@ import { NODE_LIMITS, type NodeLimits } from '../node-limits.ts';
 /** The memory charged for a request's future and bookkeeping, in addition to its size. */
 const OVERHEAD_BYTES = 512;
 
+/**
+ * Expiring requests scans the whole queue, so the next scan waits a millisecond for each this many
+ * requests. A full queue would otherwise keep the event loop busy with one scan per deadline.
+ */
+const REQUESTS_PER_PAUSE_MS = 2048;
+
 const QUEUE_FULL =
   'rejecting requests because too many are waiting: await earlier calls before making more';
 
@@ -44,6 +50,9 @@ export class RequestQueue<T extends QueuedRequest> {
   readonly #timer: DeadlineTimer;
   /** The earliest deadline in the queue; 0 for none. May be too early, never too late. */
   #earliestMs = 0;
+  /** When the next scan for expired requests is due; infinite if none is scheduled. */
+  #scanAtMs = Number.POSITIVE_INFINITY;
+  #noScanBeforeMs = 0;
 
   constructor(clock: Clock, log: Logger, limits = NODE_LIMITS) {
     this.#clock = clock;
@@ -53,6 +62,7 @@ export class RequestQueue<T extends QueuedRequest> {
       // Requests from the current turn get their first chance to be dequeued before they expire.
       const nowMs = clock.monotonicMs();
       clock.afterIO(() => {
+        this.#scanAtMs = Number.POSITIVE_INFINITY;
         this.#rejectExpired(nowMs);
         this.watchDeadlines();
       });
@@ -111,12 +121,17 @@ export class RequestQueue<T extends QueuedRequest> {
   /** Starts a timer for the earliest deadline. Call it when requests stay in the queue. */
   watchDeadlines(): void {
     if (this.#earliestMs === 0 || this.#length === 0) return;
-    this.#timer.set(this.#earliestMs - this.#clock.monotonicMs());
+    const atMs = Math.max(this.#earliestMs, this.#noScanBeforeMs);
+    // Setting the timer again would postpone an expiry that is already due, possibly in every turn.
+    if (atMs >= this.#scanAtMs) return;
+    this.#scanAtMs = atMs;
+    this.#timer.set(atMs - this.#clock.monotonicMs());
   }
 
   /** Rejects all requests, and stops the timer. */
   rejectAll(error: Error): void {
     this.#timer.cancel();
+    this.#scanAtMs = Number.POSITIVE_INFINITY;
     for (const request of this.#requests.drain()) if (!request.isCancelled) request.reject(error);
     this.#bytes = 0;
     this.#length = 0;
@@ -138,16 +153,19 @@ export class RequestQueue<T extends QueuedRequest> {
       if (isLate) late.push(request);
       return !isLate;
     });
+    const pauseMs = Math.floor(this.#length / REQUESTS_PER_PAUSE_MS);
+    this.#noScanBeforeMs = this.#clock.monotonicMs() + pauseMs;
     for (const request of late) request.reject(ErrEnqueueTimeout);
   }
 
   /** Retains the requests that match the predicate, in order, and drops cancelled ones. */
   #retain(predicate: (request: T) => boolean): void {
-    const requests = [...this.#requests.drain()];
     this.#length = 0;
     this.#bytes = 0;
     this.#earliestMs = 0;
-    for (const request of requests)
-      if (!request.isCancelled && predicate(request)) this.#add(request);
+    for (let left = this.#requests.length; left > 0; left -= 1) {
+      const request = this.#requests.shift();
+      if (request?.isCancelled === false && predicate(request)) this.#add(request);
+    }
   }
 }
