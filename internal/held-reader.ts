@@ -36,13 +36,11 @@ export class HeldReader implements AsyncIterable<Uint8Array> {
   async release(): Promise<void> {
     if (this.#released) return;
     this.#released = true;
-    try {
-      await this[Symbol.asyncIterator]().return?.();
-    } catch {
-      // Errors in unread data are irrelevant.
-    }
+    const endIteration = async () => this[Symbol.asyncIterator]().return?.();
     // `return()` does not reach a stream that was never read, or was read through another iterator.
-    if (!this.#isBorrowed) await closeStream(this.source).catch(() => {});
+    // It also waits for a pending read, which on a stalled stream only `close()` can interrupt.
+    // Errors in unread data are irrelevant.
+    await Promise.allSettled([endIteration(), this.#isBorrowed || closeStream(this.source)]);
   }
 }
 
