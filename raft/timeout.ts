@@ -83,5 +83,17 @@ export function abortOnSignal(
 ): void {
   if (signal === undefined) return;
   if (signal.aborted) abort(abortedBy(signal));
-  else future.whenSettled(onAbort(signal, () => abort(abortedBy(signal))));
+  else future.whenSettled(onAbort(signal, () => abort(sharedAbortError(signal))));
+}
+
+const abortErrors = new WeakMap<AbortSignal, Error>();
+
+/**
+ * Returns one error for all the calls that were waiting on a signal. Capturing a stack for each of
+ * them would block the event loop for seconds when a bulk load is aborted.
+ */
+function sharedAbortError(signal: AbortSignal): Error {
+  const error = abortErrors.get(signal) ?? abortedBy(signal);
+  abortErrors.set(signal, error);
+  return error;
 }
