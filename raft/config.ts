@@ -108,7 +108,7 @@ export interface Config {
   /** The destination of the default logger. Default: standard error. */
   logOutput?: LineOutput;
   /** The minimum level that the default logger writes. Default: "DEBUG". */
-  logLevel: LogLevel;
+  logLevel: LogLevel | Lowercase<LogLevel>;
   /**
    * A pino logger or an object with the same methods. If set, `logOutput` and `logLevel` are
    * ignored. If pino's output blocks, so does the node; loggers from `newLogger` avoid that.

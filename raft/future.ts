@@ -1,7 +1,7 @@
-import { onNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
+import { onNextTurn, rejectNextTurn, type TurnSource } from '../internal/time/next-turn.ts';
 import type { Configuration } from './configuration.ts';
 import { asError } from './errors.ts';
-import type { ClosableReader, OpenSnapshot } from './ports/snapshot.ts';
+import type { OpenSnapshot } from './ports/snapshot.ts';
 
 /**
  * The pending result of an operation. Await it like any promise, or call `error()` as in Go to get
@@ -49,15 +49,19 @@ export interface ConfigurationFuture extends IndexFuture<Configuration> {
   configuration(): Configuration;
 }
 
-/** The pending result of `snapshot()`. Go: `SnapshotFuture`. */
-export interface SnapshotFuture extends Future<void> {
+/**
+ * The pending result of `snapshot()`. `Raft` and `FakeRaft` return a
+ * `SnapshotFuture<ClosableReader>`. In your own implementation, the reader's `close` is optional.
+ * Go: `SnapshotFuture`.
+ */
+export interface SnapshotFuture<Reader = OpenSnapshot['reader']> extends Future<void> {
   /**
    * Opens the new snapshot for reading. Rejects with `ERR_NO_SNAPSHOT` on a second call, or if the
    * future is pending or has failed. Errors from the store are passed through. Close the reader
    * unless you read it to the end.
    * Go: `SnapshotFuture.Open`.
    */
-  open(): Promise<OpenSnapshot<ClosableReader>>;
+  open(): Promise<OpenSnapshot<Reader>>;
 }
 
 /** The pending result of a leadership transfer. Go: `LeadershipTransferFuture`. */
@@ -145,6 +149,11 @@ export class SettableFuture<T> implements IndexFuture<T> {
   /** Lets the event loop turn first: a retry loop would otherwise never leave the microtask queue. */
   #deliverFailure(deliver: (error: Error) => void, error: Error): void {
     onNextTurn(this.#clock, () => deliver(error));
+  }
+
+  /** Fails another async method of the future, with the same delay as the future itself. */
+  protected rejectNextTurn(error: unknown): Promise<never> {
+    return rejectNextTurn(this.#clock, error);
   }
 
   index(): number {

@@ -42,7 +42,7 @@ import type { NodeStatus } from './node-status.ts';
 import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import { type LogStore, LogType } from './ports/log.ts';
-import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
+import type { ClosableReader, SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { statsOf, statusOf } from './runtime/metrics/status.ts';
@@ -201,7 +201,7 @@ export class Raft implements RaftNode {
     return pickReloadable(this.#runner.parts.config);
   }
 
-  snapshot(): SnapshotFuture {
+  snapshot(): SnapshotFuture<ClosableReader> {
     return this.#runner.snapshots.take();
   }
 

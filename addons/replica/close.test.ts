@@ -27,6 +27,8 @@ describe('closing a replica', () => {
       () => replica.sync(),
       () => replica.lock('x'),
       () => replica.once('x', () => {}),
+      // Resolves on a closed replica, but is just as likely to be called in a loop.
+      () => replica.singleton('x', () => {}).then(() => Promise.reject(new Error('closed'))),
       () => replica.locks.request('x', () => {}),
       () => replica.locks.query(),
       () => replica.join('z:1'),

@@ -14,7 +14,7 @@ it('keeps pino out of a browser bundle', async () => {
   expect(Object.keys(metafile.inputs).join()).not.toContain('node_modules');
 });
 
-it.each<LogLevel>([...logLevels, 'off', 'warn'])(
+it.each<LogLevel | Lowercase<LogLevel>>([...logLevels, 'off', 'warn'])(
   'writes the same lines as the minimal logger at level %s',
   (level) => {
     function linesOf(create: typeof newDefaultLogger): string[] {

@@ -17,7 +17,7 @@ import { type LogFields, type Logger, type LogLevel, logLevels } from './logger.
 export function newLineLogger(
   name: string,
   output: LineOutput = standardError(),
-  lowest: LogLevel = 'INFO',
+  lowest: LogLevel | Lowercase<LogLevel> = 'INFO',
 ): Logger {
   const lines = nonBlockingOutput(output);
   const levels: readonly string[] = logLevels;
@@ -102,7 +102,7 @@ export interface LoggerOptions {
   /** The component name that prefixes each message, such as "raft". Default: none. */
   readonly name?: string;
   /** The minimum level to write. Default: "INFO", as in hclog. */
-  readonly level?: LogLevel;
+  readonly level?: LogLevel | Lowercase<LogLevel>;
   /**
    * Where to write log lines. Default: standard error, written synchronously. If the reader is too
    * slow, the oldest buffered lines are dropped and counted rather than blocking the process.
@@ -164,7 +164,11 @@ export function newPinoLogger(pino: Pino, options: LoggerOptions): PinoLogger {
  * @param output default: standard error, or the console in a browser
  * @param level the lowest level that is written, in upper or lower case. Default: "INFO"
  */
-export function newDefaultLogger(name: string, output?: LineOutput, level?: LogLevel): Logger {
+export function newDefaultLogger(
+  name: string,
+  output?: LineOutput,
+  level?: LogLevel | Lowercase<LogLevel>,
+): Logger {
   const pino = loadPino();
   if (pino === undefined) return newLineLogger(name, output, level);
   return newPinoLogger(pino, { name, ...(output && { output }), ...(level && { level }) });

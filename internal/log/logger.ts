@@ -28,10 +28,8 @@ export interface Logger {
 /** The names of the log levels in hclog, lowest first. */
 export const logLevels: readonly LogLevel[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF'];
 
-/** Names of the log levels in hclog, in upper or lower case. */
-export type LogLevel =
-  | ('TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERROR' | 'OFF')
-  | ('trace' | 'debug' | 'info' | 'warn' | 'error' | 'off');
+/** Names of the log levels in hclog. Options that take a level also accept lower case. */
+export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERROR' | 'OFF';
 
 /** Validates a {@link LogLevel}. As in hclog, case is ignored. */
 export const assertLogLevel: Validator<unknown> = (name, value) =>

@@ -27,7 +27,7 @@ export function onNextTurn(clock: TurnSource | undefined, resume: () => void): v
 }
 
 /** Resolves in a later turn of the event loop; see {@link onNextTurn}. */
-export function nextTurn(clock: TurnSource): Promise<void> {
+export function nextTurn(clock: TurnSource | undefined): Promise<void> {
   return new Promise((resume) => onNextTurn(clock, resume));
 }
 
@@ -35,7 +35,10 @@ export function nextTurn(clock: TurnSource): Promise<void> {
  * Rejects with `error` in a later turn of the event loop. A caller that retries a failed call
  * would otherwise loop in microtasks, and starve the timers and I/O that could let it succeed.
  */
-export async function rejectNextTurn(clock: TurnSource, error: unknown): Promise<never> {
+export async function rejectNextTurn(
+  clock: TurnSource | undefined,
+  error: unknown,
+): Promise<never> {
   await nextTurn(clock);
   throw error;
 }

@@ -79,7 +79,7 @@ import {
   isConfigurationStore,
 } from '../../raft/ports/fsm.ts';
 import { type Log, LogType, type MaybePromise } from '../../raft/ports/log.ts';
-import type { OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
+import type { ClosableReader, OpenSnapshot, SnapshotMeta } from '../../raft/ports/snapshot.ts';
 import { EntryApplier } from '../../raft/runtime/fsm/entry-applier.ts';
 import { restoreFsm } from '../../raft/runtime/fsm/restore-fsm.ts';
 import { UserSnapshotFuture } from '../../raft/runtime/fsm/snapshot-loop.ts';
@@ -365,7 +365,7 @@ export class FakeRaft implements RaftNode {
     return { ...this.#reloadable };
   }
 
-  snapshot(): SnapshotFuture {
+  snapshot(): SnapshotFuture<ClosableReader> {
     const future = new UserSnapshotFuture();
     this.#log.failOnClose(future);
     this.#log.work.settle(

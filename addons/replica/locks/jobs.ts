@@ -9,6 +9,7 @@ import { newDeferred } from '../../../internal/deferred.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { Clock } from '../../../internal/time/clock.ts';
 import { runMicrotask } from '../../../internal/time/microtask.ts';
+import { nextTurn } from '../../../internal/time/next-turn.ts';
 import { asError, hasCode } from '../../../raft/internal.ts';
 import { DEFAULT_TIMEOUT_MS } from '../replica-limits.ts';
 import type { RecordCommand } from './lock-command.ts';
@@ -109,8 +110,10 @@ export class Jobs {
         if (outcome !== null) return outcome.result;
       }
     } catch (error) {
-      if (error !== null && error === this.#locks.refusal) return undefined;
-      throw error;
+      if (error === null || error !== this.#locks.refusal) throw error;
+      // A caller that restarts the job in a loop must not keep the process from shutting down.
+      await nextTurn(this.#clock);
+      return undefined;
     }
   }
 

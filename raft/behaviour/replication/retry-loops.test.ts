@@ -24,6 +24,7 @@ describe('a loop that retries a failed call', () => {
       () => raft.removeServer('z'),
       () => raft.leadershipTransfer(),
       () => raft.snapshot(),
+      () => raft.snapshot().open(),
       () =>
         raft
           .verifyLeader()

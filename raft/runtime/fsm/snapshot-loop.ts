@@ -36,7 +36,10 @@ const SLOW_SNAPSHOT =
 export const BUILD_FAILED = 'snapshot worker failed, falling back to a snapshot on the main thread';
 
 /** The future of a snapshot that a user requested. */
-export class UserSnapshotFuture extends SettableFuture<void> implements SnapshotFuture {
+export class UserSnapshotFuture
+  extends SettableFuture<void>
+  implements SnapshotFuture<ClosableReader>
+{
   #open: (() => Promise<OpenSnapshot>) | null = null;
 
   taken(open: () => Promise<OpenSnapshot>): void {
@@ -44,7 +47,11 @@ export class UserSnapshotFuture extends SettableFuture<void> implements Snapshot
     this.succeed(undefined);
   }
 
-  async open(): Promise<OpenSnapshot<ClosableReader>> {
+  open(): Promise<OpenSnapshot<ClosableReader>> {
+    return this.#openOnce().catch((error: unknown) => this.rejectNextTurn(error));
+  }
+
+  async #openOnce(): Promise<OpenSnapshot<ClosableReader>> {
     const open = this.#open;
     this.#open = null;
     if (open === null) throw new RaftError('ERR_NO_SNAPSHOT', 'no snapshot available');
