@@ -22,12 +22,15 @@ export const oneServerAtATime: Invariant = {
   watch(facts, violated) {
     /** The first entry of each term. */
     const first = new Map<number, number>();
+    /** The terms whose leader has been the sole voter, and so has committed without any reply. */
+    const ledAlone = new Set<number>();
     const check = (node: NodeView, { index, term, data }: Log): void => {
       const before = data === null ? undefined : facts.configurationBefore(index, term);
       if (before === undefined || data === null) return;
       const count = votersThatDiffer(before, decodeConfiguration(data));
       if (count > 1) violated(`${node.id} changed ${count} voters at index ${index}`);
-      if (facts.leaderOf(term) !== node.id) return;
+      if (facts.leaderOf(term) !== node.id || ledAlone.has(term)) return;
+      if (voterIDs(before).every((id) => id === node.id)) ledAlone.add(term);
       const from = first.get(term) ?? index;
       const holds = (id: string): boolean =>
         id === node.id || facts.replies.of(term, id).matchIndex >= from;
