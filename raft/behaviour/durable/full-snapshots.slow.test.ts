@@ -29,6 +29,27 @@ describe('a full snapshot', () => {
     expect(follower.count('swap')).toBe(1);
   });
 
+  it('reaches a follower that the leader needs in order to commit a later configuration', async () => {
+    const { servers, leader, follower } = await startServers(3);
+    const { time } = servers;
+    const [removed] = servers.all.filter((server) => server !== leader && server !== follower);
+    if (removed === undefined) throw new Error('there is no third server');
+    await servers.leaveBehind(leader, follower);
+    await time.result(leader.raft.addNonvoter('absent', 'absent', 0, { unchecked: true }));
+    leader.raft.removeServer(removed.node.id, 0, { unchecked: true });
+    await time.pass(5);
+    await removed.stop();
+    // After the restart, the leader has applied neither change, and only `follower` can help.
+    leader.crash();
+    await leader.restart();
+    await time.until(() => follower.count('swap') === 1);
+    await servers.write(leader);
+    await time.until(() => follower.items.length === servers.acknowledged.length);
+    expect(follower.raft.getConfiguration().configuration()).toEqual(
+      leader.raft.getConfiguration().configuration(),
+    );
+  });
+
   it('excludes commands applied after it was opened', async () => {
     const { servers, leader } = await startServers(1);
     const backup = await servers.backup(leader);

@@ -6,7 +6,7 @@ import { asError } from '../../errors.ts';
 import { type OpenSnapshot, SnapshotVersionMax, snapshotName } from '../../ports/snapshot.ts';
 import type { NodeContext } from '../context.ts';
 import type { FsmLoop } from '../fsm/fsm-loop.ts';
-import { configurationAt } from '../fsm/snapshot-configuration.ts';
+import { findConfigurationAt } from '../fsm/snapshot-configuration.ts';
 import { type SnapshotStream, STREAM_CHUNK_BYTES, timeSliced } from '../fsm/snapshot-stream.ts';
 import type { DurableState } from './durable-state.ts';
 
@@ -63,7 +63,7 @@ export class FullSnapshots {
         const { maxBytes } = this.#durable;
         return { maxBytes, counted: await take(maxBytes !== null), read: await take(false) };
       });
-      const { clusterID, ...members } = await configurationAt(this.#context, index);
+      const { clusterID, ...members } = await findConfigurationAt(this.#context, index);
       node.log.info({ index }, 'measuring full snapshot size');
       const digest = new StreamDigest();
       for await (const chunk of chunksOf(snapshot.counted)) {

@@ -1,6 +1,7 @@
 import { RaftError } from '../../../internal/raft-error.ts';
+import { configurationOf } from '../../core/membership/configuration-entries.ts';
 import type { NewSnapshot } from '../../core/state-parts.ts';
-import { ErrRaftShutdown } from '../../errors.ts';
+import { ErrRaftShutdown, hasCode } from '../../errors.ts';
 import type { NodeContext } from '../context.ts';
 
 /** The configuration and the cluster ID that a snapshot contains. */
@@ -21,6 +22,48 @@ export async function configurationAt(
   });
   if (index >= members.configurationIndex) return members;
   throw snapshotTooEarly(members.configurationIndex, index);
+}
+
+/**
+ * Like {@link configurationAt}, but reads a superseded configuration from the stores instead of
+ * rejecting. A new leader may be unable to apply the later one until a follower has its snapshot.
+ */
+export async function findConfigurationAt(
+  context: NodeContext,
+  index: number,
+): Promise<SnapshotConfiguration> {
+  try {
+    return await configurationAt(context, index);
+  } catch (error) {
+    if (!hasCode(error, 'ERR_SNAPSHOT_TOO_EARLY')) throw error;
+    const stored = await readConfigurationAt(context, index);
+    if (stored === null) throw error;
+    return stored;
+  }
+}
+
+/** Reads the last configuration up to an applied `index`; null if a snapshot has passed it. */
+async function readConfigurationAt(
+  { node, entries, parts }: NodeContext,
+  index: number,
+): Promise<SnapshotConfiguration | null> {
+  const { snapshotIndex, clusterID } = node;
+  if (snapshotIndex > index) return null;
+  const base = (await parts.snaps.list()).find((meta) => meta.index === snapshotIndex);
+  let found = base && {
+    configuration: base.configuration,
+    configurationIndex: base.configurationIndex,
+  };
+  for (let next = snapshotIndex + 1; next <= index; ) {
+    const batch = await entries.read(next, index, parts.limits.scanBatchBytes);
+    if (batch.length === 0) return null;
+    for (const entry of batch) {
+      const configuration = configurationOf(node, entry);
+      if (configuration !== null) found = { configuration, configurationIndex: entry.index };
+    }
+    next += batch.length;
+  }
+  return found === undefined ? null : { ...found, clusterID };
 }
 
 /** The error for a snapshot at `index`, which precedes the latest configuration. */
