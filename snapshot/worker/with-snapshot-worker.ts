@@ -1,15 +1,18 @@
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { types } from 'node:util';
 import { assertOptions, describe, throwInvalid } from '../../internal/checks.ts';
 import { assertNotBundled } from '../../internal/files/platform.ts';
+import { forwardTo } from '../../internal/forward-to.ts';
 import { isPlainObject } from '../../internal/type-guards.ts';
 import { integerInRange, optional } from '../../internal/validators.ts';
 import { performStep, wrapError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { setSnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
+import { watchSnapshotCalls } from '../../raft/runtime/fsm/unisolated-snapshots.ts';
 import { importFactory } from './fsm-module.ts';
 import { SnapshotThread } from './thread.ts';
-import { WorkerBuilder } from './worker-builder.ts';
+import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';
 
 /** Options for the thread that {@link withSnapshotWorker} starts. */
 export interface SnapshotWorkerOptions {
@@ -33,7 +36,8 @@ const unusedThreads = new FinalizationRegistry<SnapshotThread>((thread) => void 
  * For each snapshot (§7 of the paper, §5.1 of the thesis), the worker creates a second FSM, restores
  * the previous snapshot, replays the log and calls the FSM's own `snapshot` and `persist`. The
  * snapshot format does not change. If a build fails, the node logs a warning and snapshots the live
- * FSM on the main thread instead.
+ * FSM on the main thread instead. It does the same if you wrap the result or replace its methods, so
+ * add wrappers inside the module's factory.
  *
  * **A build needs memory for a second copy of the state, and applies every command a second time.**
  * The FSM must keep all its state in memory, change that state only through the log and `restore`,
@@ -72,7 +76,9 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
   const failure = `failed to create an FSM from ${source.url}`;
   const fsm = await performStep('ERR_SNAPSHOT_WORKER', failure, async () => {
     const createFSM = await importFactory<T>(source);
-    return createFSM();
+    const live = asModifiable(await createFSM());
+    watchSnapshotCalls(live);
+    return live;
   });
   const thread = await performStep('ERR_SNAPSHOT_WORKER', 'failed to start a worker thread', () =>
     SnapshotThread.start({ concurrentTasks: 1, maxHeapMiB }),
@@ -83,9 +89,24 @@ export async function withSnapshotWorker<T extends FSM = FSM>(
     await thread.terminate();
     throw wrapError('ERR_SNAPSHOT_WORKER', `${failure} in the worker thread`, error);
   }
-  setSnapshotBuilder(fsm, new WorkerBuilder(thread));
+  setSnapshotBuilder(fsm, new WorkerBuilder(thread, fsm));
   unusedThreads.register(fsm, thread);
   return fsm;
+}
+
+/**
+ * Returns `fsm` if its methods can safely be replaced, or else an object that forwards to it. A
+ * frozen or sealed FSM rejects the change, and a proxy would pass it on to its target.
+ */
+function asModifiable<T extends FSM>(fsm: T): T {
+  if (Object.isExtensible(fsm) && !types.isProxy(fsm)) return fsm;
+  const forwarder = forwardTo(fsm);
+  // These are own properties so that they keep their identity, which `WorkerBuilder` checks.
+  const methods = FSM_METHODS.filter((name) => name in fsm).map((name) => [
+    name,
+    Reflect.get(forwarder, name),
+  ]);
+  return Object.setPrototypeOf(Object.fromEntries(methods), forwarder);
 }
 
 function moduleURL(module: unknown): string {

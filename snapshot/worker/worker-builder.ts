@@ -1,6 +1,7 @@
 import { MessageChannel } from 'node:worker_threads';
 import { onAbort } from '../../internal/abort.ts';
 import { asError } from '../../raft/errors.ts';
+import type { FSM } from '../../raft/ports/fsm.ts';
 import type { SnapshotBuild, SnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
 import { CHUNK_BYTES, FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import { isWorkerSnapshotSink } from '../file/state-file.ts';
@@ -13,17 +14,41 @@ import {
 } from './protocol.ts';
 import type { SnapshotThread } from './thread.ts';
 
+/** The methods that determine what a snapshot contains. */
+export const FSM_METHODS = ['apply', 'applyBatch', 'storeConfiguration', 'snapshot', 'restore'];
+
 /** The main thread's side of a snapshot worker: starts builds and serves their requests. */
 export class WorkerBuilder implements SnapshotBuilder {
   readonly #thread: SnapshotThread;
+  readonly #fsm: FSM;
+  readonly #originalMethods: ReadonlyMap<string, unknown>;
+  #replacedMethod: Error | null = null;
 
-  /** @param thread has already loaded the FSM module */
-  constructor(thread: SnapshotThread) {
+  /**
+   * @param thread has already loaded the FSM module
+   * @param fsm the live FSM, before the application has had access to it
+   */
+  constructor(thread: SnapshotThread, fsm: FSM) {
     this.#thread = thread;
+    this.#fsm = fsm;
+    this.#originalMethods = new Map(FSM_METHODS.map((name) => [name, Reflect.get(fsm, name)]));
   }
 
   get failure(): Error | null {
-    return this.#thread.failure;
+    this.#replacedMethod ??= this.#findReplacedMethod();
+    return this.#thread.failure ?? this.#replacedMethod;
+  }
+
+  /** The worker's FSM would not reproduce the effects of a method that the application patched. */
+  #findReplacedMethod(): Error | null {
+    for (const [name, method] of this.#originalMethods) {
+      if (Reflect.get(this.#fsm, name) === method) continue;
+      return new Error(
+        `the FSM's ${name}() was replaced after withSnapshotWorker() returned, so the worker ` +
+          "thread's FSM may behave differently; replace it inside the module's factory instead",
+      );
+    }
+    return null;
   }
 
   async build(build: SnapshotBuild): Promise<void> {

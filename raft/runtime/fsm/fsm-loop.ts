@@ -223,8 +223,10 @@ export class FsmLoop {
 
   /** Captures the state for the snapshot store: a snapshot, or a checkpoint for a durable FSM. */
   takeSnapshot(): Promise<CapturedState> {
-    const { durable, fail, stopSignal } = this.#context;
-    return this.capture(() => durable?.checkpoint(fail) ?? snapshotLiveFSM(this.#fsm, stopSignal));
+    const { durable, fail, node, stopSignal } = this.#context;
+    return this.capture(
+      () => durable?.checkpoint(fail) ?? snapshotLiveFSM(this.#fsm, stopSignal, node.log),
+    );
   }
 
   /** Calls `take` between two batches, once log replay has caught up with every database. */

@@ -1,9 +1,12 @@
+import { forwardTo } from '../../../internal/forward-to.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { assertBytes } from '../../../internal/validators.ts';
 import { asError, throwIfError } from '../../errors.ts';
-import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
+import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
+import { callSnapshot } from './unisolated-snapshots.ts';
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
 class WriteTracker {
@@ -51,18 +54,6 @@ class WriteTracker {
       );
     }
   }
-}
-
-/** Forwards the members that a custom sink adds to `SnapshotSink`, which may use private fields. */
-function forwardTo(sink: SnapshotSink): object {
-  // The target inherits from the sink: a proxy cannot replace the methods of a frozen target.
-  return new Proxy(Object.create(sink), {
-    set: (_, name, value) => Reflect.set(sink, name, value),
-    get(_, name) {
-      const value: unknown = Reflect.get(sink, name);
-      return typeof value === 'function' && name !== 'constructor' ? value.bind(sink) : value;
-    },
-  });
 }
 
 /**
@@ -115,11 +106,24 @@ export async function persistInto(
  * Calls `snapshot()` on the node's own FSM. The caller must not apply entries until this settles.
  *
  * An FSM with a snapshot builder need not isolate its snapshots from later commands, because the
- * builder applies none during `persist`. Such an FSM is therefore persisted to memory right away.
+ * builder applies none during `persist`. Such an FSM is therefore persisted to memory right away,
+ * and so is a wrapper around it.
+ *
+ * @param log receives a warning if a wrapper keeps the node from using the builder
  */
-export async function snapshotLiveFSM(fsm: FSM, stopSignal: AbortSignal): Promise<FSMSnapshot> {
-  const snapshot = checkSnapshot(await fsm.snapshot());
-  if (snapshotBuilderOf(fsm) === null) return snapshot;
+export async function snapshotLiveFSM(
+  fsm: FSM,
+  stopSignal: AbortSignal,
+  log?: Logger,
+): Promise<FSMSnapshot> {
+  const { snapshot, isIsolated } = await callSnapshot(fsm);
+  if (isIsolated) return snapshot;
+  if (snapshotBuilderOf(fsm) === null) {
+    const reason =
+      'the FSM passed to newRaft() wraps the result of withSnapshotWorker(); ' +
+      "add the wrapper inside the module's factory instead";
+    log?.warn({ reason }, 'snapshot worker bypassed, taking a snapshot on the main thread');
+  }
 
   const chunks: Uint8Array[] = [];
   const memorySink: SnapshotSink = {

@@ -1,0 +1,35 @@
+/**
+ * An FSM with a snapshot builder may read its live state in `persist`, so commands must wait until
+ * `persist` has finished. A hand-written wrapper hides such an FSM from the node, but it still calls
+ * the FSM's `snapshot()`. This module detects that call, whatever the wrapper does with its result.
+ */
+import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
+import { snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
+
+/**
+ * The number of calls to a watched `snapshot()` that no node made directly. All nodes share it: a
+ * node that counts another node's call only pauses its commands unnecessarily.
+ */
+let indirectCalls = 0;
+
+/** Makes calls to `fsm.snapshot()` visible to {@link callSnapshot}. `fsm` must be extensible. */
+export function watchSnapshotCalls(fsm: FSM): void {
+  const original = fsm.snapshot;
+  function snapshot(this: FSM): ReturnType<FSM['snapshot']> {
+    indirectCalls += 1;
+    return original.call(this);
+  }
+  Object.defineProperty(fsm, 'snapshot', { value: snapshot, writable: true, configurable: true });
+}
+
+/** Calls `fsm.snapshot()`. `isIsolated` is false if later commands could change the snapshot. */
+export async function callSnapshot(
+  fsm: FSM,
+): Promise<{ snapshot: FSMSnapshot; isIsolated: boolean }> {
+  const before = indirectCalls;
+  const result = fsm.snapshot();
+  const hasBuilder = snapshotBuilderOf(fsm) !== null;
+  if (hasBuilder) indirectCalls = before;
+  const snapshot = checkSnapshot(await result);
+  return { snapshot, isIsolated: !hasBuilder && indirectCalls === before };
+}
