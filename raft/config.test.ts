@@ -63,6 +63,14 @@ describe('validateConfig', () => {
     [{ leaderLeaseTimeout: 4.9 }, 'LeaderLeaseTimeout is too low'],
     [{ diskTimeout: 4.9 }, 'DiskTimeout is too low'],
     [
+      { restoreGracePeriod: -1 },
+      'expected RestoreGracePeriod in milliseconds, from 0 to 86400000, got -1',
+    ],
+    [
+      { restoreGracePeriod: 6e10 },
+      'expected RestoreGracePeriod in milliseconds, from 0 to 86400000, got 60000000000',
+    ],
+    [
       { electionTimeout: 1e9 },
       'expected ElectionTimeout in milliseconds, up to 86400000, got 1000000000: convert Go durations from nanoseconds',
     ],
@@ -126,6 +134,7 @@ describe('validateConfig', () => {
   it.each([
     [{ heartbeatTimeout: Number.NaN }, 'heartbeatTimeout must be a finite number, got NaN'],
     [{ snapshotInterval: Number.POSITIVE_INFINITY }, /snapshotInterval must be a finite/],
+    [{ restoreGracePeriod: Number.NaN }, 'restoreGracePeriod must be a finite number, got NaN'],
     [{ diskTimeout: Number.NaN }, 'diskTimeout must be a finite number, got NaN'],
     [{ electionTimeoutMax: '2s' }, 'electionTimeoutMax must be a finite number, got "2s"'],
     [{ commitTimeout: '50' }, 'commitTimeout must be a finite number, got "50"'],

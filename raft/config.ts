@@ -41,6 +41,9 @@ export const SuggestedMaxDataSize = 512 * 1024;
 /** Default limit for the size of a command, in bytes. */
 export const DEFAULT_MAX_COMMAND_BYTES = 8 * 1024 * 1024;
 
+/** Default for `Config.restoreGracePeriod`. */
+export const DEFAULT_RESTORE_GRACE_MS = 60_000;
+
 /**
  * The settings of one Raft node: its ID, timeouts, snapshot policy, logging and metrics. Cluster
  * membership is a separate type, `Configuration`.
@@ -157,6 +160,14 @@ export interface Config {
    * or 10,000, whichever is greater. No Go equivalent.
    */
   diskTimeout?: number;
+  /**
+   * How long this server tolerates silence during `restore()`, in milliseconds, because an FSM may
+   * block the event loop while it loads a backup. A follower postpones elections for this long
+   * after a leader announces a restore, unless pre-vote is disabled. A leader waits this long for
+   * its followers. If the leader is partitioned during a restore, the cluster is unavailable for
+   * about this long. From 0 to 86,400,000. Default: 60,000. No Go equivalent.
+   */
+  restoreGracePeriod?: number;
   /**
    * Notifies followers of a commit immediately, rather than with the next entries or after
    * `commitTimeout`. Useful for follower reads. Costs one small message per follower after each
@@ -294,6 +305,7 @@ const VALIDATORS: Readonly<Record<keyof Config, Validator<unknown>>> = {
   electionTimeoutMax: optional(assertFiniteNumber),
   slowApplyThreshold: optional(assertFiniteNumber),
   diskTimeout: optional(assertFiniteNumber),
+  restoreGracePeriod: optional(assertFiniteNumber),
   eagerCommit: flag,
   meter: withMethods(...METER_METHODS),
   maxCommandSize: optional(integerInRange(1, MAX_RAW_BYTES)),
@@ -348,6 +360,11 @@ export function validateConfig(config: Config): void {
   if (config.leaderLeaseTimeout < 5) throw invalidConfig('LeaderLeaseTimeout is too low');
   if ((config.diskTimeout ?? 5) < 5) throw invalidConfig('DiskTimeout is too low');
   if ((config.slowApplyThreshold ?? 0) < 0) throw invalidConfig('SlowApplyThreshold is too low');
+  const { restoreGracePeriod = DEFAULT_RESTORE_GRACE_MS } = config;
+  if (restoreGracePeriod < 0 || restoreGracePeriod > MAX_ELECTION_TIMEOUT_MS) {
+    const text = `expected RestoreGracePeriod in milliseconds, from 0 to ${MAX_ELECTION_TIMEOUT_MS}`;
+    throw invalidConfig(`${text}, got ${restoreGracePeriod}`);
+  }
   if (config.leaderLeaseTimeout > config.heartbeatTimeout) {
     throw invalidConfig(
       `LeaderLeaseTimeout (${formatDuration(config.leaderLeaseTimeout)}) cannot be larger than ` +

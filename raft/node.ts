@@ -292,6 +292,10 @@ export interface RaftNode {
    * {@link ErrAbortedByRestore}; new ones wait for the restore to finish, subject to their own
    * timeouts. The snapshot's membership is ignored (§7). Go: `Raft.Restore`.
    *
+   * The FSM may block the event loop for up to `Config.restoreGracePeriod` while it restores. If the
+   * leader is deposed meanwhile, it stops with `ERR_RESTORE_INTERRUPTED`, and returns to its
+   * previous state when it is restarted.
+   *
    * A restore is atomic in a single-voter cluster, so restore there and add the other servers
    * afterwards. If the node crashes, or an error leaves the outcome unknown, retry on the leader.
    *

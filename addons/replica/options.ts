@@ -23,6 +23,7 @@ export const CONFIG_KEYS = [
   'electionTimeout',
   'leaderLeaseTimeout',
   'diskTimeout',
+  'restoreGracePeriod',
   'snapshotInterval',
   'snapshotThreshold',
   'trailingLogs',
@@ -192,7 +193,8 @@ export interface AllReplicaOptions<
    * `defaultConfig()`, except for `logLevel`. If set, `logLevel` applies to Raft, the replica and
    * gossip; otherwise Raft logs at "WARN" and the others at "INFO". It is ignored with `logger`.
    *
-   * - Timeouts: `heartbeatTimeout`, `electionTimeout`, `leaderLeaseTimeout`, `diskTimeout`
+   * - Timeouts: `heartbeatTimeout`, `electionTimeout`, `leaderLeaseTimeout`, `diskTimeout`,
+   *   `restoreGracePeriod`
    * - Snapshots: `snapshotInterval`, `snapshotThreshold`, `trailingLogs`
    * - Commands: `maxCommandSize` (4,096 or more), `maxAppendEntries`, `skipEntries`
    * - Logs and metrics: `logLevel`, `slowApplyThreshold`, `meter`

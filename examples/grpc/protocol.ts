@@ -35,6 +35,7 @@ const MESSAGES = `
     uint64 prevLogTerm = 5;
     repeated Entry entries = 6;
     uint64 leaderCommitIndex = 7;
+    bool restoring = 1000;
   }
   message AppendEntriesResponse {
     Header rpcHeader = 1;

@@ -1,4 +1,6 @@
+import { formatDuration } from '../../internal/time/duration.ts';
 import { hasVote } from '../configuration.ts';
+import type { AppendEntriesRequest } from '../ports/messages.ts';
 import type { Effects } from './effect.ts';
 import { campaign } from './election/election.ts';
 import type { Now } from './input.ts';
@@ -21,6 +23,15 @@ export function recordLeaderContact(node: NodeState, nowMs: number): void {
   if (contact.term !== term) node.contact = { term };
   else if (nowMs - lastContactMs >= config.heartbeatTimeoutMs) contact.silenceEndedMs = nowMs;
   node.lastContactMs = nowMs;
+}
+
+/**
+ * Records whether a current-term heartbeat from the known leader announces a restore. The flag is
+ * ignored without pre-vote: a follower that missed it would keep raising its term, while the others
+ * refused to vote.
+ */
+export function recordRestoreFlag(node: NodeState, heartbeat: AppendEntriesRequest): void {
+  node.isLeaderRestoring = node.config.preVote && heartbeat.restoring === true;
 }
 
 /**
@@ -93,6 +104,12 @@ export function onHeartbeatTimeout(node: NodeState, now: Now, out: Effects): voi
   out.setTimer('heartbeat', waitMs);
 
   const { leaderAddress, leaderID } = node;
+  if (node.isLeaderRestoring && silentMs < node.config.restoreGraceMs) {
+    const remaining = formatDuration(Math.round(node.config.restoreGraceMs - silentMs));
+    const fields = { 'leader-id': leaderID, remaining };
+    node.log.warn(fields, 'leader is silent while restoring a snapshot, postponing election');
+    return;
+  }
   out.push({ kind: 'observe', data: { kind: 'HeartbeatTimeoutObservation' } });
   setLeader(node, '', '', out);
   const reason = reasonNotToCampaign(node);

@@ -162,6 +162,13 @@ export type PeerInput =
       /** How late the timer fired: the process was suspended for that time. */
       readonly lateMs: number;
     }
+  /** The restore `restoreID` needs a quorum check, which settles `requestID`. */
+  | {
+      readonly kind: 'verifyRestore';
+      readonly leadership: Leadership;
+      readonly restoreID: RequestID;
+      readonly requestID: RequestID;
+    }
   /** A store operation has been queued for the thread pool for longer than the disk timeout. */
   | { readonly kind: 'storesBlocked'; readonly leadership: Leadership }
   | ({ readonly kind: 'appendSent'; readonly epoch: number; readonly count: number } & WithPeer)

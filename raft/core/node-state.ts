@@ -30,6 +30,8 @@ export interface CoreConfig {
   readonly commitTimeoutMs: number;
   readonly eagerCommit: boolean;
   readonly leaderLeaseTimeoutMs: number;
+  /** How long silence is tolerated during a user restore. */
+  readonly restoreGraceMs: number;
   readonly maxAppendEntries: number;
   /** Maximum number of requests in flight to one follower. */
   readonly maxInFlight: number;
@@ -123,6 +125,8 @@ export class NodeState {
   lastContactMs: number | undefined;
   /** A follower logs only once per term why it does not campaign. */
   warnedNoElection = false;
+  /** The known leader's last heartbeat announced a restore, which may block its event loop. */
+  isLeaderRestoring = false;
   /** The last leader declared dead by fast failover. */
   deadLeader: DeadLeader | null = null;
 

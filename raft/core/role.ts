@@ -15,6 +15,7 @@ export function setLeader(
   out: Effects,
 ): void {
   if (node.leaderAddress === address && node.leaderID === id) return;
+  node.isLeaderRestoring = false;
   if (id !== '') node.termLeader = { term: node.currentTerm, id };
   node.leaderAddress = address;
   node.leaderID = id;

@@ -163,6 +163,13 @@ export class Leadership {
   removal: Removal | null = null;
   transfer: Transfer | null = null;
   restore: UserRestore | null = null;
+  /** Set after a restore: followers may be silent while they load the snapshot. */
+  restoreGrace: RestoreGrace | null = null;
+
+  /** True while heartbeats ask the followers to postpone elections. */
+  get announcesRestore(): boolean {
+    return this.restore !== null && this.restore.verifyID !== null;
+  }
 
   constructor(term: number, commitment: Commitment) {
     this.term = term;
@@ -310,4 +317,16 @@ export interface UserRestore {
   readonly index: number;
   /** The FSM is being restored, which cannot be undone. */
   isStoring: boolean;
+  /**
+   * The latest quorum check, or null while the snapshot is being copied. From the first check on,
+   * heartbeats announce the restore.
+   */
+  verifyID: RequestID | null;
+}
+
+/** The period after a restore in which the leader does not check its lease. */
+export interface RestoreGrace {
+  /** The no-op that follows the restore. The period ends one lease after it commits. */
+  readonly noopIndex: number;
+  deadlineMs: number;
 }

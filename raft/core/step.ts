@@ -19,7 +19,7 @@ import {
   onTransfer,
   onTransferTimeout,
 } from './election/leadership-transfer.ts';
-import { onLeaseTimeout } from './election/lease.ts';
+import { onLeaseTimeout, shortenRestoreGrace } from './election/lease.ts';
 import { onRequestPreVote } from './election/pre-vote.ts';
 import { onRequestVote } from './election/request-vote.ts';
 import { onReadFailed, onResign, onStoresBlocked } from './election/resign.ts';
@@ -63,7 +63,12 @@ import { becomeFollower, becomeShutdown, enterFollower } from './role.ts';
 import type { InputOf, PeerRule, Rule } from './rule.ts';
 import { onSnapshotConfiguration, onSnapshotTaken } from './snapshot/compaction.ts';
 import { onInstallSnapshot, onSnapshotReceived } from './snapshot/install-snapshot.ts';
-import { onRestore, onRestoreStored, onRestoreWritten } from './snapshot/restore.ts';
+import {
+  onRestore,
+  onRestoreStored,
+  onRestoreWritten,
+  onVerifyRestore,
+} from './snapshot/restore.ts';
 import { followNewerTerm } from './term.ts';
 
 /** The handler for each main-lane input. */
@@ -169,6 +174,7 @@ function onCommitAdvanced(
   const { commitIndex: before } = node;
   if (commitIndex <= before) return;
   applyCommitted(node, commitIndex, out);
+  shortenRestoreGrace(node, leadership, now);
   startDeferredReads(node, leadership, out);
   sendCommitIndex(node, leadership, out);
   if (leadership.mustAnnounce) {
@@ -233,6 +239,7 @@ const peerRules: { readonly [K in PeerInput['kind']]: PeerRule<K> } = {
     out.push({ kind: 'post', input: { kind: 'commitAdvanced', leadership } });
   },
   leaseTimer: onLeaseTimeout,
+  verifyRestore: onVerifyRestore,
   storesBlocked: onStoresBlocked,
   appendSent: onAppendSent,
   senderReady: onSenderReady,

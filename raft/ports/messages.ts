@@ -76,6 +76,11 @@ export class AppendEntriesRequest extends RPCMessage {
   readonly entries: readonly Log[] | null;
   /** The leader's commit index. */
   readonly leaderCommitIndex: number;
+  /**
+   * True on the heartbeats of a leader that is restoring a backup, and absent otherwise. It asks
+   * the follower to postpone elections. Not in Go, which ignores the field.
+   */
+  declare readonly restoring?: boolean;
 
   constructor(fields: MessageFields<AppendEntriesRequest>) {
     super(fields.rpcHeader);
@@ -85,6 +90,7 @@ export class AppendEntriesRequest extends RPCMessage {
     this.prevLogTerm = fields.prevLogTerm ?? 0;
     this.entries = fields.entries ?? null;
     this.leaderCommitIndex = fields.leaderCommitIndex ?? 0;
+    if (fields.restoring === true) this.restoring = true;
   }
 }
 

@@ -122,7 +122,7 @@ export class NodeRunner implements NodeContext {
     this.entries = new Entries(this.parts.logs, this.watchdog, userParts.limits);
     this.fsm = new FsmLoop(this, () => this.#main.wake(), started.snapshot);
     this.#receiver = new SnapshotReceiver(this, this.fsm, this.#writer);
-    this.restores = new UserRestores(this, this.#receiver, () => this.snapshots.take());
+    this.restores = new UserRestores(this, this.#receiver, this.fsm, () => this.snapshots.take());
     this.#peers = new PeerSenders(this);
     this.fullSnapshots = durable && new FullSnapshots(this, this.fsm, durable);
     const snapshotSender = new SnapshotSender(this, this.fullSnapshots);

@@ -1,7 +1,7 @@
 import { utf8 } from '../../internal/bytes.ts';
 import { requireSync } from '../../internal/callbacks.ts';
 import { invalidConfig } from '../../internal/checks.ts';
-import type { Config } from '../config.ts';
+import { type Config, DEFAULT_RESTORE_GRACE_MS } from '../config.ts';
 import type { CoreConfig, Self } from '../core/node-state.ts';
 import type { FSM } from '../ports/fsm.ts';
 import type { LogStore } from '../ports/log.ts';
@@ -59,6 +59,7 @@ export function coreConfigOf(config: Config, preVote: boolean, limits: NodeLimit
     commitTimeoutMs: config.commitTimeout,
     eagerCommit: config.eagerCommit ?? false,
     leaderLeaseTimeoutMs: config.leaderLeaseTimeout,
+    restoreGraceMs: config.restoreGracePeriod ?? DEFAULT_RESTORE_GRACE_MS,
     maxAppendEntries: config.maxAppendEntries,
     maxInFlight: limits.pipelinedRequests,
     trailingLogs: config.trailingLogs,

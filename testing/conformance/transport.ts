@@ -172,6 +172,13 @@ const rpcChecks: Checks<TransportPair> = {
     );
   },
 
+  'preserves the restoring flag of a heartbeat': ({ caller, server }) => {
+    const request = new AppendEntriesRequest({ rpcHeader, term: 1, restoring: true });
+    return assertRoundTrip(server, request, appendResponse(1), (args) =>
+      caller.appendEntries('id', server.localAddr(), args),
+    );
+  },
+
   async 'fails a call that receives both a response and an error'({ caller, server }) {
     const failing = expectFailure('the call', () =>
       caller.appendEntries('id', server.localAddr(), appendRequest()),

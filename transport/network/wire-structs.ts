@@ -200,6 +200,15 @@ export const structs = {
     uint('PrevLogTerm', 'prevLogTerm'),
     entries,
     uint('LeaderCommitIndex', 'leaderCommitIndex'),
+    // Not part of Go's struct.
+    {
+      key: 'Restoring',
+      write: (to) => to.bool(true),
+      read: (from, into) => {
+        into.restoring = from.bool();
+      },
+      isAbsent: ({ restoring }) => restoring !== true,
+    },
   ]),
   AppendEntriesResponse: new Struct<MessageDraft<AppendEntriesResponse>>([
     ...header,

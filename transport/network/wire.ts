@@ -84,7 +84,8 @@ function matchesCached(request: AppendEntriesRequest, cached: CachedRequest): bo
     request.leader === cached.request.leader &&
     request.prevLogEntry === cached.request.prevLogEntry &&
     request.prevLogTerm === cached.request.prevLogTerm &&
-    request.leaderCommitIndex === cached.request.leaderCommitIndex
+    request.leaderCommitIndex === cached.request.leaderCommitIndex &&
+    request.restoring === cached.request.restoring
   );
 }
 

@@ -15,7 +15,7 @@ export const snapshotMutants: readonly Mutant[] = [
     name: 'restore-without-quorum',
     title: 'a leader restores a backup without asking a majority first (rule 10)',
     file: 'raft/runtime/fsm/user-restore.ts',
-    find: 'await this.#verifyLeader();',
+    find: 'await this.#verifyLeader(requestID);',
     replace: '',
     search: 'raft',
     test: 'raft/behaviour/snapshot/user-restore.test.ts',

@@ -101,7 +101,10 @@ describe('a leader that steps down', () => {
       nodes.isolate(leader);
       gate.open();
       await time.pass(20);
-      expect(notifications()).toEqual({ ...FOLLOWER_STATE, observed: [] });
+      // A deposed leader stops if its FSM holds a backup that it may no longer store.
+      const stopped = { state: RaftState.Shutdown, leader: '', observed: [RaftState.Shutdown] };
+      const unchanged = { ...FOLLOWER_STATE, observed: [] };
+      expect(notifications()).toEqual(blockFSM === beginRestore ? stopped : unchanged);
       await nodes.close();
     },
   );

@@ -7,6 +7,7 @@ import { ErrLeadershipLost } from '../../errors.ts';
 import type { Future } from '../../future.ts';
 
 const BACKUP = ['from', 'the', 'backup'];
+const config = { restoreGracePeriod: 100 };
 
 function restore({ raft }: TestNode, index = 100): Future<void> {
   const bytes = utf8(JSON.stringify(BACKUP));
@@ -18,14 +19,19 @@ function restore({ raft }: TestNode, index = 100): Future<void> {
   return raft.restore(meta, read());
 }
 
-/** Restores the backup on the leader, and partitions it before the restore replicates. */
+/** Restores the backup on the leader, and partitions it just after its last quorum check. */
 async function interrupt(cluster: TestCluster, leader: TestNode): Promise<void> {
-  const { fsm } = leader;
-  const restoreState = fsm.restore.bind(fsm);
-  fsm.restore = (reader) => {
-    fsm.restore = restoreState;
-    cluster.isolate(leader);
-    return restoreState(reader);
+  const { snaps } = leader;
+  const create = snaps.create.bind(snaps);
+  snaps.create = async (...args) => {
+    snaps.create = create;
+    const sink = await create(...args);
+    const close = sink.close.bind(sink);
+    sink.close = () => {
+      cluster.isolate(leader);
+      return close();
+    };
+    return sink;
   };
   expect(await cluster.time.error(restore(leader))).toBe(ErrLeadershipLost);
   expect(leader.applied).toEqual(BACKUP);
@@ -35,7 +41,7 @@ async function interrupt(cluster: TestCluster, leader: TestNode): Promise<void> 
  * Builds a cluster in which `interruptions` successive leaders each hold an unreplicated restore.
  */
 async function afterInterruptions(size: number, interruptions: number) {
-  const { nodes: cluster, leader: first } = await startWithLeader(size);
+  const { nodes: cluster, leader: first } = await startWithLeader(size, { config });
   const restored: TestNode[] = [];
   let leader = first;
   let others = cluster.nodes;

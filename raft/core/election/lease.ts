@@ -1,6 +1,7 @@
 import { formatDuration } from '../../../internal/time/duration.ts';
 import { votersOf } from '../../configuration.ts';
 import type { Effects } from '../effect.ts';
+import type { Now } from '../input.ts';
 import type { NodeState } from '../node-state.ts';
 import { quorumSize } from '../quorum.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
@@ -25,6 +26,9 @@ export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
   const leaseMs = node.config.leaderLeaseTimeoutMs;
   // Stepping down now would let the next leader reuse the index that the restored snapshot skips.
   if (leadership.restore?.isStoring) return out.setTimer('lease', leaseMs);
+  const graceMs = (leadership.restoreGrace?.deadlineMs ?? nowMs) - nowMs;
+  if (graceMs > 0) return out.setTimer('lease', Math.min(graceMs, leaseMs));
+  leadership.restoreGrace = null;
   // A sole voter is its own quorum until it has committed the entry that adds a second one.
   if (node.commitIndex < leadership.commitment.soleVoterIndex)
     return out.setTimer('lease', leaseMs);
@@ -61,6 +65,16 @@ export const onLeaseTimeout: PeerRule<'leaseTimer'> = (node, timer, out) => {
     resign({ kind: 'resign', leadership }, out);
   }
 };
+
+/**
+ * Ends the grace period of a restore one lease after its no-op commits. It cannot end at once,
+ * because the reply that caused the commit may be too old to renew the lease.
+ */
+export function shortenRestoreGrace(node: NodeState, leadership: Leadership, now: Now): void {
+  const { restoreGrace: grace } = leadership;
+  if (grace === null || node.commitIndex < grace.noopIndex) return;
+  grace.deadlineMs = Math.min(grace.deadlineMs, now.ms + node.config.leaderLeaseTimeoutMs);
+}
 
 /** Sends heartbeats now, and checks again after the longest heartbeat interval. */
 function recheckAfterPause(node: NodeState, leadership: Leadership, out: Effects): void {

@@ -57,8 +57,8 @@ function hasRecentPreVote({ deadLeader: dead, currentTerm, config }: NodeState, 
 }
 
 /**
- * Replies whether this server would grant a vote. Stores nothing and changes no state; a pre-vote
- * does not count as contact with a leader. Go: `requestPreVote`.
+ * Replies whether this server would grant a vote. Stores nothing, and does not count as contact
+ * with a leader. Go: `requestPreVote`.
  */
 export const onRequestPreVote: Rule<'requestPreVote'> = (
   node,
@@ -67,6 +67,10 @@ export const onRequestPreVote: Rule<'requestPreVote'> = (
   out,
 ) => {
   out.push({ kind: 'observe', data: { kind: 'RequestPreVoteRequest', request } });
+  // A leader that campaigns for a later term is no longer restoring.
+  if (request.term > node.currentTerm && !hasAnotherLeader(node, senderOf(node.self, request))) {
+    node.isLeaderRestoring = false;
+  }
   const granted = shouldGrantPreVote(node, request, now);
   if (granted && request.term > node.currentTerm) {
     node.log.debug({}, 'received a requestPreVote with a newer term, grant the pre-vote');

@@ -1,4 +1,5 @@
 import { formatPeer, votersOf } from '../../configuration.ts';
+import { ErrLeadershipLost } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
 import type { NodeState } from '../node-state.ts';
 import { becomeFollower } from '../role.ts';
@@ -13,6 +14,9 @@ import { MAX_FAILURE_SCALE } from '../timers.ts';
 export function resign(input: InputOf<'resign' | 'newerTerm'>, out: Effects): void {
   input.leadership.isResigning = true;
   out.push({ kind: 'post', input });
+  // The main lane may be waiting for this quorum check, which can no longer succeed.
+  const verifyID = input.leadership.restore?.verifyID ?? null;
+  if (verifyID !== null) out.fail(verifyID, ErrLeadershipLost);
 }
 
 /** Steps down, unless this leadership has already ended. */

@@ -43,7 +43,7 @@ export function startDeferredReads(node: NodeState, leadership: Leadership, out:
 }
 
 /** Sends heartbeats to all voters. The read resolves when a quorum confirms the leadership. */
-function confirmLeadership(
+export function confirmLeadership(
   node: NodeState,
   leadership: Leadership,
   read: Omit<PendingRead, 'round'>,

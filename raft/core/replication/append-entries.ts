@@ -1,9 +1,18 @@
-import { type AppendEntriesRequest, AppendEntriesResponse } from '../../ports/messages.ts';
+import {
+  type AppendEntriesRequest,
+  AppendEntriesResponse,
+  isHeartbeat,
+} from '../../ports/messages.ts';
 import { assertCanTruncate, isNewerThanSnapshot } from '../admit/committed-entries.ts';
 import { comparisonStart } from '../admit/log-comparison.ts';
 import { applyCommitted } from '../apply.ts';
 import type { Effects } from '../effect.ts';
-import { clearStaleCampaignIndex, recordCampaignIndex, recordLeaderContact } from '../follower.ts';
+import {
+  clearStaleCampaignIndex,
+  recordCampaignIndex,
+  recordLeaderContact,
+  recordRestoreFlag,
+} from '../follower.ts';
 import { trackEntries, truncateLog } from '../membership/configuration-entries.ts';
 import { lastEntryOf, lastIndexOf, type NodeState, termOf } from '../node-state.ts';
 import type { Rule } from '../rule.ts';
@@ -20,6 +29,7 @@ export const onAppendEntries: Rule<'appendEntries'> = (node, { request, requestI
     return replyToAppendEntries(node, requestID, { success: false }, out);
   }
   followLeader(node, request, now, out);
+  if (isHeartbeat(request)) recordRestoreFlag(node, request);
   recordCampaignIndex(node, request.leaderCommitIndex, out);
   const lastLog = lastIndexOf(node);
   const rewindIndex = previousMatches(node, request) ? comparisonStart(node, request) : lastLog;

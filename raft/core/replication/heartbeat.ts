@@ -22,9 +22,10 @@ export function sendHeartbeat(node: NodeState, peer: Progress, out: Effects): vo
   out.push({ kind: 'sendHeartbeat', peer, round: peer.leadership.round, request });
 }
 
-function heartbeat({ self }: NodeState, { term }: Leadership): AppendEntriesRequest {
+function heartbeat({ self }: NodeState, leadership: Leadership): AppendEntriesRequest {
+  const { term, announcesRestore: restoring } = leadership;
   const leader = self.encodePeer(self.id, self.address);
-  return new AppendEntriesRequest({ rpcHeader: self.header, term, leader });
+  return new AppendEntriesRequest({ rpcHeader: self.header, term, leader, restoring });
 }
 
 /** A leader probing its own address omits its ID; otherwise it would reject its own request. */

@@ -126,13 +126,21 @@ export const onAppendReply: PeerRule<'appendReply'> = (node, sent, out) => {
 function onAppendAccepted(node: NodeState, sent: InputOf<'appendReply'>, out: Effects): void {
   const { peer } = sent;
   peer.failures = 0;
-  confirmRound(node, peer, sent.round, out);
+  confirmByReplication(node, peer, sent.round, out);
   if (peer.state === 'probe') peer.state = 'pipeline';
   // A server that is about to join may have every entry already, so nothing was sent.
   if (sent.count > 0 || peer.joining !== null) {
     advanceMatchIndex(peer, sent.prevIndex + sent.count, out);
   }
   maybeSendTimeoutNow(node, peer, sent.round, out);
+}
+
+/**
+ * Counts accepted entries or a snapshot as a confirmation of leadership, except during a restore.
+ * Its quorum check must prove that a majority has seen the flag, which only heartbeats carry.
+ */
+function confirmByReplication(node: NodeState, peer: Progress, round: number, out: Effects): void {
+  if (!peer.leadership.announcesRestore) confirmRound(node, peer, round, out);
 }
 
 /** Records that the follower has durably stored all entries up to `index`. */
@@ -195,7 +203,7 @@ export const onSnapshotReply: PeerRule<'snapshotReply'> = (node, sent, out) => {
   if (stepDownIfNewerTerm(node, peer, reply.term, out)) return;
   if (!reply.success) return backOff(peer, out);
   const isNew = sent.index > peer.matchIndex;
-  confirmRound(node, peer, sent.round, out);
+  confirmByReplication(node, peer, sent.round, out);
   advanceMatchIndex(peer, sent.index, out);
   // The follower already had this snapshot, so back off instead of resending it in a tight loop.
   if (!isNew) return backOff(peer, out);

@@ -12,8 +12,9 @@ import type { Effects } from '../effect.ts';
 import type { RestoredMeta } from '../input.ts';
 import { dropLog } from '../membership/configuration-entries.ts';
 import { lastIndexOf, type NodeState } from '../node-state.ts';
+import { confirmLeadership } from '../read/verify-leader.ts';
 import { dispatch } from '../replication/proposal.ts';
-import type { Rule } from '../rule.ts';
+import type { PeerRule, Rule } from '../rule.ts';
 import type { Leadership } from '../state-parts.ts';
 
 function restoreError(node: NodeState, { version }: RestoredMeta): Error | null {
@@ -46,7 +47,7 @@ export const onRestore: Rule<'restore'> = (node, { meta, requestID }, _now, out)
   const { leadership, configurations } = node;
   if (leadership === null || error !== null) return out.fail(requestID, error ?? ErrNotLeader);
   const index = Math.max(meta.index, lastIndexOf(node)) + 1;
-  leadership.restore = { requestID, index, isStoring: false };
+  leadership.restore = { requestID, index, isStoring: false, verifyID: null };
   out.push({
     kind: 'writeRestore',
     requestID,
@@ -73,6 +74,18 @@ export function abandonRestore(leadership: Leadership, error: Error, out: Effect
   out.push({ kind: 'dropRestore', requestID: restore.requestID });
   out.fail(restore.requestID, error);
 }
+
+/**
+ * Announces the restore and confirms leadership with a quorum (rule 10). This runs once before the
+ * FSM restores the snapshot, and again before the snapshot is stored. It is a peer-lane handler
+ * because the main lane is blocked during the second check.
+ */
+export const onVerifyRestore: PeerRule<'verifyRestore'> = (node, input, out) => {
+  const { leadership, restoreID, requestID } = input;
+  if (leadership.restore?.requestID !== restoreID) return out.fail(requestID, ErrLeadershipLost);
+  leadership.restore.verifyID = requestID;
+  confirmLeadership(node, leadership, { requestID, readIndex: undefined }, out);
+};
 
 /**
  * Handles the result of copying the snapshot and then confirming leadership with a quorum. From
@@ -115,5 +128,6 @@ export const onRestoreStored: Rule<'restoreStored'> = (node, { error }, now, out
   node.log.info({ index }, 'restored user snapshot');
   const noop = { type: LogType.LogNoop, data: null, extensions: null };
   const noopIndex = dispatch(node, leadership, [noop], now, out);
+  leadership.restoreGrace = { noopIndex, deadlineMs: now.ms + node.config.restoreGraceMs };
   out.push({ kind: 'bindEntry', requestID, index: noopIndex });
 };

@@ -120,6 +120,8 @@ export class FsmLoop {
   /** The last entry that a snapshot would contain; 0 until this process applied one. */
   #lastIndex = 0;
   #lastTerm = 0;
+  /** The term of the last entry that this process applied, whatever its type; 0 before the first. */
+  #appliedTerm = 0;
   /** True while a restore replaces the state: reads must wait. */
   #isRestoring = false;
   readonly #tasks = new RingBuffer<FsmTask>();
@@ -215,10 +217,18 @@ export class FsmLoop {
       this.#enqueued = index;
       this.#lastIndex = index;
       this.#lastTerm = term;
+      this.#appliedTerm = term;
       this.#telemetry.delays.finished(index);
       this.#finish(index);
     };
     return this.#enqueueTask(replace, () => after);
+  }
+
+  /** Makes the next snapshot include every applied entry, even those that the FSM does not see. */
+  advanceSnapshotIndex(): void {
+    if (this.#appliedTerm === 0) return;
+    this.#lastIndex = this.#finished;
+    this.#lastTerm = this.#appliedTerm;
   }
 
   /** Captures the state for the snapshot store: a snapshot, or a checkpoint for a durable FSM. */
@@ -413,6 +423,7 @@ export class FsmLoop {
   #advance({ index, term, type }: Log, response: unknown): void {
     assert(index === this.#finished + 1, () => `entry ${index} after ${this.#finished}`);
     this.#finished = index;
+    this.#appliedTerm = term;
     this.#telemetry.applied(index);
     // As in Go, only these entry types advance the index of the next snapshot.
     const isSeen = type === LogCommand || type === LogBarrier;

@@ -53,11 +53,14 @@ export function lacksFallback({ durable, node, parts }: NodeContext): boolean {
  * marker, because they are swapped only after the snapshot is stored.
  *
  * If the FSM {@link lacksFallback}, the snapshot is stored before it is restored.
+ *
+ * @param confirm runs between the restore and storing the snapshot, and rejects to prevent storing
  */
 export function replaceState(
   { context, fsm, writer }: ReplaceStateDeps,
   sink: SnapshotSink,
   { index, term }: SnapshotEnd,
+  confirm?: () => Promise<void>,
 ): Promise<void> {
   const close = (): Promise<void> =>
     storeStep('failed to close snapshot', () =>
@@ -81,7 +84,10 @@ export function replaceState(
     return { meta, reader: durable.staged() };
   };
   const commit = async (): Promise<void> => {
-    if (pending !== null) await close();
+    if (pending !== null) {
+      await confirm?.();
+      await close();
+    }
     if (durable === null) await writer.persistRestoring('none');
     else await durable.swap({ id: id(), index, term });
   };

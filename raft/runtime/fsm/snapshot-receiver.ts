@@ -94,15 +94,21 @@ export class SnapshotReceiver {
   /**
    * Restores the FSM from the snapshot in `sink` and makes it the newest. Resolves with the reason
    * if the snapshot is rejected before anything has changed. Any later failure stops the node.
+   *
+   * @param confirm see {@link replaceState}
    */
-  readonly restore = async (sink: SnapshotSink, last: SnapshotEnd): Promise<Error | null> => {
+  readonly restore = async (
+    sink: SnapshotSink,
+    last: SnapshotEnd,
+    confirm?: () => Promise<void>,
+  ): Promise<Error | null> => {
     const rejection = await replacementError(this.#context, sink);
     if (rejection !== null) {
       await this.#cancel(sink);
       return rejection;
     }
     try {
-      await replaceState(this.#deps, sink, last);
+      await replaceState(this.#deps, sink, last, confirm);
       return null;
     } catch (thrown) {
       // Stop first, or the node would keep responding while the sink is being cancelled.

@@ -1,4 +1,5 @@
 import { HeldReader } from '../../../internal/held-reader.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import type { RequestID } from '../../core/state-parts.ts';
@@ -7,7 +8,6 @@ import {
   asError,
   ErrEnqueueTimeout,
   ErrLeadershipLost,
-  ErrNothingNewToSnapshot,
   ErrRaftShutdown,
   hasCode,
   wrapError,
@@ -17,6 +17,8 @@ import { isReadableSnapshotSink, type SnapshotSink } from '../../ports/snapshot.
 import type { NodeContext } from '../context.ts';
 import { EntryWaiter } from '../main-lane/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
+import type { FsmLoop } from './fsm-loop.ts';
+import { withReadableCopy } from './readable-copy.ts';
 import { lacksFallback } from './replace-state.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
 
@@ -39,15 +41,18 @@ export class UserRestores {
   onRestored: (() => void) | null = null;
   readonly #context: NodeContext;
   readonly #receiver: Pick<SnapshotReceiver, 'restore'>;
+  readonly #fsm: FsmLoop;
   readonly #takeSnapshot: () => SnapshotFuture;
   readonly #requested = new Map<RequestID, RestoreRequest>();
 
   constructor(
     context: NodeContext,
     receiver: Pick<SnapshotReceiver, 'restore'>,
+    fsm: FsmLoop,
     takeSnapshot: () => SnapshotFuture,
   ) {
     this.#context = context;
+    this.#fsm = fsm;
     this.#takeSnapshot = takeSnapshot;
     this.#receiver = receiver;
   }
@@ -81,7 +86,7 @@ export class UserRestores {
     try {
       await this.#copy(effect);
       if (lacksFallback(this.#context)) await this.#takeFallback();
-      await this.#verifyLeader();
+      await this.#verifyLeader(requestID);
     } catch (thrown) {
       error = asError(thrown);
     }
@@ -94,7 +99,8 @@ export class UserRestores {
     const sink = requested?.sink ?? null;
     if (requested === undefined || sink === null) return ErrLeadershipLost;
     requested.sink = null;
-    const error = await this.#receiver.restore(sink, effect);
+    const confirm = (): Promise<void> => this.#confirmOrStop(effect.requestID);
+    const error = await this.#receiver.restore(sink, effect, confirm);
     if (error === null) this.onRestored?.();
     if (error === null || hasCode(error, 'ERR_FSM_RESTORE')) return error;
     return wrapError('ERR_SNAPSHOT', 'failed to close snapshot', error);
@@ -129,7 +135,7 @@ export class UserRestores {
     requested.startMs = this.#context.telemetry.nowMs();
     const reader = HeldReader.borrow(requested.source);
     requested.reader = reader;
-    const sink = await this.#create(effect, requested.pump);
+    const sink = withReadableCopy(await this.#create(effect, requested.pump), effect);
     requested.sink = sink;
     // Reject checkpoints here: a non-readable sink is closed before staging validates it, so the
     // next startup would load the checkpoint.
@@ -147,17 +153,47 @@ export class UserRestores {
 
   /** Takes a snapshot to roll back to, since the user's is uncommitted and may be unreadable. */
   async #takeFallback(): Promise<void> {
-    const error = await this.#takeSnapshot().error();
-    if (error !== null && error !== ErrNothingNewToSnapshot) throw error;
+    // A new cluster has applied no commands, so its snapshot ends at the leader's no-op.
+    await this.#fsm.untilFinished(this.#context.node.leadership?.commitment.startIndex ?? 0);
+    this.#fsm.advanceSnapshotIndex();
+    await this.#takeSnapshot();
   }
 
-  /** Resolves once a quorum has responded to requests sent after this call. */
-  #verifyLeader(): Promise<unknown> {
-    const { isStopped, pendingReplies, post } = this.#context;
-    if (isStopped) return Promise.reject(ErrRaftShutdown);
-    return new Promise((settle, fail) => {
-      post({ kind: 'verify', requestID: pendingReplies.open({ settle, fail }) });
-    });
+  /** Announces the restore, and resolves once a quorum has acknowledged the announcement. */
+  async #verifyLeader(restoreID: RequestID): Promise<void> {
+    const { isStopped, node, clock, pendingReplies, stepPeer } = this.#context;
+    const { leadership, config } = node;
+    if (isStopped) throw ErrRaftShutdown;
+    if (leadership === null || leadership.isResigning) throw ErrLeadershipLost;
+    let timer: TimerHandle | undefined;
+    await new Promise((settle, fail) => {
+      const requestID = pendingReplies.open({ settle, fail });
+      // The lease does not limit this wait, because it is not checked while the FSM restores.
+      const timeoutMs = Math.max(config.restoreGraceMs, config.electionTimeoutMs);
+      timer = clock.setTimer(timeoutMs, () => pendingReplies.fail(requestID, ErrLeadershipLost));
+      stepPeer({ kind: 'verifyRestore', leadership, restoreID, requestID });
+    }).finally(() => timer?.cancel());
+  }
+
+  /**
+   * Checks the quorum again after the FSM has restored, which may have taken long enough for another
+   * leader to be elected. A rejection stops the node without storing the snapshot, so the next
+   * startup rolls the FSM back.
+   */
+  async #confirmOrStop(restoreID: RequestID): Promise<void> {
+    try {
+      await this.#verifyLeader(restoreID);
+    } catch (cause) {
+      if (cause !== ErrLeadershipLost) throw cause;
+      throw new RaftError(
+        'ERR_RESTORE_INTERRUPTED',
+        'lost leadership while the state machine was restoring a backup, so the backup was not ' +
+          'stored or replicated. Restart this server to return it to its previous state. Before ' +
+          'you restore again, check the network, and that restoreGracePeriod on every server is ' +
+          'longer than the restore takes',
+        { cause },
+      );
+    }
   }
 
   async #create(effect: EffectOf<'writeRestore'>, pump: ChunkPump): Promise<SnapshotSink> {

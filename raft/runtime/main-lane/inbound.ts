@@ -4,7 +4,7 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { compareEntries, entriesToCompare } from '../../core/admit/log-comparison.ts';
 import { isSameServer, requestSenderError, senderOf } from '../../core/admit/sender-identity.ts';
-import { recordLeaderContact } from '../../core/follower.ts';
+import { recordLeaderContact, recordRestoreFlag } from '../../core/follower.ts';
 import type { MainInput } from '../../core/input.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import {
@@ -172,8 +172,9 @@ export class Inbound {
 
   /**
    * The heartbeat fast path. If the sender is the known leader, a heartbeat changes only the last
-   * contact time and can bypass the main lane. Its term must already be durable, or a crash could
-   * undo it (rule 7). Returns null for all other heartbeats (upstream #695).
+   * contact time and the restore flag, and can bypass the main lane. Its term must already be
+   * durable, or a crash could undo it (rule 7). Returns null for all other heartbeats (upstream
+   * #695).
    */
   #fastPathReply(request: AppendEntriesRequest, nowMs: number): AppendEntriesResponse | null {
     const { node } = this.#context;
@@ -187,6 +188,7 @@ export class Inbound {
     if (request.rpcHeader.protocolVersion > ProtocolVersionMax) return null;
     if (requestSenderError(node, request, nowMs) !== null) return null;
     recordLeaderContact(node, nowMs);
+    recordRestoreFlag(node, request);
     // Reports the highest durable index: with a lower one, the leader would conclude that this
     // server has lost its disk.
     const lastLog = Math.max(this.#writer.durableIndex, node.snapshotIndex);
