@@ -54,6 +54,7 @@ const requests: RPCRequest[] = [
   new TimeoutNowRequest({ rpcHeader }),
   new TimeoutNowRequest({ rpcHeader: { ...rpcHeader, clusterID: bytes(5, 6) } }),
   new AppendEntriesRequest({ rpcHeader: { ...rpcHeader, clusterID: bytes(5, 6) }, term: 1 }),
+  new AppendEntriesRequest({ rpcHeader, term: 1, restoring: true }),
 ];
 
 function frame(request: RPCRequest): { type: number; struct: Uint8Array } {
@@ -62,6 +63,11 @@ function frame(request: RPCRequest): { type: number; struct: Uint8Array } {
 }
 
 describe('request codec', () => {
+  it.each([true, false])('writes the Restoring key only if it is set: %s', (restoring) => {
+    const encoded = encodeRequest(new AppendEntriesRequest({ rpcHeader, term: 1, restoring }));
+    expect(new TextDecoder().decode(encoded).includes('Restoring')).toBe(restoring);
+  });
+
   it.each(requests.map((r) => [r.kind, r] as const))('round-trips %s', (_k, r) => {
     const { type, struct } = frame(r);
     const buffer = new ReceiveBuffer();
