@@ -35,9 +35,9 @@ export const simulatedDatabaseMutants: readonly Mutant[] = [
     name: 'swap-before-snapshot-is-kept',
     title: 'a database is replaced before its snapshot is in the store',
     file: 'raft/runtime/fsm/replace-state.ts',
-    find: 'if (pending !== null) await close();',
+    find: 'await confirm?.();',
     replace:
-      'if (durable) return durable.swap({ id: sink.id(), index, term }).then(close); await close();',
+      'await confirm?.(); if (durable) return durable.swap({ id: sink.id(), index, term }).then(close);',
     search: 'raft',
     test,
   },

@@ -165,8 +165,8 @@ describe('restoring a backup into a durable FSM', () => {
   );
 
   it('is overwritten by a snapshot with a lower index if it never reached a quorum', async () => {
-    const { servers, leader } = await startServers(3);
-    leader.at('before stage', () => servers.cluster.isolate(leader.node));
+    const { servers, leader } = await startServers(3, { config: { restoreGracePeriod: 100 } });
+    leader.at('before close', () => servers.cluster.isolate(leader.node));
     await expect(servers.restore(leader, ['x'], 1000)).rejects.toThrow();
     expect(leader.items).toEqual(['x']);
     leader.onStep = () => {};

@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events';
 import { describe, expect, it } from 'vitest';
-import { firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import { beforeNextSinkCloses, firstOf, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { ErrEnqueueTimeout, ErrNotLeader } from '../../errors.ts';
 import type { Raft } from '../../raft.ts';
@@ -183,12 +183,7 @@ describe('an AbortSignal', () => {
 
   it('aborts a restore even while its no-op entry waits for a quorum', async () => {
     const { raft, time, nodes, leader } = await startWithLeader(3);
-    const { fsm } = leader;
-    const restoring = fsm.restore.bind(fsm);
-    fsm.restore = (reader) => {
-      nodes.isolate(leader);
-      return restoring(reader);
-    };
+    beforeNextSinkCloses(leader, () => nodes.isolate(leader));
     const last = raft.lastIndex();
     const caller = new AbortController();
     const bytes = (async function* () {

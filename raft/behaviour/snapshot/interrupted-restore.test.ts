@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { applyMany, startWithLeader } from '../../../dev/fixtures/behaviour.ts';
+import {
+  applyMany,
+  beforeNextSinkCloses,
+  startWithLeader,
+} from '../../../dev/fixtures/behaviour.ts';
 import { voters } from '../../../dev/fixtures/core.ts';
 import type { TestCluster, TestNode } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -21,18 +25,7 @@ function restore({ raft }: TestNode, index = 100): Future<void> {
 
 /** Restores the backup on the leader, and partitions it just after its last quorum check. */
 async function interrupt(cluster: TestCluster, leader: TestNode): Promise<void> {
-  const { snaps } = leader;
-  const create = snaps.create.bind(snaps);
-  snaps.create = async (...args) => {
-    snaps.create = create;
-    const sink = await create(...args);
-    const close = sink.close.bind(sink);
-    sink.close = () => {
-      cluster.isolate(leader);
-      return close();
-    };
-    return sink;
-  };
+  beforeNextSinkCloses(leader, () => cluster.isolate(leader));
   expect(await cluster.time.error(restore(leader))).toBe(ErrLeadershipLost);
   expect(leader.applied).toEqual(BACKUP);
 }
