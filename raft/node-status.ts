@@ -105,6 +105,12 @@ export interface NodeStatus {
   readonly certificateExpiryMs: number | null;
   /** Why the latest snapshot attempt failed; `null` if it did not. */
   readonly snapshotFailure: SnapshotFailure | null;
+  /**
+   * Why a node that uses `withSnapshotWorker` takes its snapshots on the main thread until it
+   * restarts: the worker thread is unavailable, or has rebuilt a state that differs from the live
+   * state. Otherwise `null`. Every node sets this field; it is optional for hand-written statuses.
+   */
+  readonly snapshotWorkerFailure?: Omit<NodeFailure, 'timeMs'> | null;
   /** The fatal error that stopped the current or previous run; `null` if there was none. */
   readonly failure: NodeFailure | null;
   /**
@@ -166,6 +172,7 @@ export const EMPTY_STATUS: NodeStatus = {
   diskFreeBytes: null,
   certificateExpiryMs: null,
   snapshotFailure: null,
+  snapshotWorkerFailure: null,
   failure: null,
   restarts: 0,
   rejectedPeers: [],

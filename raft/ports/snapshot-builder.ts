@@ -25,6 +25,14 @@ export interface SnapshotBuild {
   readonly signal: AbortSignal;
 }
 
+/** When the node compares a build with the live FSM. */
+export interface VerificationLimits {
+  /** A build is verified if its base snapshot and its entries' data total less than this. */
+  readonly maxInputBytes: number;
+  /** One build is verified after this many commands, even if no snapshot is due. */
+  readonly firstCheckCommands: number;
+}
+
 /**
  * Builds snapshots by replaying the log into a second instance of an FSM. `withSnapshotWorker`
  * implements it with a worker thread, and the simulator without one.
@@ -32,7 +40,12 @@ export interface SnapshotBuild {
 export interface SnapshotBuilder {
   /** The reason why the builder is permanently unavailable, or `null` if it can build. */
   readonly failure: Error | null;
-  /** Writes a snapshot to `build.sink`. Called for one build at a time. */
+  /** Replaces the default limits, in tests and in the simulator. */
+  readonly verification?: VerificationLimits;
+  /**
+   * Writes a snapshot to `build.sink`. Called for one build at a time. Rejects with a
+   * `SnapshotStoreError` if the sink fails.
+   */
   build(build: SnapshotBuild): Promise<void>;
   /** Releases the builder's resources when the node shuts down. Never rejects. */
   close(): Promise<void>;

@@ -11,11 +11,16 @@ import type { FSMModule } from './fsm-module.ts';
 /** The size and checksum of a snapshot's data. */
 export type FileSummary = Omit<StateFile, 'path'>;
 
+/** The snapshot could not be written. A result, because a cloned error would lose its code. */
+export interface OutputFailure {
+  readonly outputError: { readonly message: string; readonly code: string };
+}
+
 /** The functions that `thread-main.ts` exports to piscina. */
 export interface ThreadTasks {
   checksum(path: string): Promise<FileSummary>;
   load(module: FSMModule): Promise<void>;
-  build(task: BuildTask): Promise<FileSummary>;
+  build(task: BuildTask): Promise<FileSummary | OutputFailure>;
   releaseMemory(input: null): Promise<void>;
 }
 

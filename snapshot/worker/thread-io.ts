@@ -73,7 +73,8 @@ export class MainThreadClient {
 export class BuildOutput {
   readonly #id: string;
   readonly #main: MainThreadClient;
-  readonly #fd: number | null;
+  readonly #path: string | null;
+  #fd: number | null = null;
   readonly #checksum = new Crc64();
   readonly #buffer = new Uint8Array(CHUNK_BYTES);
   #bufferedBytes = 0;
@@ -84,8 +85,13 @@ export class BuildOutput {
   constructor(id: string, path: string | null, main: MainThreadClient) {
     this.#id = id;
     this.#main = main;
+    this.#path = path;
+  }
+
+  /** Must be called before the first write. */
+  open(): void {
     // 'r+' does not recreate the file of a snapshot that was cancelled.
-    this.#fd = path === null ? null : openSync(path, 'r+');
+    if (this.#path !== null) this.#fd = openSync(this.#path, 'r+');
   }
 
   id(): string {

@@ -1,12 +1,16 @@
 /** The entry point of snapshot threads. piscina calls the exported functions by name. */
 import { getPriority, setPriority } from 'node:os';
 import { platform } from 'node:process';
+import { Readable } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { assert } from '../../internal/assert.ts';
 import { nodeFileSystem } from '../../internal/files/node-file-system.ts';
-import { asError } from '../../raft/errors.ts';
+import { asError, codeOf } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
+import { MemorySink, persistFSM } from '../../raft/runtime/fsm/persist.ts';
 import { rebuildSnapshot } from '../../raft/runtime/fsm/rebuild-snapshot.ts';
+import type { RestorableSnapshot } from '../../raft/runtime/fsm/restore-fsm.ts';
+import { SnapshotStoreError } from '../../raft/runtime/fsm/snapshot-store-error.ts';
 import { checksumOf, FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import type { StateFile } from '../file/state-file.ts';
 import { importFactory } from './fsm-module.ts';
@@ -17,7 +21,8 @@ const NICE_INCREMENT = 10;
 const MAX_NICE = 19;
 
 let createFSM: (() => Promise<FSM>) | undefined;
-let hasStartedBuild = false;
+/** A snapshot of an FSM that has applied nothing; see {@link initialBase}. */
+let initialState: Promise<MemorySink> | undefined;
 
 export const checksum: ThreadTasks['checksum'] = async (path) => {
   const file = await nodeFileSystem.open(path);
@@ -42,31 +47,59 @@ export const load: ThreadTasks['load'] = async (module) => {
 
 export const build: ThreadTasks['build'] = async (task) => {
   assert(createFSM !== undefined, 'the FSM module is loaded before the first build');
-  // An FSM that mistakenly keeps its state in module variables is only reset by restore().
-  if (task.base === null && hasStartedBuild) {
-    throw new Error(
-      'the first snapshot failed; the snapshot worker resumes once a snapshot has succeeded',
-    );
-  }
-  hasStartedBuild = true;
-
   const main = new MainThreadClient(task.port);
   const sink = new BuildOutput(task.sinkID, task.outputPath, main);
   try {
+    await storeOperation(() => sink.open());
+    if (task.base !== null) initialState = undefined;
+    const initial = task.base === null ? await initialBase(createFSM) : null;
     const fsm = await createFSM();
-    const base = task.base && {
+    const stored = task.base && {
       meta: task.base.meta,
       reader: task.base.file === null ? main.readBase() : await openStateFile(task.base.file),
     };
+    const base = stored ?? initial;
     const entries = main.readEntries();
     await rebuildSnapshot(fsm, { base, entries, config: task.config, sink, signal: main.signal });
-    return await sink.finish();
+    return await storeOperation(() => sink.finish());
   } catch (thrown) {
-    throw cloneableError(thrown);
+    if (!(thrown instanceof SnapshotStoreError)) throw cloneableError(thrown);
+    const cause = asError(thrown.cause);
+    return { outputError: { message: cause.message, code: codeOf(cause) } };
   } finally {
     await sink.close();
   }
 };
+
+async function storeOperation<T>(operation: () => T | Promise<T>): Promise<T> {
+  try {
+    return await operation();
+  } catch (thrown) {
+    throw new SnapshotStoreError(thrown);
+  }
+}
+
+/**
+ * Returns the base of a build that replays the log from index 1. An FSM that mistakenly keeps its
+ * state in module variables is only reset by restore(), so the first such build saves the initial
+ * state, and each later one restores it.
+ */
+async function initialBase(create: () => Promise<FSM>): Promise<RestorableSnapshot | null> {
+  if (initialState !== undefined) {
+    const { chunks, sizeBytes } = await initialState;
+    const meta = { id: 'initial state', index: 0, term: 0, size: sizeBytes };
+    // Copies, because restore() may modify or keep what it reads.
+    return { meta, reader: Readable.from(chunks.map((chunk) => chunk.slice())) };
+  }
+  initialState = create().then(async (fsm) => {
+    const memory = new MemorySink();
+    await persistFSM(fsm, memory);
+    return memory;
+  });
+  // Only a later build needs the result.
+  await initialState.catch(() => {});
+  return null;
+}
 
 /**
  * An idle thread allocates nothing, so V8 could keep the discarded FSM until the next build. The

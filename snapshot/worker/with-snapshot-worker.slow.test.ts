@@ -11,6 +11,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { startReplica } from '../../addons/replica/index.ts';
 import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
 import { backupMeta } from '../../dev/fixtures/runtime.ts';
+import { UNVERIFIED } from '../../dev/fixtures/snapshot/test-builder.ts';
 import type { WorkerFSM } from '../../dev/fixtures/snapshot/worker-fsm.ts';
 import { ROOT } from '../../dev/root.ts';
 import {
@@ -21,6 +22,7 @@ import {
   type Raft,
   type SnapshotStore,
 } from '../../index.ts';
+import { snapshotBuilderOf } from '../../raft/ports/snapshot-builder.ts';
 import { newInmemStore } from '../../store/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
 import { typedFSM } from '../../typed.ts';
@@ -50,8 +52,15 @@ afterEach(async () => {
 
 const fileStore = () => newFileSnapshotStore(directory, 1);
 
-async function start(snaps: SnapshotStore, module: URL | string = MODULE, store = newInmemStore()) {
+/** Does not verify builds by default, because the fixture's snapshots name their thread. */
+async function start(
+  snaps: SnapshotStore,
+  module: URL | string = MODULE,
+  store = newInmemStore(),
+  isVerified = false,
+) {
   const fsm = await withSnapshotWorker<WorkerFSM>(module, { label: 'shop' }, { maxHeapMiB: 64 });
+  if (!isVerified) Object.assign(snapshotBuilderOf(fsm) ?? {}, { verification: UNVERIFIED });
   const logger = new CapturingLogger();
   const config = {
     ...defaultConfig(),
@@ -162,9 +171,38 @@ it.each([
 it('does not replace a thread that exits while idle', async () => {
   const started = once(process, 'worker');
   const { raft } = await start(await fileStore());
+  expect(raft.status().snapshotWorkerFailure).toBeNull();
   await (await started)[0].terminate();
+  await expect.poll(() => raft.status().snapshotWorkerFailure?.code).toBe('ERR_SNAPSHOT_WORKER');
   expect(await snapshotAfter(raft, 'x')).toMatchObject({ isMainThread: true });
   expect(threads).toHaveLength(1);
+});
+
+it('detects a state that differs between the threads', async () => {
+  const { raft } = await start(await fileStore(), MODULE, newInmemStore(), true);
+  expect(await snapshotAfter(raft, 'x')).toMatchObject({ isMainThread: true });
+  expect(raft.status().snapshotWorkerFailure?.summary).toContain('differs');
+});
+
+it.each([
+  ['file', fileStore, (id: string) => rm(join(directory, 'snapshots', `${id}.tmp`, 'state.bin'))],
+  ['in-memory', async () => newInmemSnapshotStore(), () => {}],
+])('does not fall back if the %s store cannot be written', async (_, openStore, breakFile) => {
+  const snaps: SnapshotStore = await openStore();
+  const { raft, fallbacks } = await start(snaps);
+  const create = snaps.create.bind(snaps);
+  snaps.create = async (...args) => {
+    const sink = await create(...args);
+    await breakFile(sink.id());
+    return Object.assign(sink, { write: () => Promise.reject(new Error('unwritable')) });
+  };
+  for (const command of ['1', '2']) {
+    await expect(snapshotAfter(raft, command)).rejects.toMatchObject({ code: 'ERR_SNAPSHOT' });
+  }
+  snaps.create = create;
+  const state = await snapshotAfter(raft, '3');
+  expect(state).toMatchObject({ isMainThread: false, commands: ['1', '2', '3'] });
+  expect(fallbacks()).toEqual([]);
 });
 
 it('falls back if the base snapshot is corrupt', async () => {

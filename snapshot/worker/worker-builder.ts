@@ -3,6 +3,7 @@ import { onAbort } from '../../internal/abort.ts';
 import { asError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { SnapshotBuild, SnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
+import { SnapshotStoreError } from '../../raft/runtime/fsm/snapshot-store-error.ts';
 import { CHUNK_BYTES, FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import { isWorkerSnapshotSink } from '../file/state-file.ts';
 import {
@@ -83,7 +84,7 @@ export class WorkerBuilder implements SnapshotBuilder {
           const response = await respond(request);
           port.postMessage(response, response === null ? [] : [response.buffer]);
         } catch (thrown) {
-          storeError = asError(thrown);
+          storeError = request.kind === 'write' ? new SnapshotStoreError(thrown) : asError(thrown);
           port.close();
         }
       });
@@ -97,7 +98,10 @@ export class WorkerBuilder implements SnapshotBuilder {
         sinkID: sink.id(),
         outputPath,
       };
-      return await this.#thread.run('build', task, [workerPort]);
+      const result = await this.#thread.run('build', task, [workerPort]);
+      if (!('outputError' in result)) return result;
+      const { message, code } = result.outputError;
+      throw new SnapshotStoreError(Object.assign(new Error(message), { code }));
     } catch (error) {
       throw storeError ?? error;
     } finally {

@@ -176,6 +176,10 @@ const CASES: Record<string, [StatusOverrides, string, HealthCheckOverrides?]> = 
   ],
   'a partitioned follower': [{ a: lost('i/o timeout') }, 'AT RISK server-partitioned:c'],
   'a past event loop stall': [{ b: { eventLoopDelayMs: 1500 } }, 'HEALTHY (event-loop-blocked:b)'],
+  'a failed snapshot worker': [
+    { b: { snapshotWorkerFailure: FAILED } },
+    'HEALTHY (snapshot-worker-failed:b)',
+  ],
   'an empty server': [{ c: NO_DATA }, 'AT RISK server-empty:c'],
   'a server ID mismatch': [{ c: { id: 'b' } }, 'AT RISK server-id-mismatch:c'],
   'a certificate that expires in 13 days': [

@@ -74,6 +74,16 @@ export function eventLoopStall({ id, eventLoopDelayMs }: NodeStatus): Problem | 
   return { code: 'event-loop-blocked', cause, advice: [] };
 }
 
+/** Returns a note about a snapshot worker that is no longer used. Snapshots are still taken. */
+export function failedSnapshotWorker({ id, snapshotWorkerFailure }: NodeStatus): Problem | null {
+  if (!snapshotWorkerFailure) return null;
+  const cause =
+    `${id} takes its snapshots on the main thread until it restarts: ` +
+    `${snapshotWorkerFailure.summary}. ` +
+    'See docs/operations/troubleshooting.md#the-snapshot-worker-has-failed.';
+  return { code: 'snapshot-worker-failed', cause, advice: [] };
+}
+
 function lowDisk({ id, diskFreeBytes }: NodeStatus, fullInMs: number | null): Problem | null {
   const isFilling = fullInMs !== null;
   if (diskFreeBytes === null || !(isFilling || diskFreeBytes < LIMITS.diskFreeBytes)) return null;

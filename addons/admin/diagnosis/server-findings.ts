@@ -13,7 +13,7 @@ import { failureFinding, failureText, knownFailureFinding } from './failure-find
 import { catchingUp, progressProblems } from './progress-findings.ts';
 import type { CheckedServer, ProgressView } from './progress-view.ts';
 import { divergence } from './rejection-findings.ts';
-import { eventLoopStall, resourceProblems } from './resource-findings.ts';
+import { eventLoopStall, failedSnapshotWorker, resourceProblems } from './resource-findings.ts';
 
 const errorOf = ({ response }: ServerView): string =>
   'error' in response ? response.error : 'stopped';
@@ -243,5 +243,6 @@ export function serverNotes(cluster: ProgressView, server: CheckedServer): Findi
   return toFindings(server, [
     catchingUp(cluster, server),
     server.status && eventLoopStall(server.status),
+    server.status && failedSnapshotWorker(server.status),
   ]);
 }

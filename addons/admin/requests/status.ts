@@ -79,6 +79,7 @@ const readStatus = objectOf<NodeStatus>(
     diskFreeBytes: orNull(assertFiniteNumber),
     certificateExpiryMs: orNull(assertFiniteNumber),
     snapshotFailure: orNull(objectOf<SnapshotFailure>({ ...REASON, count: assertFiniteNumber })),
+    snapshotWorkerFailure: orNull(objectOf<Omit<NodeFailure, 'timeMs'>>(REASON)),
     failure: orNull(readFailure),
     restarts: assertFiniteNumber,
     rejectedPeers: listOf(readRejectedPeer),
@@ -101,11 +102,12 @@ export const STATUS: AdminRequest<null, NodeStatus> = {
 
 /** Redacts error details, which may contain application data. */
 function redactDetails(status: NodeStatus): NodeStatus {
-  const { failure, snapshotFailure, followers } = status;
+  const { failure, snapshotFailure, snapshotWorkerFailure, followers } = status;
   return {
     ...status,
     failure: failure && { ...failure, detail: '' },
     snapshotFailure: snapshotFailure && { ...snapshotFailure, detail: '' },
+    snapshotWorkerFailure: snapshotWorkerFailure ? { ...snapshotWorkerFailure, detail: '' } : null,
     followers: followers.map((one) => ({
       ...one,
       failure: one.failure && { ...one.failure, detail: '' },

@@ -11,45 +11,20 @@ import {
   type TestNode,
   type TestNodeOptions,
 } from '../../../dev/fixtures/runtime.ts';
+import { TestBuilder, UNVERIFIED } from '../../../dev/fixtures/snapshot/test-builder.ts';
 import { utf8, utf8ToString } from '../../../internal/bytes.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { nameOfEntry } from '../../apply-failure.ts';
 import { ErrRaftShutdown } from '../../errors.ts';
 import type { FSMSnapshot } from '../../ports/fsm.ts';
-import type { Log, MaybePromise } from '../../ports/log.ts';
+import type { Log } from '../../ports/log.ts';
 import type { SnapshotMeta } from '../../ports/snapshot.ts';
-import {
-  type SnapshotBuild,
-  type SnapshotBuilder,
-  setSnapshotBuilder,
-} from '../../ports/snapshot-builder.ts';
-import { rebuildSnapshot } from '../../runtime/fsm/rebuild-snapshot.ts';
 
 const FALLBACK = 'warn: snapshot worker failed, falling back to a snapshot on the main thread';
 
-/** Builds on the test's own thread. */
-class TestBuilder implements SnapshotBuilder {
-  readonly fsm: ListFSM;
-  readonly #FSM: typeof ListFSM;
-  readonly baseIDs: (string | null)[] = [];
-  failure: Error | null = null;
-  afterBuild: () => MaybePromise<void> = () => {};
-
-  constructor(FSM = ListFSM) {
-    this.#FSM = FSM;
-    this.fsm = new FSM();
-    setSnapshotBuilder(this.fsm, this);
-  }
-
-  async build(build: SnapshotBuild): Promise<void> {
-    this.baseIDs.push(build.base?.meta.id ?? null);
-    await rebuildSnapshot(new this.#FSM(), build);
-    await this.afterBuild();
-  }
-
-  async close(): Promise<void> {
-    this.failure = new Error('closed');
-  }
+/** Builds as for a large state. `build-verification.test.ts` covers small ones. */
+class LargeBuilder extends TestBuilder {
+  readonly verification = UNVERIFIED;
 }
 
 /** Reads its state only in persist(), and closes the sink there, as Go code does. */
@@ -67,7 +42,7 @@ class LazyFSM extends ListFSM {
 }
 
 async function singleNode(FSM = ListFSM, options: TestNodeOptions = {}) {
-  const builder = new TestBuilder(FSM);
+  const builder = new LargeBuilder(FSM);
   const cluster = await startWithLeader(1, { ...options, fsm: builder.fsm });
   await applyMany(cluster, cluster.leader, 2);
   return { ...cluster, builder };
@@ -79,7 +54,7 @@ async function newest({ snaps }: TestNode): Promise<SnapshotMeta & { state: unkn
 }
 
 async function restart(nodes: TestCluster, node: TestNode, FSM = ListFSM): Promise<TestBuilder> {
-  const builder = new TestBuilder(FSM);
+  const builder = new LargeBuilder(FSM);
   await nodes.time.result(node.stop());
   node.prepareRestart(builder.fsm);
   await node.start();
@@ -120,7 +95,7 @@ describe('a snapshot build', () => {
   it('includes applied entries that have not reached the local log store', async () => {
     const gate = new Gate();
     const cluster = await startWithLeader(3, () => ({
-      fsm: new TestBuilder().fsm,
+      fsm: new LargeBuilder().fsm,
       store: new HookedStore(),
     }));
     const { time, leader, raft } = cluster;
@@ -141,7 +116,7 @@ describe('a snapshot build', () => {
     const store = new HookedStore();
     const { nodes, time, leader } = await singleNode(ListFSM, { store });
     await time.result(leader.stop());
-    leader.prepareRestart(new TestBuilder().fsm);
+    leader.prepareRestart(new LargeBuilder().fsm);
     await leader.start();
     await nodes.waitForConvergence(2);
     store.getLog = (index) => corrupt({ ...store.inner.getLog(index), data: utf8('stale') });
@@ -150,17 +125,40 @@ describe('a snapshot build', () => {
     expect((await newest(leader)).state).toEqual(['0', '1']);
   });
 
-  it('stops the node if a log entry that no snapshot covers is corrupt', async () => {
+  it('falls back to the live FSM if a log entry is corrupt', async () => {
     const store = new HookedStore();
     const { nodes, time, leader } = await singleNode(ListFSM, { store });
     await restart(nodes, leader);
     store.onRead = () => {
       throw new RaftError('ERR_STORE_CORRUPT', 'checksum mismatch');
     };
-    await time.result(leader.raft.snapshot().error());
-    expect(leader.raft.fatal).toMatchObject({ code: 'ERR_STORE_CORRUPT' });
-    expect(leader.lines).not.toContain(FALLBACK);
-    expect(await leader.snaps.list()).toEqual([]);
+    await time.result(leader.raft.snapshot());
+    expect(leader.raft.fatal).toBeNull();
+    expect(leader.lines).toContain(FALLBACK);
+    expect((await newest(leader)).state).toEqual(['0', '1']);
+  });
+
+  it('does not encode the live FSM if the sink fails', async () => {
+    const { time, leader, raft, builder } = await singleNode();
+    const create = leader.snaps.create.bind(leader.snaps);
+    const write = () => Promise.reject(Object.assign(new Error('full'), { code: 'ENOSPC' }));
+    leader.snaps.create = async (...args) => Object.assign(await create(...args), { write });
+    expect(await time.error(raft.snapshot())).toMatchObject({ code: 'ERR_SNAPSHOT' });
+    expect(raft.status().snapshotFailure).toMatchObject({ code: 'ERR_STORE_FULL' });
+    expect(builder.fsm.released).toBe(0);
+  });
+
+  it('replaces an unreadable base snapshot only if the store is reachable', async () => {
+    const { time, leader, raft, builder } = await singleNode();
+    await time.result(raft.snapshot());
+    const list = leader.snaps.list.bind(leader.snaps);
+    leader.snaps.open = () => Promise.reject(new Error('unreadable'));
+    leader.snaps.list = () => Promise.reject(new Error('unreachable'));
+    expect(await time.error(raft.snapshot())).toMatchObject({ code: 'ERR_SNAPSHOT' });
+    expect(builder.fsm.released).toBe(0);
+    leader.snaps.list = list;
+    await time.result(raft.snapshot());
+    expect(builder.fsm.released).toBe(1);
   });
 
   it('fails if restore() returns before reading the whole base snapshot', async () => {
@@ -207,12 +205,12 @@ describe('a snapshot build', () => {
   );
 
   it('fails startup if the FSM is wrapped in a Proxy', async () => {
-    const node = new TestCluster().add({ fsm: new Proxy(new TestBuilder().fsm, {}) });
+    const node = new TestCluster().add({ fsm: new Proxy(new LargeBuilder().fsm, {}) });
     await expect(node.start()).rejects.toThrow('a copy or proxy');
   });
 
   it('cannot be combined with noSnapshotRestoreOnStart', async () => {
-    const options = { fsm: new TestBuilder().fsm, config: { noSnapshotRestoreOnStart: true } };
+    const options = { fsm: new LargeBuilder().fsm, config: { noSnapshotRestoreOnStart: true } };
     await expect(new TestCluster().add(options).start()).rejects.toMatchObject({
       code: 'ERR_INVALID_CONFIG',
     });
@@ -242,7 +240,7 @@ describe('snapshot build cancellation', () => {
     const gate = new Gate();
     const cluster = await startWithLeader(1, { config: { trailingLogs: 0 } });
     const { nodes, time, leader, raft } = cluster;
-    const builder = new TestBuilder();
+    const builder = new LargeBuilder();
     builder.afterBuild = async () => {
       await gate.pass();
       throw new Error('interrupted');

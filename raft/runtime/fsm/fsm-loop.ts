@@ -39,6 +39,8 @@ export interface CapturedState<Snapshot = FSMSnapshot> {
   readonly term: number;
   readonly snapshot: Snapshot;
   readonly epoch: StateEpoch;
+  /** `epoch.appliedBytes` at the time of the capture. */
+  readonly appliedBytes: number;
   /** How long the capture blocked commands from being applied. */
   readonly blockedMs: number;
 }
@@ -128,6 +130,7 @@ export class FsmLoop {
   readonly #indexWaiters = new IndexWaiters();
   /** The running loop, or `null` when there are no entries or tasks to process. */
   #run: Promise<void> | null = null;
+  #countdown: { commands: number; readonly onEnd: () => void } | null = null;
   #sliceStartMs = 0;
   #stopped: Error | null = null;
 
@@ -253,9 +256,15 @@ export class FsmLoop {
         take(epoch),
       );
       this.#telemetry.measureSince('raft.fsm.snapshot', startMs);
-      return { index, term, snapshot, epoch, blockedMs: this.#telemetry.nowMs() - startMs };
+      const blockedMs = this.#telemetry.nowMs() - startMs;
+      return { index, term, snapshot, epoch, appliedBytes: epoch.appliedBytes, blockedMs };
     };
     return this.#enqueueTask(work, () => this.#context.durable?.index ?? 0);
+  }
+
+  /** Calls `onEnd` once, after `commands` more commands. Replaces any earlier countdown. */
+  afterCommands(commands: number, onEnd: () => void): void {
+    this.#countdown = { commands, onEnd };
   }
 
   /** Stops applying. Resolves when the call in progress has returned. */
@@ -420,7 +429,7 @@ export class FsmLoop {
     }
   }
 
-  #advance({ index, term, type }: Log, response: unknown): void {
+  #advance({ index, term, type, data }: Log, response: unknown): void {
     assert(index === this.#finished + 1, () => `entry ${index} after ${this.#finished}`);
     this.#finished = index;
     this.#appliedTerm = term;
@@ -431,7 +440,18 @@ export class FsmLoop {
       this.#lastIndex = index;
       this.#lastTerm = term;
     }
+    this.#epoch.appliedBytes += data?.length ?? 0;
+    if (type === LogCommand) this.#countCommand();
     this.#context.inFlight.take(index)?.applied(response);
+  }
+
+  #countCommand(): void {
+    const countdown = this.#countdown;
+    if (countdown === null) return;
+    countdown.commands -= 1;
+    if (countdown.commands > 0) return;
+    this.#countdown = null;
+    countdown.onEnd();
   }
 
   #finish(index: number): void {

@@ -102,6 +102,66 @@ export async function persistInto(
   await (closed ?? writes.end());
 }
 
+/** Collects a snapshot in memory. */
+export class MemorySink implements SnapshotSink {
+  readonly chunks: Uint8Array[] = [];
+  sizeBytes = 0;
+  readonly #maxBytes: number;
+
+  /** @param maxBytes writes beyond this size reject */
+  constructor(maxBytes = Number.POSITIVE_INFINITY) {
+    this.#maxBytes = maxBytes;
+  }
+
+  get isFull(): boolean {
+    return this.sizeBytes > this.#maxBytes;
+  }
+
+  id(): string {
+    return 'memory';
+  }
+
+  async write(chunk: Uint8Array): Promise<number> {
+    const offset = this.sizeBytes;
+    this.sizeBytes += assertBytes('chunk', chunk).length;
+    if (this.isFull) {
+      throw new RaftError('ERR_SNAPSHOT_CANCELLED', 'the snapshot is too large to be verified');
+    }
+    this.accept(chunk, offset);
+    return chunk.length;
+  }
+
+  async close(): Promise<void> {}
+
+  async cancel(): Promise<void> {}
+
+  protected accept(chunk: Uint8Array, _offset: number): void {
+    this.chunks.push(new Uint8Array(chunk));
+  }
+}
+
+/** Takes a snapshot of `fsm`, writes it to `sink` and releases it. */
+export async function persistFSM(
+  fsm: FSM,
+  sink: SnapshotSink,
+  signal?: AbortSignal,
+): Promise<void> {
+  const { snapshot } = await callSnapshot(fsm);
+  await persistAndRelease(sink, snapshot, signal);
+}
+
+async function persistAndRelease(
+  sink: SnapshotSink,
+  snapshot: FSMSnapshot,
+  signal?: AbortSignal,
+): Promise<void> {
+  try {
+    await persistInto(sink, snapshot, signal);
+  } finally {
+    await snapshot.release();
+  }
+}
+
 /**
  * Calls `snapshot()` on the node's own FSM. The caller must not apply entries until this settles.
  *
@@ -125,24 +185,11 @@ export async function snapshotLiveFSM(
     log?.warn({ reason }, 'snapshot worker bypassed, taking a snapshot on the main thread');
   }
 
-  const chunks: Uint8Array[] = [];
-  const memorySink: SnapshotSink = {
-    id: () => 'memory',
-    async write(chunk) {
-      chunks.push(new Uint8Array(assertBytes('chunk', chunk)));
-      return chunk.length;
-    },
-    close: async () => {},
-    cancel: async () => {},
-  };
-  try {
-    await persistInto(memorySink, snapshot, stopSignal);
-  } finally {
-    await snapshot.release();
-  }
+  const memory = new MemorySink();
+  await persistAndRelease(memory, snapshot, stopSignal);
   return {
     async persist(sink) {
-      for (const chunk of chunks) await sink.write(chunk);
+      for (const chunk of memory.chunks) await sink.write(chunk);
     },
     release() {},
   };

@@ -1,13 +1,15 @@
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { type Clock, systemClock } from '../../../internal/time/clock.ts';
+import { assertBytes } from '../../../internal/validators.ts';
 import { throwIfError } from '../../errors.ts';
-import { checkSnapshot, type FSM } from '../../ports/fsm.ts';
+import type { FSM } from '../../ports/fsm.ts';
 import type { CountingReader, SnapshotSink } from '../../ports/snapshot.ts';
 import type { SnapshotBuild } from '../../ports/snapshot-builder.ts';
 import { EntryApplier } from './entry-applier.ts';
-import { persistInto } from './persist.ts';
+import { persistFSM } from './persist.ts';
 import { type RestorableSnapshot, restoreFsm } from './restore-fsm.ts';
+import { SnapshotStoreError } from './snapshot-store-error.ts';
 
 /** The parts of a {@link SnapshotBuild} that are also available in another thread. */
 interface Rebuild extends Omit<SnapshotBuild, 'base' | 'sink'> {
@@ -35,18 +37,27 @@ export async function rebuildSnapshot(
   }
 
   signal.throwIfAborted();
+  let storeError: Error | undefined;
   // persist() may close its sink, as in Go, but only the node may publish the snapshot.
   const writeOnlySink: SnapshotSink = {
     id: () => sink.id(),
-    write: (chunk) => sink.write(chunk),
+    async write(chunk) {
+      assertBytes('chunk', chunk);
+      try {
+        return await sink.write(chunk);
+      } catch (thrown) {
+        storeError ??= new SnapshotStoreError(thrown);
+        throw thrown;
+      }
+    },
     close: async () => {},
     cancel: async () => {},
   };
-  const snapshot = checkSnapshot(await fsm.snapshot());
   try {
-    await persistInto(writeOnlySink, snapshot, signal);
-  } finally {
-    await snapshot.release();
+    await persistFSM(fsm, writeOnlySink, signal);
+  } catch (thrown) {
+    // persist() may have replaced the store's error with its own.
+    throw storeError ?? thrown;
   }
 }
 

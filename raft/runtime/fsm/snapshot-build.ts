@@ -1,12 +1,18 @@
 import { onAbort } from '../../../internal/abort.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
-import { asError, isCorruptionError } from '../../errors.ts';
+import { wrapError } from '../../errors.ts';
 import type { Log } from '../../ports/log.ts';
-import type { SnapshotIdentity, SnapshotSink, SnapshotStore } from '../../ports/snapshot.ts';
+import type {
+  OpenSnapshot,
+  SnapshotIdentity,
+  SnapshotSink,
+  SnapshotStore,
+} from '../../ports/snapshot.ts';
 import type { SnapshotBuild, SnapshotBuilder } from '../../ports/snapshot-builder.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
+import { SnapshotStoreError } from './snapshot-store-error.ts';
 
 /**
  * The period between two restores, during which the FSM's state equals `base` plus the applied log
@@ -16,6 +22,10 @@ import type { NodeContext } from '../context.ts';
 export class StateEpoch {
   /** The snapshot that was last restored or completed, or `null` if there is none. */
   base: SnapshotIdentity | null;
+  /** The total size of the entries' data that the FSM has applied in this epoch. */
+  appliedBytes = 0;
+  /** The part of `appliedBytes` that `base` contains. */
+  #baseAppliedBytes = 0;
   readonly #controller = new AbortController();
 
   constructor(base: SnapshotIdentity | null) {
@@ -25,6 +35,17 @@ export class StateEpoch {
   /** Aborted when a restore begins or the node stops. */
   get signal(): AbortSignal {
     return this.#controller.signal;
+  }
+
+  /** The size of the entries' data that a build would replay now. */
+  get replayBytes(): number {
+    return this.appliedBytes - this.#baseAppliedBytes;
+  }
+
+  /** @param appliedBytes the value of {@link appliedBytes} when the snapshot was captured */
+  completed(snapshot: SnapshotIdentity, appliedBytes: number): void {
+    this.base = snapshot;
+    this.#baseAppliedBytes = appliedBytes;
   }
 
   end(reason: Error): void {
@@ -37,8 +58,20 @@ interface BuildRange extends SnapshotEnd {
   readonly base: SnapshotIdentity | null;
 }
 
-/** Feeds `builder` from the node's stores. Leaves `sink` open. */
-export async function runBuild(
+/**
+ * Feeds `builder` from the node's stores. Leaves `sink` open. Rejects with `ERR_SNAPSHOT_WORKER` if
+ * a snapshot of the live FSM could still succeed, which includes a corrupt entry or base snapshot.
+ */
+export async function runBuild(...build: Parameters<typeof feedBuilder>): Promise<void> {
+  try {
+    await feedBuilder(...build);
+  } catch (thrown) {
+    if (thrown instanceof SnapshotStoreError) throw thrown;
+    throw wrapError('ERR_SNAPSHOT_WORKER', 'failed to build snapshot', thrown);
+  }
+}
+
+async function feedBuilder(
   context: NodeContext,
   builder: SnapshotBuilder,
   range: BuildRange,
@@ -69,7 +102,7 @@ function openBase(
   signal: AbortSignal,
 ): Promise<SnapshotBuild['base']> {
   return new Promise((resolve, reject) => {
-    const opening = Promise.resolve(snaps.open(id)).then(async (opened) => {
+    const opening = openOrBlameStore(snaps, id).then(async (opened) => {
       const reader = new HeldReader(opened.reader);
       if (signal.aborted) await reader.release();
       else resolve({ meta: opened.meta, reader });
@@ -77,6 +110,20 @@ function openBase(
     const removeAbortListener = onAbort(signal, () => reject(signal.reason));
     void opening.catch(reject).then(removeAbortListener);
   });
+}
+
+/** Opens a snapshot. A new one can replace it if it is unreadable, unless the whole store is down. */
+async function openOrBlameStore(snaps: SnapshotStore, id: string): Promise<OpenSnapshot> {
+  try {
+    return await snaps.open(id);
+  } catch (openError) {
+    try {
+      await snaps.list();
+    } catch (listError) {
+      throw new SnapshotStoreError(listError, 'failed to list snapshots');
+    }
+    throw openError;
+  }
 }
 
 /**
@@ -88,12 +135,12 @@ async function* readEntries(
   range: BuildRange,
   signal: AbortSignal,
 ): AsyncGenerator<readonly Log[]> {
-  const { readAheadEntries } = context.parts.limits;
+  const { entries, parts } = context;
   let last: SnapshotEnd = range.base ?? { index: 0, term: 0 };
   while (last.index < range.index) {
     signal.throwIfAborted();
-    const batchEnd = Math.min(range.index, last.index + readAheadEntries);
-    const logs = await readBatch(context, last.index + 1, batchEnd);
+    const batchEnd = Math.min(range.index, last.index + parts.limits.readAheadEntries);
+    const logs = await entries.read(last.index + 1, batchEnd, parts.limits.fsmBatchBytes);
     if (logs.length === 0) break;
     for (const log of logs) {
       if (log.index !== last.index + 1) {
@@ -110,17 +157,5 @@ async function* readEntries(
       `expected the replay to end at index ${range.index} in term ${range.term}, ` +
         `but it ended at index ${last.index} in term ${last.term}`,
     );
-  }
-}
-
-/** Like every reader of the log, stops the node at a corrupt entry that no snapshot covers. */
-async function readBatch(context: NodeContext, first: number, last: number): Promise<Log[]> {
-  const { entries, node, parts } = context;
-  try {
-    return await entries.read(first, last, parts.limits.fsmBatchBytes);
-  } catch (thrown) {
-    const error = asError(thrown);
-    if (isCorruptionError(error) && first > node.snapshotIndex) context.fail(error);
-    throw error;
   }
 }

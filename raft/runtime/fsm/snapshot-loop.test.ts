@@ -56,6 +56,7 @@ function setUp() {
       term: 2,
       snapshot: fsm.snapshot(),
       epoch: new StateEpoch(null),
+      appliedBytes: 0,
       blockedMs: 0,
     };
   });

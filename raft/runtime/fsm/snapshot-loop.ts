@@ -12,7 +12,7 @@ import {
   hasCode,
   performStep,
 } from '../../errors.ts';
-import { reasonOf } from '../../failure.ts';
+import { type Reason, reasonOf } from '../../failure.ts';
 import { SettableFuture, type SnapshotFuture } from '../../future.ts';
 import type { SnapshotFailure } from '../../node-status.ts';
 import type { ClosableReader } from '../../ports/snapshot.ts';
@@ -20,6 +20,7 @@ import { type OpenSnapshot, type SnapshotSink, SnapshotVersionMax } from '../../
 import { type SnapshotBuilder, snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
 import type { NodeContext } from '../context.ts';
 import type { FullSnapshots } from '../durable/full-snapshots.ts';
+import { BuildVerifier, NOT_VERIFIED } from './build-verifier.ts';
 import { cancelSink, createSink } from './chunk-pump.ts';
 import type { CapturedState, FsmLoop } from './fsm-loop.ts';
 import { persistInto } from './persist.ts';
@@ -71,6 +72,7 @@ export class SnapshotLoop {
   readonly #onTaken: (index: number, term: number) => void;
   readonly #full: FullSnapshots | null;
   readonly #builder: SnapshotBuilder | null;
+  readonly #verifier: BuildVerifier | null;
   #timer: TimerHandle | null = null;
   #tail: Promise<void> = Promise.resolve();
   readonly #pending = new Set<UserSnapshotFuture>();
@@ -89,11 +91,25 @@ export class SnapshotLoop {
     this.#builder = snapshotBuilderOf(context.parts.fsm);
     this.#fsm = fsm;
     this.#onTaken = onTaken;
+    this.#verifier = this.#builder && new BuildVerifier(context, fsm, this.#builder);
+    if (this.#verifier !== null) this.#scheduleFirstCheck(this.#verifier);
   }
 
   /** See `NodeStatus.snapshotFailure`. */
   get failure(): SnapshotFailure | null {
     return this.#failure && { ...this.#failure };
+  }
+
+  /** See `NodeStatus.snapshotWorkerFailure`. */
+  get workerFailure(): Reason | null {
+    const mismatch = this.#verifier?.mismatch;
+    // Shutdown terminates the thread, which is not a failure.
+    const error = mismatch ?? (this.#stopped ? null : this.#builder?.failure);
+    if (!error) return null;
+    const summary = mismatch
+      ? 'the worker thread rebuilt a state that differs from the live state'
+      : 'the worker thread is unavailable';
+    return { ...reasonOf(error), code: 'ERR_SNAPSHOT_WORKER', summary };
   }
 
   /** Starts the periodic snapshots. */
@@ -172,34 +188,69 @@ export class SnapshotLoop {
     if (this.#stopped) throw ErrRaftShutdown;
     const startMs = this.#context.telemetry.nowMs();
     try {
-      const builtID = this.#builder && (await this.#build(this.#builder));
+      const builtID = await this.#build();
       return builtID ?? (await this.#snapshotLiveFSM());
     } finally {
       this.#context.telemetry.measureSince('raft.snapshot.takeSnapshot', startMs);
     }
   }
 
-  /** Returns the snapshot's ID, or `null` if the builder failed. Rejects if it was cancelled. */
-  async #build(builder: SnapshotBuilder): Promise<string | null> {
+  /** Returns the snapshot's ID, or `null` to snapshot the live FSM. Rejects if it was cancelled. */
+  async #build(): Promise<string | null> {
+    const builder = this.#builder;
+    const verifier = this.#verifier;
+    if (builder === null || verifier === null) return null;
     const { log } = this.#context.node;
-    if (builder.failure !== null) {
-      log.warn({ error: builder.failure }, BUILD_FAILED);
+    const failure = verifier.mismatch ?? builder.failure;
+    if (failure !== null) {
+      log.warn({ error: failure }, BUILD_FAILED);
       return null;
     }
     const captured = await this.#fsm.capture(async (epoch) => epoch.base);
     const range = { index: captured.index, term: captured.term, base: captured.snapshot };
     const { signal } = captured.epoch;
     try {
+      const live = await verifier.encodeIfCheap(captured);
+      if (live !== null) return (await verifier.verify(live)) ? await this.#storeBytes(live) : null;
       return await this.#store(captured, signal, (sink) =>
-        performStep('ERR_SNAPSHOT_WORKER', 'failed to build snapshot', () =>
-          runBuild(this.#context, builder, range, sink, signal),
-        ),
+        runBuild(this.#context, builder, range, sink, signal),
       );
     } catch (thrown) {
       signal.throwIfAborted();
       if (!hasCode(thrown, 'ERR_SNAPSHOT_WORKER')) throw thrown;
       log.warn({ error: asError(thrown) }, BUILD_FAILED);
       return null;
+    }
+  }
+
+  #storeBytes(captured: CapturedState<Uint8Array>): Promise<string> {
+    return this.#store(captured, captured.epoch.signal, async (sink) => {
+      await performStep('ERR_SNAPSHOT', 'failed to persist snapshot', () =>
+        sink.write(captured.snapshot),
+      );
+    });
+  }
+
+  /** Verifies an early build, because a developer's machine may never reach a snapshot. */
+  #scheduleFirstCheck(verifier: BuildVerifier): void {
+    const check = () => this.#fsm.barrierReads.runExclusive(() => this.#check(verifier));
+    this.#fsm.afterCommands(verifier.limits.firstCheckCommands, () => {
+      this.#tail = this.#tail.then(() => this.#detached(check));
+    });
+  }
+
+  /** Verifies a build without storing it. Never rejects. */
+  async #check(verifier: BuildVerifier): Promise<void> {
+    if (this.workerFailure !== null) return;
+    let signal = this.#context.stopSignal;
+    try {
+      const captured = await this.#fsm.capture(async () => null);
+      signal = captured.epoch.signal;
+      const live = await verifier.encodeIfCheap(captured);
+      if (live !== null) await verifier.verify(live);
+    } catch (thrown) {
+      if (signal.aborted) this.#scheduleFirstCheck(verifier);
+      else this.#context.node.log.warn({ error: asError(thrown) }, NOT_VERIFIED);
     }
   }
 
@@ -222,7 +273,7 @@ export class SnapshotLoop {
 
   /** Creates a sink, lets `persist` fill it, and closes it unless `signal` was aborted. */
   async #store(
-    { index, term, epoch }: CapturedState<unknown>,
+    { index, term, epoch, appliedBytes }: CapturedState<unknown>,
     signal: AbortSignal,
     persist: (sink: SnapshotSink) => Promise<void>,
   ): Promise<string> {
@@ -236,7 +287,7 @@ export class SnapshotLoop {
     telemetry.measureSince('raft.snapshot.create', startMs);
     await this.#write(sink, signal, () => persist(sink));
     const id = requireSync('sink.id', sink.id());
-    epoch.base = { id, index, term };
+    epoch.completed({ id, index, term }, appliedBytes);
     this.#onTaken(index, term);
     node.log.info({ index }, 'snapshot complete up to');
     if (durable !== null) await durable.checkpointStored(parts.snaps);

@@ -45,6 +45,7 @@ export function statusOf(runner: NodeRunner): NodeStatus {
     diskFreeBytes: parts.logs.diskReport?.freeBytes() ?? null,
     certificateExpiryMs: parts.trans.certificateExpiry?.getTime() ?? null,
     snapshotFailure: runner.snapshots.failure,
+    snapshotWorkerFailure: runner.snapshots.workerFailure,
     failure: failure && { ...failure },
     restarts: parts.logs.diskReport?.restarts() ?? 0,
     rejectedPeers: node.rejectedPeers.recent(nowMs),

@@ -3,6 +3,8 @@ import { writesAsHclog } from '../../../../internal/log/hclog.ts';
 import type { Logger } from '../../../../internal/log/logger.ts';
 import { asError, ErrRaftShutdown } from '../../../../raft/errors.ts';
 import type { SnapshotBuild } from '../../../../raft/ports/snapshot-builder.ts';
+import { BUILD_DIFFERS, NOT_VERIFIED } from '../../../../raft/runtime/fsm/build-verifier.ts';
+import { MemorySink } from '../../../../raft/runtime/fsm/persist.ts';
 import { BUILD_FAILED } from '../../../../raft/runtime/fsm/snapshot-loop.ts';
 import type { SimNode } from '../../../../testing/sim/world/sim-node.ts';
 
@@ -11,6 +13,9 @@ export const buildEvents = [
   'build starts',
   'build completes',
   'build fails',
+  'build is verified',
+  'build omits a command',
+  'wrong build is detected',
   'snapshot thread dies',
   'fallback to the live FSM',
   'compaction during a build',
@@ -25,6 +30,11 @@ export type BuildEvent = (typeof buildEvents)[number];
 /** Matches the errors that a simulated disk injects. */
 const DISK_ERROR = /EIO|ENOSPC/;
 
+/** True if the node compares the data in `sink` with its live FSM. */
+export function isVerified(sink: SnapshotBuild['sink']): boolean {
+  return sink instanceof MemorySink;
+}
+
 /**
  * Checks how the snapshot builds of one process end. The ordinary snapshot invariants check their
  * output, but would not notice a broken build that is hidden by a correct fallback.
@@ -35,6 +45,10 @@ export class BuildMonitor {
   readonly #injected = new Set<unknown>();
   /** The most recent build, and the error that it was rejected with. */
   #latest: { readonly signal: AbortSignal; isRestored: boolean; error?: unknown } | null = null;
+
+  /** The signal of the last build that returned a wrong snapshot. */
+  #wrongBuild: AbortSignal | null = null;
+  #mismatch: unknown = null;
 
   constructor(node: SimNode, record: (event: BuildEvent) => void) {
     this.#node = node;
@@ -49,6 +63,12 @@ export class BuildMonitor {
     return error;
   }
 
+  /** Records that a build is about to return a wrong snapshot. */
+  returnsWrongSnapshot({ signal }: SnapshotBuild): void {
+    this.#wrongBuild = signal;
+    this.#record('build omits a command');
+  }
+
   /** Records that the live FSM was restored, which invalidates a running build. */
   restored(): void {
     if (this.#latest !== null) this.#latest.isRestored = true;
@@ -61,6 +81,11 @@ export class BuildMonitor {
     const isCompactable = firstIndex > 0 && firstIndex <= (base?.meta.index ?? 0);
     this.#latest = { signal, isRestored: false };
     this.#record('build starts');
+    if (isVerified(sink)) this.#record('build is verified');
+    if (this.#mismatch !== null || this.#wrongBuild?.aborted === false) {
+      this.#violated('wrong-builds-are-detected', 'uses its builder again after a wrong build');
+    }
+    this.#wrongBuild = null;
     const close = sink.close.bind(sink);
     sink.close = () => {
       if (this.#isCancelled) this.#violated('cancelled-builds-end', 'stores a cancelled build');
@@ -89,6 +114,12 @@ export class BuildMonitor {
         logger.warn(fields, message);
         const { error } = fields;
         if (message === BUILD_FAILED) this.#checkFallback(asError(error));
+        if (message === NOT_VERIFIED) this.#checkCause(asError(error));
+      },
+      error: (fields, message) => {
+        logger.error(fields, message);
+        const { error } = fields;
+        if (message === BUILD_DIFFERS) this.#checkMismatch(error);
       },
     };
     // Without this marker the node would pass errors as text.
@@ -105,12 +136,21 @@ export class BuildMonitor {
     return this.#node.isLeader ? 'user restore during a build' : 'InstallSnapshot during a build';
   }
 
+  #checkMismatch(error: unknown): void {
+    this.#mismatch = error;
+    this.#record('wrong build is detected');
+    if (this.#wrongBuild !== null) return;
+    this.#violated('builds-fail-only-for-cause', 'reports that a correct build differs');
+  }
+
   #checkFallback(error: Error): void {
-    const { disk } = this.#node;
-    const { cause, message } = error;
     this.#record('fallback to the live FSM');
-    // The thread had died earlier, so no build was started.
-    if (this.#injected.has(error)) return;
+    // The builder had failed earlier, so no build was started.
+    if (!this.#injected.has(error) && error !== this.#mismatch) this.#checkCause(error);
+  }
+
+  #checkCause({ cause, message }: Error): void {
+    const { disk } = this.#node;
     if (this.#isCancelled && cause === this.#latest?.error) {
       this.#violated('cancelled-builds-end', `falls back after a cancellation: ${message}`);
     }
