@@ -37,6 +37,7 @@ export interface RestoreFlags {
   readonly yes?: boolean;
   readonly fromCluster?: string;
   readonly saveTo?: string;
+  readonly skipSave?: boolean;
 }
 
 function restoreRejected(reason: string, exit: Exit = Exit.Problem): Failure {
@@ -157,6 +158,31 @@ async function awaitMembers(
   }
 }
 
+async function chooseSaveFile(flags: RestoreFlags): Promise<string> {
+  const now = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '');
+  const { saveTo = `before-restore-${now}.tar.gz` } = flags;
+  // This is the only copy, and we cannot tell whether a pipe's reader has stored it.
+  if (isStream(saveTo) || (await stat(saveTo).catch(nullIfMissing)) !== null) {
+    throw restoreRejected(`--save-to needs the name of a new file, got ${saveTo}`, Exit.CannotRun);
+  }
+  return saveTo;
+}
+
+function saveCurrentState(
+  connection: Connection,
+  leader: IdentifiedServer,
+  file: string,
+): Promise<string> {
+  return download(connection, leader, file).catch((error: unknown) => {
+    const [reason] = asError(error).message.split('\n');
+    const exit = error instanceof Failure ? error.exit : Exit.CannotRun;
+    const advice =
+      'fix the cause, or choose another file with --save-to. ' +
+      'To discard the current state without a copy, add --skip-save';
+    throw restoreRejected(`The current state could not be saved: ${reason}\ndo: ${advice}`, exit);
+  });
+}
+
 /** Replaces the state of a running cluster of Raft nodes with the archive at `path`. */
 export async function restoreCluster(
   connection: Connection,
@@ -168,27 +194,19 @@ export async function restoreCluster(
   const leader = await findLeader(connection, address);
   const backup = await readArchiveFile(path, inspect);
   await assertCompatible(connection, leader, backup, flags);
-  const now = new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '');
-  const { saveTo = `before-restore-${now}.tar.gz` } = flags;
-  // This is the only copy, and we cannot tell whether a pipe's reader has stored it.
-  if (isStream(saveTo) || (await stat(saveTo).catch(nullIfMissing)) !== null) {
-    throw restoreRejected(`--save-to needs the name of a new file, got ${saveTo}`, Exit.CannotRun);
-  }
+  const saveTo = flags.skipSave ? null : await chooseSaveFile(flags);
   const { clusterID, members } = leader.status;
   const ids = members.map(({ id }) => id).join(', ');
   const cluster = clusterID === '' ? 'this cluster' : `cluster ${clusterID}`;
   terminal.print(`This backup replaces ALL data in ${cluster} (${ids}):`);
   for (const line of formatOrigin(backup)) terminal.print(`  ${line}`);
   terminal.print(
-    `The current state is saved to ${saveTo} first. Writes during the upload are lost.`,
+    saveTo === null
+      ? 'The current state is NOT saved, so the restore cannot be undone.'
+      : `The current state is saved to ${saveTo} first. Writes during the upload are lost.`,
   );
   await requireConfirmation(terminal, flags, 'Replace the data?');
-  const saved = await download(connection, leader, saveTo).catch((error: unknown) => {
-    const [reason] = asError(error).message.split('\n');
-    const exit = error instanceof Failure ? error.exit : Exit.CannotRun;
-    throw restoreRejected(`The current state could not be saved: ${reason}`, exit);
-  });
-  terminal.print(saved);
+  if (saveTo !== null) terminal.print(await saveCurrentState(connection, leader, saveTo));
   const index = await replaceState(connection, leader, path, backup);
   await awaitMembers(connection, terminal, address, leader, index);
 }

@@ -141,6 +141,27 @@ it('confirms a restore, saves the old state, accepts writes during the upload an
   );
 });
 
+it('restores without saving the current state only with --skip-save', async () => {
+  const cluster = await raftCluster();
+  const leader = await cluster.leader();
+  const { raft, fsm } = cluster.server(leader);
+  await raft.apply(utf8('kept'));
+  await quorate('backup', cluster.addresses[leader], file);
+  await raft.apply(utf8('mistake'));
+  fsm.snapshot = () => {
+    throw new Error('the state is too large');
+  };
+  const restore = (...flags: string[]) =>
+    quorate('restore', file, cluster.addresses[leader], '-y', ...flags);
+  const saveTo = ['--save-to', `${file}.before`];
+  expect((await restore(...saveTo)).err).toMatch(/^Nothing was changed.*\ndo: .* add --skip-save$/);
+  expect(await restore(...saveTo, '--skip-save')).toMatchObject({ code: 2 });
+  expect(fsm.applied).toEqual(['kept', 'mistake']);
+  const { code, out } = await restore('--skip-save');
+  expect([code, out]).toEqual([0, expect.stringContaining('The current state is NOT saved')]);
+  for (const id of INITIAL_VOTERS) expect(cluster.server(id).fsm.applied).toEqual(['kept']);
+});
+
 it("requires --from-cluster for another cluster's backup unless the target is unused", async () => {
   const [old, fresh] = await Promise.all([raftCluster(), raftCluster()]);
   const { raft } = old.server(await old.leader());

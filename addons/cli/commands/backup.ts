@@ -85,6 +85,7 @@ export function addRestore({ command, terminal }: Program): void {
       '--save-to <file>',
       'where to save the current state (default: before-restore-TIME.tar.gz)',
     )
+    .option('--skip-save', 'do not save the current state, so the restore cannot be undone')
     .option(
       '--tokens-above <n>',
       'highest fencing token in use, for replicas with incorrect clocks',
@@ -96,6 +97,9 @@ export function addRestore({ command, terminal }: Program): void {
       assertNotBareHost(target);
       if (tokensAbove !== undefined && isAddress(target)) {
         throw new Failure(Exit.CannotRun, '--tokens-above needs a directory, got an address');
+      }
+      if (flags.skipSave && flags.saveTo !== undefined) {
+        throw new Failure(Exit.CannotRun, 'expected either --save-to or --skip-save, got both');
       }
       const restore = async (path: string): Promise<void> => {
         if (isAddress(target)) {
