@@ -211,7 +211,7 @@ export {
 } from './raft/ports/transport.ts';
 export { Raft } from './raft/raft.ts';
 export { getConfiguration } from './raft/read-configuration.ts';
-export { recoverCluster } from './raft/recover-cluster.ts';
+export { type RecoverClusterOptions, recoverCluster } from './raft/recover-cluster.ts';
 export { RaftState, raftStateToString } from './raft/state.ts';
 export type { Timeout, TimeoutOptions } from './raft/timeout.ts';
 export { readConfigJSON, readPeersJSON } from './store/peers-json.ts';

@@ -1,19 +1,21 @@
 /** Gives add-ons access to the internals of a node. */
 
 import { ComponentLogger } from '../internal/log/component-logger.ts';
-import { type Logger, silentLogger } from '../internal/log/logger.ts';
+import type { Logger } from '../internal/log/logger.ts';
 import { defaultConfig } from './config.ts';
 import type { Configuration, ServerID } from './configuration.ts';
 import type { StateSource } from './durable/open-state.ts';
 import { ErrRaftShutdown } from './errors.ts';
 import { type LogStore, LogType } from './ports/log.ts';
-import type { SnapshotMeta } from './ports/snapshot.ts';
+import type { SnapshotIdentity, SnapshotMeta } from './ports/snapshot.ts';
+import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import type { BarrierReader } from './runtime/fsm/barrier-reads.ts';
-import { readTermsAtStartup } from './runtime/log/read-term-index.ts';
+import { readIntactTerms } from './runtime/log/read-term-index.ts';
+import { type DataLoss, findUsableLog } from './runtime/log/usable-log.ts';
 import type { NodeRunner } from './runtime/node-runner.ts';
 import { type Parts, selfOf } from './runtime/parts.ts';
-import { logAfterSnapshot, readConfigurations } from './runtime/startup.ts';
+import { readConfigurations } from './runtime/startup.ts';
 
 /** The internals of a running node. */
 export interface NodeAccess extends StateSource {
@@ -72,15 +74,20 @@ export function newNodeAccess(runner: NodeRunner, parts: Parts): NodeAccess {
   };
 }
 
-/** Reads a stopped node's log on top of `snapshot`, as startup would. */
+/** Reads a stopped node's log on top of `snapshot`, as startup would, but changes nothing. */
 export async function readStoppedLog(
-  logs: LogStore,
+  { logs, stable }: { readonly logs: LogStore; readonly stable: StableStore },
   snapshot: SnapshotMeta | null,
+  skipped: readonly SnapshotIdentity[],
   trans: Transport,
-): Promise<{ readonly lastIndex: number; readonly latest: Configuration }> {
-  const stored = await readTermsAtStartup(logs, snapshot?.index ?? 0, silentLogger);
-  const terms = logAfterSnapshot(snapshot, stored);
+): Promise<{
+  readonly lastIndex: number;
+  readonly latest: Configuration;
+  readonly loss: DataLoss | null;
+}> {
+  const { terms: stored } = await readIntactTerms(logs, snapshot?.index ?? 0);
+  const { terms, loss } = await findUsableLog(stable, stored, snapshot, skipped);
   const self = selfOf(defaultConfig(), trans);
   const { latest } = await readConfigurations({ logs, self }, terms, snapshot);
-  return { lastIndex: terms.lastIndex, latest };
+  return { lastIndex: terms.lastIndex, latest, loss };
 }

@@ -7,10 +7,12 @@ import type { LogStore } from './ports/log.ts';
 import type { SnapshotStore } from './ports/snapshot.ts';
 import type { StableStore } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
+import { skippedSnapshots } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
-import { readTermIndex } from './runtime/log/read-term-index.ts';
+import { readIntactTerms } from './runtime/log/read-term-index.ts';
+import { dataLossError, findUsableLog } from './runtime/log/usable-log.ts';
 import { selfOf } from './runtime/parts.ts';
-import { checkedLogAfterSnapshot, readConfigurations } from './runtime/startup.ts';
+import { readConfigurations } from './runtime/startup.ts';
 
 /**
  * Reads the latest configuration, committed or not, from a stopped node's stores without modifying
@@ -19,27 +21,29 @@ import { checkedLogAfterSnapshot, readConfigurations } from './runtime/startup.t
  * @param conf the node's settings
  * @param _fsm unused; kept to match Go's signature
  * @param logs the log, which is scanned starting at the latest snapshot
- * @param _stable unused; kept to match Go's signature
+ * @param stable records which snapshot the log depends on
  * @param snaps provides the configuration if it has been compacted out of the log
  * @param trans decodes server addresses for protocol versions below 3
  * @returns the configuration, which is empty if the stores have none. Errors:
- * - `ERR_STATE_CORRUPT`: the log has a gap, or a required snapshot is unreadable
+ * - `ERR_STATE_CORRUPT`: the log has a gap, or a required snapshot is unreadable or missing
  * - `ERR_INVALID_CONFIG`, or a store's own error
  */
 export async function getConfiguration(
   conf: Config,
   _fsm: FSM | DurableFSM,
   logs: LogStore,
-  _stable: StableStore,
+  stable: StableStore,
   snaps: SnapshotStore,
   trans: Transport,
 ): Promise<Configuration> {
   validateConfig(conf);
-  checkComponents({ logs, snaps, trans });
+  checkComponents({ logs, stable, snaps, trans });
   const [newest = null] = await snaps.list();
   const sources = { logs: new CheckedLogs(logs), self: selfOf(conf, trans) };
-  const stored = await readTermIndex(sources.logs, newest?.index ?? 0);
-  const terms = await checkedLogAfterSnapshot(newest, stored, snaps);
+  const { terms: stored } = await readIntactTerms(sources.logs, newest?.index ?? 0);
+  const skipped = await skippedSnapshots(snaps, newest);
+  const { terms, loss } = await findUsableLog(stable, stored, newest, skipped);
+  if (loss !== null) throw dataLossError(loss);
   const { latest } = await readConfigurations(sources, terms, newest);
   return latest;
 }

@@ -1,4 +1,6 @@
+import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
+import { assertBoolean, objectOf, optional } from '../internal/validators.ts';
 import { checkComponents, copyConfiguration } from './arguments.ts';
 import { hasExistingState } from './bootstrap.ts';
 import { type Config, clockOf, loggerOf, validateConfig } from './config.ts';
@@ -6,9 +8,7 @@ import type { ConfigurationInput } from './configuration.ts';
 import { checkConfiguration } from './configuration.ts';
 import { recoveredClusterID } from './core/admit/cluster-id.ts';
 import type { ClusterID } from './core/state-parts.ts';
-import type { TermIndex } from './core/term-index.ts';
 import { runnableFSM } from './durable/database-fsm.ts';
-import { hasCode, wrapError } from './errors.ts';
 import type { DurableFSM } from './ports/durable-fsm.ts';
 import type { FSM } from './ports/fsm.ts';
 import { copyLog, type LogStore, LogType } from './ports/log.ts';
@@ -16,19 +16,29 @@ import type { SnapshotMeta, SnapshotStore } from './ports/snapshot.ts';
 import {
   DATABASES,
   IDENTITY,
+  KEY_CURRENT_TERM,
   NEEDED_SNAPSHOT,
   readRecord,
+  readUint64,
   type StableStore,
   writeRecord,
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { DurableState } from './runtime/durable/durable-state.ts';
 import { checkDatabaseMark, DatabaseStartup } from './runtime/durable/start-databases.ts';
-import { restoreNewestSnapshot } from './runtime/fsm/restore-fsm.ts';
+import { restoreNewestSnapshot, skippedSnapshots } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
-import { readTermIndex } from './runtime/log/read-term-index.ts';
+import { readIntactTerms } from './runtime/log/read-term-index.ts';
+import {
+  type DataLoss,
+  dataLossError,
+  findUsableLog,
+  logDataLoss,
+  type UsableLog,
+} from './runtime/log/usable-log.ts';
+import type { Parts } from './runtime/parts.ts';
 import { clearOldClusterState, recoveryStep, replay, writeSnapshot } from './runtime/recovery.ts';
-import { checkedLogAfterSnapshot, newestWithClusterID } from './runtime/startup.ts';
+import { newestWithClusterID } from './runtime/startup.ts';
 import { setSliceClock } from './typed/time-slicer.ts';
 
 /**
@@ -48,19 +58,68 @@ async function readOldClusterID(
   return newest;
 }
 
-/** Reads the log that follows the snapshot; empty if the snapshot was about to replace the log. */
+/** The options of {@link recoverCluster}. No Go equivalent. */
+export interface RecoverClusterOptions {
+  /**
+   * Recovers even if a snapshot that the server needs is corrupt or missing. The state is rebuilt
+   * from the newest readable snapshot and the entries that directly follow it, and **all later
+   * writes are lost**. A warning names the lost entries. Also required if the server has only
+   * snapshots, without its log and term. Set it for one call, after reading the error that asks
+   * for it. Default: false.
+   *
+   * @example
+   * `await recoverCluster(conf, fsm, store, store, snaps, trans, members, { acceptDataLoss: true })`
+   */
+  readonly acceptDataLoss?: boolean | undefined;
+}
+
+const parseOptions = objectOf<RecoverClusterOptions>({ acceptDataLoss: optional(assertBoolean) });
+
+const CHECK_SNAPSHOTS = 'check the snapshot directory, or recover another server';
+
+/** Reads the log that follows the snapshot, with the same checks as startup. */
 async function readLog(
-  logs: LogStore,
-  snaps: SnapshotStore,
+  { logs, stable, snaps }: Pick<Parts, 'logs' | 'stable' | 'snaps'>,
   snapshot: SnapshotMeta | null,
-): Promise<TermIndex> {
+): Promise<UsableLog> {
   // Matches Go's message for an unreadable store.
   await recoveryStep('failed to find last log', () => logs.lastIndex());
-  const stored = await readTermIndex(logs, snapshot?.index ?? 0);
-  return checkedLogAfterSnapshot(snapshot, stored, snaps).catch((thrown: unknown) => {
-    if (hasCode(thrown, 'ERR_STATE_CORRUPT')) throw thrown;
-    throw wrapError('ERR_RECOVER', 'failed to list snapshots', thrown);
-  });
+  const { terms } = await readIntactTerms(logs, snapshot?.index ?? 0);
+  const skipped = await recoveryStep('failed to list snapshots', () =>
+    skippedSnapshots(snaps, snapshot),
+  );
+  return findUsableLog(stable, terms, snapshot, skipped);
+}
+
+/** Throws unless the caller has accepted the loss, and the state machine can recover from it. */
+function checkLoss(loss: DataLoss, isDurable: boolean, acceptDataLoss: boolean): void {
+  if (isDurable) {
+    const why = 'acceptDataLoss does not apply, because a database cannot be rolled back';
+    throw dataLossError(loss, `${CHECK_SNAPSHOTS}, or restore a backup (${why})`);
+  }
+  if (acceptDataLoss) return;
+  const entries = `entries ${loss.firstIndex} to ${loss.last.index}`;
+  const override = `To recover without ${entries}, pass { acceptDataLoss: true }`;
+  throw dataLossError(loss, `${CHECK_SNAPSHOTS}. ${override}`);
+}
+
+/**
+ * Throws if a snapshot comes without its log and term, unless the caller has accepted the loss. A
+ * wrong store path looks the same, and nothing shows how many entries followed the snapshot.
+ */
+async function checkSnapshotAlone(
+  { logs, stable, log }: Pick<Parts, 'logs' | 'stable'> & { readonly log: Logger },
+  { index, term }: SnapshotMeta,
+  acceptDataLoss: boolean,
+): Promise<void> {
+  if ((await logs.lastIndex()) > 0 || (await readUint64(stable, KEY_CURRENT_TERM)) >= term) return;
+  const reason = `the snapshot at index ${index} has no log or term to go with it`;
+  if (!acceptDataLoss) {
+    const override = 'To recover without any later entries, pass { acceptDataLoss: true }';
+    throw dataLossError({ reason }, `check the paths of the log and stable stores. ${override}`);
+  }
+  const fields = { 'first-index': index + 1, reason };
+  log.warn(fields, 'data loss was accepted, recovering from a snapshot alone');
 }
 
 async function dropLog(logs: LogStore): Promise<void> {
@@ -86,10 +145,12 @@ async function dropLog(logs: LogStore): Promise<void> {
  * @param snaps receives the new snapshot
  * @param trans encodes the snapshot's legacy peer list; must not be in use by a node
  * @param configuration the new configuration
+ * @param options see {@link RecoverClusterOptions}
  * @returns resolves when the node can be started. Errors:
  * - `ERR_INVALID_CONFIG`, `ERR_INVALID_CONFIGURATION`
- * - `ERR_STATE_CORRUPT`: some entries exist only in a corrupt snapshot. To continue without them,
- *   move that snapshot's directory away
+ * - `ERR_STATE_CORRUPT`: a required snapshot is corrupt or missing, or there are only snapshots.
+ *   Nothing was changed. To continue without the entries that the message names, pass
+ *   `acceptDataLoss`
  * - `ERR_RECOVER`: the stores are empty, or the step named in the message failed and the call can
  *   be retried
  */
@@ -101,11 +162,13 @@ export async function recoverCluster(
   snaps: SnapshotStore,
   trans: Transport,
   configuration: ConfigurationInput,
+  options: RecoverClusterOptions = {},
 ): Promise<void> {
   validateConfig(conf);
   checkComponents({ fsm, logs, stable, snaps, trans });
   const members = copyConfiguration(configuration);
   checkConfiguration(members);
+  const { acceptDataLoss = false } = parseOptions('options', options);
   const checkedLogs = new CheckedLogs(logs);
   const hasState = await recoveryStep('failed to check for existing state', () =>
     hasExistingState(logs, stable, snaps),
@@ -128,15 +191,25 @@ export async function recoverCluster(
     await recoveryStep('failed to mark the recovery', () => writeRecord(stable, DATABASES, value));
   };
   const snapshots = await recoveryStep('failed to list snapshots', () =>
-    restoreNewestSnapshot({ fsm: databases ?? runnable, snaps, log, clock: clockOf(conf) }),
+    restoreNewestSnapshot({
+      fsm: databases ?? runnable,
+      snaps,
+      log,
+      clock: clockOf(conf),
+      acceptDataLoss,
+    }),
   );
   if (snapshots === null) {
-    throw new RaftError('ERR_RECOVER', 'failed to restore any of the available snapshots');
+    const override = 'If they are corrupt, pass { acceptDataLoss: true } to recover without them';
+    const remedy = acceptDataLoss
+      ? 'fix the logged errors'
+      : `check the logged errors. ${override}`;
+    throw new RaftError(
+      'ERR_RECOVER',
+      `failed to restore any of the available snapshots: ${remedy}`,
+    );
   }
   const [snapshot = null] = snapshots;
-  const terms = await readLog(checkedLogs, snaps, snapshot);
-  await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
-  await mark('recovering');
   const parts = {
     fsm: runnable,
     durable,
@@ -147,8 +220,13 @@ export async function recoverCluster(
     log,
     config: conf,
   };
+  const { terms, loss } = await readLog(parts, snapshot);
+  if (loss !== null) checkLoss(loss, durable !== null, acceptDataLoss);
+  else if (snapshot !== null) await checkSnapshotAlone(parts, snapshot, acceptDataLoss);
+  await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
+  await mark('recovering');
   const from = snapshot ?? { index: 0, term: 0 };
-  const last = await replay(parts, from, terms.lastIndex, async (entry) => {
+  const replayed = await replay(parts, from, terms.lastIndex, async (entry) => {
     if (entry.type !== LogType.LogCommand) return;
     await recoveryStep(`failed to apply log at index ${entry.index}`, () =>
       runnable.apply(copyLog(entry)),
@@ -157,7 +235,12 @@ export async function recoverCluster(
   const old = await recoveryStep('failed to read cluster ID', () =>
     readOldClusterID(stable, snapshots),
   );
-  const clusterID = recoveredClusterID(old, members);
+  if (loss !== null) logDataLoss(log, loss);
+  // The new snapshot takes the place of the lost entries, so it supersedes a corrupt snapshot and
+  // no index is reused. A server that was recovered with those entries has a different state at
+  // the same index, so the two must not get the same cluster ID.
+  const last = loss?.last ?? replayed;
+  const clusterID = recoveredClusterID(loss === null ? old : `${old}-${loss.keptIndex}`, members);
   await writeSnapshot(parts, last, { clusterID, configuration: members, configurationIndex: 1 });
   await clearOldClusterState(stable);
   await recoveryStep('failed to record the snapshot', () =>

@@ -72,3 +72,22 @@ it('detects a missing snapshot after the entire log was compacted', async () => 
   const { lines } = await verify(directory);
   expect(lines.join('\n')).toMatch(/^bad: .*expected a snapshot up to entry 7 of term 2/m);
 });
+
+it.each([
+  [5, 'drop-snapshot'],
+  [7, 'replace-node'],
+] as const)(
+  'reports whether a log of 5 entries covers a corrupt snapshot at %i',
+  async (index, remedy) => {
+    const directory = await temporaryDirectory(onTestFinished);
+    const store = await newWALStore({ path: join(directory, 'raft') });
+    await store.setUint64(new TextEncoder().encode('CurrentTerm'), 1);
+    await store.storeLogs([1, 2, 3, 4, 5].map((at) => logOf(at, 1, 10)));
+    await store.close();
+    const snapshots = await newFileSnapshotStoreWithLogger(directory, 1, silentLogger);
+    const sink = await snapshots.create(1, index, 1, voters('a'), 1, newInmemTransport('a')[1]);
+    await sink.close();
+    await writeFile(join(directory, 'snapshots', sink.id(), 'state.bin'), 'corrupt');
+    expect((await verify(directory)).lines.at(-1)).toBe(`do: ${REMEDIES[remedy]}`);
+  },
+);

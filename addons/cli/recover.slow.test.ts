@@ -17,7 +17,10 @@ import { PROTOCOL_HEADER } from '../admin/protocol/frames.ts';
 import { RequestClient } from '../admin/protocol/request-client.ts';
 import { decodeBody, encodeBody } from '../admin/requests/bodies.ts';
 import { PADDING_BYTES, STATUS } from '../admin/requests/status.ts';
+import { findDataPaths } from '../admin/stored/data-paths.ts';
+import { listSnapshots } from '../admin/stored/read-snapshots.ts';
 import { replicatedMap, startReplica } from '../replica/index.ts';
+import { withStores } from './survivor.ts';
 
 const SOON = { timeout: GENEROUS_MS };
 const FAST = { heartbeatTimeout: 300, electionTimeout: 300, leaderLeaseTimeout: 300 };
@@ -65,6 +68,44 @@ async function startOne(id: Name, tls?: TLSOptions) {
 }
 
 describe('quorate recover', () => {
+  it('recovers a replica past a corrupt snapshot only with --accept-data-loss', async () => {
+    const start = async () => {
+      const machine = replicatedMap<string, number>();
+      const replica = await startReplica({
+        ...{ cluster: 'test', id: 'a', peers: { a: peers.a }, data: join(directory, 'a') },
+        ...{ machine, logger: silentLogger, config: FAST },
+      });
+      onTestFinished(() => replica.close());
+      await expect.poll(() => replica.ready, SOON).toBe(true);
+      return { replica, machine };
+    };
+    const { replica } = await start();
+    for (const key of ['kept', 'lost']) {
+      await replica.apply({ set: [key, 1] }, GENEROUS_MS);
+      await replica.raft?.snapshot();
+    }
+    const oldID = replica.raft?.clusterID() ?? '';
+    await replica.close();
+    // The server compacts its log in the background, so it may not have done so yet.
+    await withStores(await findDataPaths(join(directory, 'a')), async ({ logs }) =>
+      logs.deleteRange(await logs.firstIndex(), await logs.lastIndex()),
+    );
+    const snapshots = join(directory, 'a', 'snapshots');
+    const [newest] = await listSnapshots(snapshots);
+    await truncate(join(snapshots, newest?.id ?? '', 'state.bin'), 1);
+    await expect(start()).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
+
+    const advice = `To recover without entries \\d+ to \\d+, add --accept-data-loss ${oldID}$`;
+    expect(await run('a', ['--yes'])).toMatch(new RegExp(`^1: bad: .*${advice}`, 's'));
+    expect(await run('a', ['--accept-data-loss', 'typo'])).toMatch(/^1: .*from cluster typo/s);
+    expect(await run('a', ['--cancel'])).toMatch(/^1: .*no recovery is pending/s);
+    expect(await run('a', ['--accept-data-loss', oldID])).toMatch(/^0: .*gives up entries/s);
+    const recovered = await start();
+    expect([recovered.machine.get('kept'), recovered.machine.get('lost')]).toEqual([1, undefined]);
+    await recovered.replica.apply({ set: ['new', 1] }, GENEROUS_MS);
+    expect(recovered.replica.raft?.clusterID()).not.toBe(oldID);
+  });
+
   it('recovers a Raft node only after quorum loss and operator confirmation', async () => {
     const [a, b, c] = await Promise.all([startNode('a'), startNode('b'), startNode('c')]);
     const servers = NAMES.map((id) => ({ id, address: peers[id] }));

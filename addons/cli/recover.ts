@@ -5,14 +5,15 @@ import { isError } from '../../internal/type-guards.ts';
 import {
   CLUSTER_ID_LENGTH,
   DATABASES_RECORD,
+  type DataLoss,
   RECOVERY,
   readRecord,
   writeRecord,
 } from '../../raft/internal.ts';
 import { type DataPaths, findDataPaths } from '../admin/stored/data-paths.ts';
 import type { ConnectionFlags } from './connection.ts';
-import { findRecoveryBlocker, type MemberResponse } from './recovery-checks.ts';
-import { checkStartup } from './startup-checks.ts';
+import { findRecoveryBlocker, type MemberResponse, type Survivor } from './recovery-checks.ts';
+import { ALTERNATIVES, checkStartup } from './startup-checks.ts';
 import { queryFormerMembers } from './survey/former-members.ts';
 import { readSurvivor, type Stores, withStores } from './survivor.ts';
 import { Exit, refusal } from './terminal/exit.ts';
@@ -23,6 +24,8 @@ import { verify } from './verify.ts';
 export interface RecoverFlags extends ConnectionFlags {
   readonly yes?: boolean;
   readonly cancel?: boolean;
+  /** The ID of the cluster whose entries may be given up. */
+  readonly acceptDataLoss?: string;
 }
 
 const NEW_CLUSTER = 'at its next start, this server becomes the only member of a new cluster';
@@ -75,19 +78,51 @@ async function cancel(terminal: Terminal, stable: StableStore): Promise<void> {
   terminal.print('ok: the server starts as a member of its old cluster');
 }
 
+/** Throws unless the operator has accepted the consequences of a corrupt or missing snapshot. */
+function checkSnapshotFault(
+  { clusterID, members, loss }: Survivor,
+  hasDatabase: boolean,
+  { acceptDataLoss }: RecoverFlags,
+): void {
+  const reason = 'the data is corrupt: a snapshot is unreadable or missing';
+  const advice = `put the snapshot back, ${ALTERNATIVES}`;
+  if (members.length === 0) throw refusal(`${reason}, and no earlier state is left`, advice);
+  if (loss && hasDatabase) throw refusal(`${reason}, and a database cannot be rolled back`, advice);
+  const name = clusterID || 'unknown';
+  if (acceptDataLoss === name) return;
+  if (acceptDataLoss !== undefined) {
+    throw refusal(`expected data from cluster ${acceptDataLoss}, got data from ${name}`);
+  }
+  const flag = `add --accept-data-loss ${name}`;
+  throw refusal(
+    reason,
+    loss
+      ? `${advice}. To recover without ${describeLoss(loss)}, ${flag}`
+      : `to recover without that snapshot, ${flag}. No entries depend on it`,
+  );
+}
+
+function describeLoss({ firstIndex, last }: DataLoss): string {
+  return `entries ${firstIndex} to ${last.index}`;
+}
+
 async function request(
   terminal: Terminal,
   places: DataPaths,
   stores: Stores,
   flags: RecoverFlags,
+  hasSnapshotFault: boolean,
 ): Promise<void> {
   const survivor = await readSurvivor(places, stores);
-  const { id, lastIndex, lastTerm, writtenMs, members } = survivor;
+  const { id, lastIndex, lastTerm, writtenMs, members, loss } = survivor;
+  const hasDatabase = (await readRecord(stores.stable, DATABASES_RECORD)).length > 0;
+  if (hasSnapshotFault) checkSnapshotFault(survivor, hasDatabase, flags);
   if (members.length === 0) throw refusal('this server has no cluster data');
   const time = writtenMs > 0 ? new Date(writtenMs).toISOString() : 'an unknown time';
   terminal.print(
     `${id || 'this server'}: last entry ${lastIndex} of term ${lastTerm}, from ${time}`,
   );
+  if (loss) terminal.print(`the recovery gives up ${describeLoss(loss)}: ${loss.reason}`);
   const responses = await queryFormerMembers(members, flags);
   const others = responses.filter(({ member }) => member.id !== id);
   for (const response of others) terminal.print(printable(describe(response)));
@@ -99,8 +134,8 @@ async function request(
     .filter((name) => !responded.includes(name));
   if (!flags.yes && unreachable.length > 0) await confirm(terminal, unreachable);
   const clusterID = randomBytes(CLUSTER_ID_LENGTH / 2).toString('hex');
-  await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false });
-  const hasDatabase = (await readRecord(stores.stable, DATABASES_RECORD)).length > 0;
+  const acceptLossAfter = hasSnapshotFault ? lastIndex : undefined;
+  await writeRecord(stores.stable, RECOVERY, { clusterID, hasBegun: false, acceptLossAfter });
   const outcome = hasDatabase ? WITH_DATABASE : [`ok: ${NEW_CLUSTER}`];
   for (const line of [...outcome, ...nextSteps(survivor.clusterID)]) terminal.print(line);
 }
@@ -114,11 +149,13 @@ export async function recover(
   flags: RecoverFlags,
   terminal: Terminal,
 ): Promise<void> {
-  const { mayStart, lines } = await verify(directory);
-  if (!mayStart) {
+  const { mayStart, hasUsableStores, lines } = await verify(directory);
+  if (!hasUsableStores) {
     for (const line of lines) terminal.print(line);
     throw refusal('the data is corrupt or from a newer release');
   }
+  const hasSnapshotFault = !mayStart;
+  for (const line of lines) if (hasSnapshotFault && line.startsWith('bad:')) terminal.print(line);
   const places = await findDataPaths(directory);
   return withStores(places, async (stores) => {
     const waiting = await readRecord(stores.stable, RECOVERY);
@@ -133,7 +170,7 @@ export async function recover(
       throw refusal('a recovery has begun here: start the server to complete it');
     }
     if (flags.cancel) return cancel(terminal, stores.stable);
-    await checkStartup(directory, places, stores.stable);
-    return request(terminal, places, stores, flags);
+    await checkStartup(directory, places, stores.stable, hasSnapshotFault);
+    return request(terminal, places, stores, flags, hasSnapshotFault);
   });
 }

@@ -1,10 +1,16 @@
 import { type NodeStatus, type Server, ServerSuffrage } from '../../index.ts';
 import { QUORATE } from '../../internal/text.ts';
 import { isError } from '../../internal/type-guards.ts';
-import { WAITING } from '../../raft/internal.ts';
+import { type DataLoss, WAITING } from '../../raft/internal.ts';
 
 /** The state in a stopped server's directory. `id` is empty if it is not recorded. */
-export type Survivor = Pick<NodeStatus, 'id' | 'clusterID' | 'lastIndex' | 'lastTerm' | 'members'>;
+export type Survivor = Pick<
+  NodeStatus,
+  'id' | 'clusterID' | 'lastIndex' | 'lastTerm' | 'members'
+> & {
+  /** The entries that it lacks because a snapshot is corrupt or missing. */
+  readonly loss?: DataLoss | null;
+};
 
 /** The peer accepted the connection but did not return a status. */
 export class NoStatusError extends Error {}
@@ -25,6 +31,10 @@ function compareLogs(one: Survivor, other: Survivor): number {
   return one.lastTerm - other.lastTerm || one.lastIndex - other.lastIndex;
 }
 
+function rejoinAdvice({ loss }: Survivor): string {
+  return loss ? `run "${QUORATE} reset DIR" on this server` : 'start this server normally';
+}
+
 /** Returns the reason this member's status rules out recovery, or `null`. */
 function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
   const { id, clusterID, leader, lastIndex, lastTerm } = status;
@@ -35,7 +45,7 @@ function objectionOf(survivor: Survivor, status: NodeStatus): string | null {
     );
   }
   if (leader !== '')
-    return `the cluster is working and ${leader} is the leader: start this server normally`;
+    return `the cluster is working and ${leader} is the leader: ${rejoinAdvice(survivor)}`;
   if (status.hasData && status.role === WAITING)
     return `${id} has not loaded its data: wait, or stop it`;
   if (compareLogs(status, survivor) <= 0) return null;
@@ -62,13 +72,14 @@ export function findRecoveryBlocker(
   // The newest log determines the voters: it may have promoted one of the survivor's nonvoters.
   const [newest = survivor] = [survivor, ...running].sort((one, other) => compareLogs(other, one));
   const voters = newest.members.filter(({ suffrage }) => suffrage === ServerSuffrage.Voter);
+  const canStart = !survivor.loss;
   const hasData = ({ id }: Server): boolean =>
-    id === survivor.id || running.some((one) => one.id === id);
+    (id === survivor.id && canStart) || running.some((one) => one.id === id);
   // An imported directory has no server ID, so assume that it belongs to a voter.
-  const withData = voters.filter(hasData).length + (survivor.id === '' ? 1 : 0);
+  const withData = voters.filter(hasData).length + (survivor.id === '' && canStart ? 1 : 0);
   const hasLeader = statuses.some(({ leader }) => leader !== '');
   if (withData > voters.length / 2 && !hasLeader) {
-    return `${withData} of ${voters.length} voters have their data: start this server normally`;
+    return `${withData} of ${voters.length} voters have their data: ${rejoinAdvice(survivor)}`;
   }
   return statuses.map((one) => objectionOf(survivor, one)).find((text) => text !== null) ?? null;
 }

@@ -24,7 +24,7 @@ const DATA_FAILURES: ReadonlySet<string> = new Set<RaftErrorCode>([
   'ERR_STORE_CORRUPT',
   'ERR_DATABASE_MISMATCH',
 ]);
-const ALTERNATIVES = 'recover another server, or restore a backup (both can lose writes)';
+export const ALTERNATIVES = 'recover another server, or restore a backup (both can lose writes)';
 
 async function checkLastRun(directory: string): Promise<void> {
   const failure = await readFailure(directory);
@@ -64,13 +64,18 @@ async function checkSnapshotSpace(snapshots: string): Promise<void> {
   );
 }
 
-/** Throws if a directory that passed `verify` would still fail the startup that recovers it. */
+/**
+ * Throws if the startup that recovers a directory would fail for a reason that `verify` cannot see.
+ *
+ * @param hasSnapshotFault true if a snapshot is corrupt or missing, which explains a failed last run
+ */
 export async function checkStartup(
   directory: string,
   { snapshots }: DataPaths,
   stable: StableStore,
+  hasSnapshotFault: boolean,
 ): Promise<void> {
   await checkDatabases(directory, stable);
-  await checkLastRun(directory);
+  if (!hasSnapshotFault) await checkLastRun(directory);
   if (snapshots !== null) await checkSnapshotSpace(snapshots);
 }

@@ -8,7 +8,7 @@ import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
 import { isDisklessWorker } from '../admin/diskless-workers.ts';
 import { type DataPaths, NotADataDirectory } from '../admin/stored/data-paths.ts';
-import { readSnapshots } from '../admin/stored/read-snapshots.ts';
+import { readSnapshots, skippedAmong } from '../admin/stored/read-snapshots.ts';
 import { readStoredFormat } from '../admin/stored/read-store.ts';
 import type { Survivor } from './recovery-checks.ts';
 
@@ -51,12 +51,21 @@ export async function readSurvivor(
   { snapshots }: DataPaths,
   { logs, stable }: Stores,
 ): Promise<Survivor & { readonly writtenMs: number }> {
-  const [snapshot = null] = (await readSnapshots(snapshots)).good;
+  const { good, bad } = await readSnapshots(snapshots);
+  const [snapshot = null] = good;
   const { clusterID, serverID } = await readRecord(stable, IDENTITY);
-  const { lastIndex, latest } = await readStoppedLog(logs, snapshot, newInmemTransport('')[1]);
+  const skipped = skippedAmong(bad, good[0]);
+  const [, trans] = newInmemTransport('');
+  const { lastIndex, latest, loss } = await readStoppedLog(
+    { logs, stable },
+    snapshot,
+    skipped,
+    trans,
+  );
   const last = lastIndex > (snapshot?.index ?? 0) ? await logs.getLog(lastIndex) : null;
   return {
     id: serverID,
+    loss,
     clusterID: snapshot?.clusterID || clusterID,
     lastIndex: (last ?? snapshot)?.index ?? 0,
     lastTerm: (last ?? snapshot)?.term ?? 0,

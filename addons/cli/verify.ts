@@ -11,7 +11,12 @@ import {
 } from '../admin/stored/data-paths.ts';
 import { type Finding, REMEDIES, remedyFor } from '../admin/stored/findings.ts';
 import { readLog, type StoredLog } from '../admin/stored/read-log.ts';
-import { readSnapshots, type StoredSnapshots } from '../admin/stored/read-snapshots.ts';
+import {
+  type BadSnapshot,
+  readSnapshots,
+  type StoredSnapshots,
+  skippedAmong,
+} from '../admin/stored/read-snapshots.ts';
 import { readStoredRecord } from '../admin/stored/read-store.ts';
 import { readFailure } from './read-failure.ts';
 import { readPending, UNFINISHED_RESTORE } from './read-pending.ts';
@@ -29,6 +34,8 @@ export interface VerifyResult {
   readonly isGood: boolean;
   /** True if a server can start, which it can despite corrupt entries that a snapshot covers. */
   readonly mayStart: boolean;
+  /** True if nothing is wrong with the log, term and vote that a server would need. */
+  readonly hasUsableStores: boolean;
   readonly lines: readonly string[];
 }
 
@@ -64,11 +71,15 @@ function checkOrder(path: string, log: StoredLog, covered: number): Finding[] {
   return found;
 }
 
+function hasEntry(log: StoredLog, { index, term }: StoredLog['neededSnapshot']): boolean {
+  return log.runs.some((run) => run.term === term && run.first <= index && index <= run.last);
+}
+
 /** Checks that the log continues the newest valid snapshot. */
 function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshots): Finding[] {
   const found: Finding[] = [];
-  const add = (where: string, what: string) =>
-    found.push({ where: `${path}, ${where}`, what, remedy: 'replace-node' });
+  const add = (where: string, what: string, isSnapshotFault = false) =>
+    found.push({ where: `${path}, ${where}`, what, remedy: 'replace-node', isSnapshotFault });
   const newest = snapshots.good[0];
   // The node deletes such a log when it starts: the snapshot has replaced it.
   const lastTerm = log.runs.at(-1)?.term ?? 0;
@@ -78,15 +89,16 @@ function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshot
   if (first > covered + 1 && !log.unreadable.has(covered + 1)) {
     const until =
       newest === undefined ? 'there is no valid snapshot' : `snapshots end at ${covered}`;
-    add(`index ${covered + 1}`, `missing: the log starts at ${first}, and ${until}`);
+    add(`index ${covered + 1}`, `missing: the log starts at ${first}, and ${until}`, true);
   }
   const { index: needed, term } = log.neededSnapshot;
   const isGone = ((newest?.term ?? 0) - term || covered - needed) < 0;
-  const hasEntry = log.runs.some(
-    (run) => run.term === term && run.first <= needed && needed <= run.last,
-  );
-  if (found.length === 0 && isGone && !hasEntry) {
-    add('NeededSnapshot', `expected a snapshot up to entry ${needed} of term ${term}, found none`);
+  if (found.length === 0 && isGone && !hasEntry(log, log.neededSnapshot)) {
+    add(
+      'NeededSnapshot',
+      `expected a snapshot up to entry ${needed} of term ${term}, found none`,
+      true,
+    );
   }
   if (newest === undefined) return found;
   if (log.currentTerm !== null && log.currentTerm < newest.term) {
@@ -102,13 +114,14 @@ function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshot
 }
 
 /** Picks the remedy for a bad snapshot, based on whether the node can start without it. */
-function remedyOfSnapshot(error: Error, log: StoredLog | null, { good }: StoredSnapshots) {
-  if (remedyFor(error) === 'newer-release') {
+function remedyOfSnapshot(bad: BadSnapshot, log: StoredLog | null, { good }: StoredSnapshots) {
+  if (remedyFor(bad.error) === 'newer-release') {
     return 'newer-release' as const;
   }
   const first = log?.runs[0]?.first ?? Number.POSITIVE_INFINITY;
   const covered = good[0]?.index ?? 0;
-  return first <= covered + 1 ? ('drop-snapshot' as const) : ('replace-node' as const);
+  const isReached = log !== null && skippedAmong([bad], good[0]).every((end) => hasEntry(log, end));
+  return first <= covered + 1 && isReached ? ('drop-snapshot' as const) : ('replace-node' as const);
 }
 
 /**
@@ -214,8 +227,10 @@ export async function verify(directory: string): Promise<VerifyResult> {
         'contains both',
     );
   }
-  for (const { path: where, error } of snapshots.bad) {
-    findings.push({ where, what: error.message, remedy: remedyOfSnapshot(error, log, snapshots) });
+  for (const bad of snapshots.bad) {
+    const remedy = remedyOfSnapshot(bad, log, snapshots);
+    const isSnapshotFault = remedy !== 'newer-release';
+    findings.push({ where: bad.path, what: bad.error.message, remedy, isSnapshotFault });
   }
   const covered = snapshots.good[0]?.index ?? 0;
   if (path !== null && log !== null) {
@@ -230,5 +245,11 @@ export async function verify(directory: string): Promise<VerifyResult> {
   const good = (await readStoredRecord(stores, DATABASES_RECORD)).length === 0 ? 'ok' : UNCHECKED;
   const lines = [...facts, ...formatFindings(classified), ...(isGood ? [good] : [])];
   const mayStart = classified.every(({ remedy }) => remedy === 'none');
-  return { isGood, mayStart, lines: stores.length === 0 ? [NO_STORE, ...lines] : lines };
+  const hasUsableStores = classified.every((one) => one.remedy === 'none' || one.isSnapshotFault);
+  return {
+    isGood,
+    mayStart,
+    hasUsableStores,
+    lines: stores.length === 0 ? [NO_STORE, ...lines] : lines,
+  };
 }

@@ -136,7 +136,8 @@ describe.each(BOTH_WAYS)('from %s to %s', (from, to) => {
     await cp(path.dirname(snapshot), path.join(directory, 'snapshots'), { recursive: true });
     const peers = path.join(cluster.directory, 'peers.json');
     await writeFile(peers, JSON.stringify([{ id: 'n1', address, non_voter: false }]));
-    await cluster.start('n1', ['--peers-json', peers]);
+    const withoutLog = to === 'go' ? [] : ['--accept-data-loss'];
+    await cluster.start('n1', ['--peers-json', peers, ...withoutLog]);
     await cluster.leader();
     expect(await cluster.request('n1', 'fsm')).toMatchObject(state);
     await cluster.request('n1', 'apply', { cmd: { op: 'set', key: 'alive', value: '1' } });

@@ -12,6 +12,7 @@ export const TASKS: Readonly<Record<string, Groups>> = {
       AppliedLog newLog logTypeToString Timeout TimeoutOptions SuggestedMaxDataSize`,
     Membership: `Configuration Server ServerID ServerAddress ServerSuffrage serverSuffrageToString
       AddVoterOptions ConfigurationFuture LeadershipTransferFuture getConfiguration recoverCluster
+      RecoverClusterOptions
       *ConfigurationChangeCommand configurationChangeCommandToString ConfigurationInput
       ServerInput read*JSON`,
     Snapshots: `SnapshotFuture SnapshotMeta OpenSnapshot SnapshotIdentity SnapshotVersion*

@@ -219,6 +219,8 @@ export interface RecoveryRequest {
   readonly hasBegun: boolean;
   /** True if the state comes from a backup snapshot, which is written after this request. */
   readonly isRestore?: boolean | undefined;
+  /** Set if a snapshot is corrupt or missing, and the operator gave up the entries after this index. */
+  readonly acceptLossAfter?: number | undefined;
 }
 
 /** The request that `quorate recover` or `quorate restore` leaves for the next start. */
@@ -229,6 +231,7 @@ export const RECOVERY = stableRecord(
       clusterID: assertNonEmptyString,
       hasBegun: assertBoolean,
       isRestore: optional(assertBoolean),
+      acceptLossAfter: optional(assertIndex),
     }),
   ),
   null,

@@ -23,6 +23,7 @@ import { checkDatabaseMark } from './durable/start-databases.ts';
 import { EntryApplier } from './fsm/entry-applier.ts';
 import { persistInto } from './fsm/persist.ts';
 import { scanLog } from './log/scan-log.ts';
+import { logDataLoss } from './log/usable-log.ts';
 import type { Parts } from './parts.ts';
 import { readInitialState, type StartupDeps, type StartupState } from './startup.ts';
 
@@ -130,22 +131,24 @@ export async function readRecoveredState(
 ): Promise<StartupState> {
   const { stable, config, self, log } = sources;
   await checkDatabaseMark(sources, false);
-  const before = await readInitialState(sources);
   const request = await readRecord(stable, RECOVERY);
+  const before = await readInitialState(sources, request?.acceptLossAfter);
+  const { loss } = before;
   if (request === null) return before;
   const { clusterID } = request;
   if (before.clusterID !== clusterID) {
     await writeRecord(stable, RECOVERY, { ...request, hasBegun: true });
+    if (loss !== null) logDataLoss(log, loss);
     const snapshot = { index: before.snapshotIndex, term: before.snapshotTerm };
     const applier = new EntryApplier([], log); // replay() already omits skipped entries
     const apply = (entry: Log) => applier.replay(sources.fsm, [entry]);
     const last = await replay(sources, snapshot, before.terms.lastIndex, apply);
     const configuration = new Configuration([{ id: self.id, address: self.address }]);
     // A new term makes this snapshot the newest, so startup deletes the log that precedes it.
-    const index = last.index + 1;
+    const index = (loss?.last ?? last).index + 1;
     const entry: Log = {
       index,
-      term: before.currentTerm + 1,
+      term: Math.max(before.currentTerm, loss?.last.term ?? 0) + 1,
       type: LogType.LogConfiguration,
       data: encodeConfiguration(configuration),
       extensions: null,

@@ -12,7 +12,7 @@ import {
   type Self,
 } from '../core/node-state.ts';
 import type { ClusterID, ProposedClusterID, Vote } from '../core/state-parts.ts';
-import { TermIndex } from '../core/term-index.ts';
+import type { TermIndex } from '../core/term-index.ts';
 import {
   ErrIncompatibleLogStore,
   ErrLogNotFound,
@@ -48,14 +48,11 @@ import {
 } from '../ports/stable.ts';
 import type { DurableState } from './durable/durable-state.ts';
 import { DatabaseStartup } from './durable/start-databases.ts';
-import {
-  type ReadableSnapshots,
-  type RestoreSources,
-  skippedSnapshots,
-} from './fsm/restore-fsm.ts';
+import { type RestoreSources, skippedSnapshots } from './fsm/restore-fsm.ts';
 import { startFsm } from './fsm/start-fsm.ts';
 import { missingEntryError, readTermsAtStartup } from './log/read-term-index.ts';
 import { scanLog } from './log/scan-log.ts';
+import { compareSnapshots, type DataLoss, dataLossError, findUsableLog } from './log/usable-log.ts';
 import { NODE_LIMITS, type NodeLimits } from './node-limits.ts';
 
 /** The stores and the FSM from which a node starts. */
@@ -75,6 +72,8 @@ export interface StartupDeps extends RestoreSources {
 export interface StartupState extends InitialState {
   /** The newest readable snapshot, which need not be the newest in the store. */
   readonly snapshot: SnapshotMeta | null;
+  /** The entries that a recovery gives up. A node must not run on a state that has a loss. */
+  readonly loss: DataLoss | null;
 }
 
 function corruptStateError(text: string): RaftError {
@@ -84,8 +83,13 @@ function corruptStateError(text: string): RaftError {
 /**
  * Reads the state of a node from its stores, and makes it durable before it is used (rule 5): after
  * a kill, a write may be visible but not synced. Go: the first half of `NewRaft`.
+ *
+ * @param acceptLossAfter set by a recovery that may give up the entries after this index
  */
-export async function readInitialState(sources: StartupDeps): Promise<StartupState> {
+export async function readInitialState(
+  sources: StartupDeps,
+  acceptLossAfter?: number,
+): Promise<StartupState> {
   const { logs, stable, log, durable } = sources;
   const tracking = trackingStore(sources);
   const { currentTerm, vote } = await startupStep('failed to load current term', () =>
@@ -97,16 +101,26 @@ export async function readInitialState(sources: StartupDeps): Promise<StartupSta
 
   const databases = durable ? new DatabaseStartup(durable) : null;
   const keepsOwnState = databases === null && sources.config.noSnapshotRestoreOnStart;
-  const snapshots = await startFsm({ ...sources, fsm: databases ?? sources.fsm }, keepsOwnState);
+  const acceptDataLoss = acceptLossAfter !== undefined;
+  const snapshots = await startFsm(
+    { ...sources, fsm: databases ?? sources.fsm, acceptDataLoss },
+    keepsOwnState,
+  );
   const snapshot = snapshots[0] ?? null;
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
   const stored = await startupStep('failed to read log', () =>
     readTermsAtStartup(logs, snapshotIndex, log),
   );
-  const terms = await checkedLogAfterSnapshot(snapshot, stored, sources.snaps);
-  await updateNeededSnapshot(stable, { index: snapshotIndex, term: snapshotTerm }, terms);
-  if (terms !== stored) await logs.deleteRange(stored.firstIndex, stored.lastIndex);
+  const skipped = await skippedSnapshots(sources.snaps, snapshot);
+  const { terms, loss } = await findUsableLog(stable, stored, snapshot, skipped);
+  if (loss === null) {
+    await updateNeededSnapshot(stable, { index: snapshotIndex, term: snapshotTerm });
+    if (terms !== stored) await logs.deleteRange(stored.firstIndex, stored.lastIndex);
+  } else if (acceptLossAfter === undefined || loss.keptIndex < acceptLossAfter) {
+    // The node has acknowledged those entries, and must not vote without them.
+    throw dataLossError(loss);
+  }
   const lastTerm = Math.max(terms.lastTerm, snapshotTerm);
   if (currentTerm < lastTerm) {
     throw corruptStateError(
@@ -134,6 +148,7 @@ export async function readInitialState(sources: StartupDeps): Promise<StartupSta
     vote,
     terms,
     snapshot,
+    loss,
     snapshotIndex,
     snapshotTerm,
     commitIndex: Math.max(snapshotIndex, Math.min(committed, terms.lastIndex)),
@@ -253,75 +268,10 @@ async function syncStores(
   }
 }
 
-/** Returns `stored` if it continues the snapshot `used`, otherwise an empty log. */
-export function logAfterSnapshot(used: SnapshotMeta | null, stored: TermIndex): TermIndex {
-  return continuesSnapshot(stored, used?.index ?? 0, used?.term ?? 0) ? stored : new TermIndex();
-}
-
-/**
- * Returns the {@link logAfterSnapshot}. Throws if it does not cover a newer, unreadable snapshot: the
- * node has acknowledged those entries and must not vote without them.
- */
-export async function checkedLogAfterSnapshot(
-  used: SnapshotMeta | null,
-  stored: TermIndex,
-  snaps: ReadableSnapshots,
-): Promise<TermIndex> {
-  const terms = logAfterSnapshot(used, stored);
-  const skipped = await skippedSnapshots(snaps, used);
-  const lost = skipped.find(({ index, term }) => terms.termAt(index) !== term);
-  if (lost === undefined) return terms;
-  const other =
-    used === null ? 'no other snapshot is usable' : `the previous snapshot ends at ${used.index}`;
-  throw corruptStateError(
-    `snapshot ${lost.id} cannot be read, ${other}, and the log does not have entry ` +
-      `${lost.index} of term ${lost.term}`,
-  );
-}
-
-/**
- * Records `used` as the snapshot that the log depends on. Throws if the previously recorded
- * snapshot is missing, and neither a newer snapshot nor the log covers its last entry.
- */
-async function updateNeededSnapshot(
-  stable: StableStore,
-  used: SnapshotEnd,
-  terms: TermIndex,
-): Promise<void> {
-  const { index, term } = await readRecord(stable, NEEDED_SNAPSHOT);
-  const ahead = used.term - term || used.index - index;
-  if (ahead === 0) return;
-  if (ahead < 0 && terms.termAt(index) !== term) {
-    const found = used.index === 0 ? 'no snapshot found' : `the newest ends at ${used.index}`;
-    throw corruptStateError(
-      `the snapshot at index ${index}, term ${term} is missing (${found}): ` +
-        'restore the snapshot files, or replace this server',
-    );
-  }
+/** Records `used` as the snapshot that the log depends on. */
+async function updateNeededSnapshot(stable: StableStore, used: SnapshotEnd): Promise<void> {
+  if (compareSnapshots(used, await readRecord(stable, NEEDED_SNAPSHOT)) === 0) return;
   await writeRecord(stable, NEEDED_SNAPSHOT, used);
-}
-
-/**
- * True if the log continues the snapshot. A crash between storing a snapshot and deleting the log
- * that it replaces leaves a stale log, which startup must delete (rule 8).
- */
-function continuesSnapshot(terms: TermIndex, snapshotIndex: number, snapshotTerm: number): boolean {
-  const { firstIndex, lastIndex } = terms;
-  if (lastIndex === 0) return true;
-  // Terms never decrease in a log, so these entries follow a restore that the snapshot superseded.
-  if (terms.lastTerm < snapshotTerm) return false;
-  if (firstIndex > snapshotIndex + 1) {
-    throw corruptStateError(
-      `the log starts at ${firstIndex}, but the newest readable snapshot ends at ` +
-        `${snapshotIndex}: entries ${snapshotIndex + 1} to ${firstIndex - 1} are missing`,
-    );
-  }
-  if (snapshotIndex === 0 || firstIndex === snapshotIndex + 1) return true;
-  if (lastIndex < snapshotIndex) return false;
-  const term = terms.termAt(snapshotIndex);
-  // A user restore in hashicorp/raft leaves a gap at the snapshot's index.
-  if (term === undefined) return lastIndex > snapshotIndex;
-  return term === snapshotTerm;
 }
 
 /**

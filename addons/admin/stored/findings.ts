@@ -17,6 +17,8 @@ export interface Finding {
   readonly remedy: Remedy;
   /** The last affected index, if only log entries are affected. */
   readonly index?: number | undefined;
+  /** True if the cause is a corrupt or missing snapshot. */
+  readonly isSnapshotFault?: boolean;
 }
 
 const REPLACE =

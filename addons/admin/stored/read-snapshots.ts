@@ -1,5 +1,5 @@
 import { open, readdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { SnapshotMeta } from '../../../index.ts';
 import { bytesEqual } from '../../../internal/bytes.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
@@ -8,6 +8,7 @@ import { asError, CHECKPOINT_MAGIC, hasCode, isCheckpoint } from '../../../raft/
 import {
   checksumOf,
   newestFirst,
+  parseSnapshotName,
   readMetaFile,
   type StoredSnapshotMeta,
 } from '../../../snapshot/internal.ts';
@@ -100,6 +101,13 @@ export async function listSnapshots(
     if (stored) metas.push(stored.meta);
   }
   return metas.sort(newestFirst);
+}
+
+/** Identifies the bad snapshots that are newer than `used`, which startup would have to skip. */
+export function skippedAmong(bad: readonly BadSnapshot[], used: SnapshotMeta | undefined) {
+  return bad
+    .flatMap(({ path }) => parseSnapshotName(basename(dirname(path))) ?? [])
+    .filter((one) => used === undefined || newestFirst(one, used) < 0);
 }
 
 /** Reads and verifies every snapshot in a directory without modifying it. */

@@ -89,7 +89,10 @@ async function recover(options: PeerOptions, parts: Parts, peersJson: string): P
   const read = config.protocolVersion < 3 ? readPeersJSON : readConfigJSON;
   const configuration = await read(peersJson);
   const fsm = newState(options.fsm);
-  await recoverCluster(config, fsm, store, store, snapshots, transport, configuration);
+  const { acceptDataLoss } = options;
+  await recoverCluster(config, fsm, store, store, snapshots, transport, configuration, {
+    acceptDataLoss,
+  });
 }
 
 /** Starts a node on its directory. */

@@ -9,6 +9,7 @@ export interface PeerOptions {
   readonly bind: string;
   readonly advertise: string | null;
   readonly peersJson: string | null;
+  readonly acceptDataLoss: boolean;
   readonly data: string;
   readonly store: string;
   readonly snapshots: string;
@@ -122,6 +123,7 @@ export function parseOptions(args: string[]): PeerOptions {
       bind: text,
       advertise: text,
       'peers-json': text,
+      'accept-data-loss': { type: 'boolean' },
       data: text,
       store: text,
       snapshots: text,
@@ -145,6 +147,7 @@ export function parseOptions(args: string[]): PeerOptions {
     data,
     advertise: values.advertise ?? null,
     peersJson: values['peers-json'] ?? null,
+    acceptDataLoss: values['accept-data-loss'] ?? false,
     store: values.store ?? 'wal',
     snapshots: values.snapshots ?? 'file',
     fsm: values.fsm ?? 'plain',

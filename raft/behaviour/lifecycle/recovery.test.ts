@@ -75,7 +75,11 @@ describe('recoverCluster', () => {
     const snaps = await diskSnapshots();
     await storeSnapshot(snaps, 3, 2, ['one', 'two']);
     const node = cluster.add({ snaps });
-    await recover(node, voters('a'));
+    // A wrong path for the log store looks the same.
+    await expect(recover(node, voters('a'))).rejects.toThrow(/no log or term.*acceptDataLoss/);
+    const { config, fsm, store, transport } = node;
+    const options = { acceptDataLoss: true };
+    await recoverCluster(config, fsm, store, store, snaps, transport, voters('a'), options);
     // A leader must never append in a term lower than the snapshot's.
     expect(await node.store.getUint64(KEY_CURRENT_TERM)).toBe(2);
     node.prepareRestart();

@@ -98,7 +98,7 @@ describe('a server whose snapshots were deleted', () => {
     }
   });
 
-  it('starts from an older snapshot only after recoverCluster', async () => {
+  it('starts from an older snapshot only after recoverCluster accepts the loss', async () => {
     const { nodes, time, leader, follower } = await withFollowerBehind();
     await time.pass(20);
     await nodes.close();
@@ -106,7 +106,9 @@ describe('a server whose snapshots were deleted', () => {
     const { config, fsm, store, transport } = leader;
     const start = () => newRaft(config, fsm, store, store, follower.snaps, transport);
     await expect(start()).rejects.toThrow(/the newest ends at/);
-    await recoverCluster(config, fsm, store, store, follower.snaps, transport, voters(leader.id));
+    await recoverCluster(config, fsm, store, store, follower.snaps, transport, voters(leader.id), {
+      acceptDataLoss: true,
+    });
     await time.result((await start()).shutdown());
   });
 });

@@ -86,6 +86,8 @@ export interface RestoreSources {
   readonly clock?: Clock;
   /** Once aborted, reads reject with its reason, which aborts a running `restore`. */
   readonly signal?: AbortSignal;
+  /** If true, a store in which no snapshot can be opened counts as empty. */
+  readonly acceptDataLoss?: boolean;
 }
 
 /** The fields of a snapshot that are logged. */
@@ -165,11 +167,13 @@ export async function restoreNewestSnapshot(
 ): Promise<readonly SnapshotMeta[] | null> {
   const { snaps, log } = sources;
   const list = await snaps.list();
+  let isFsmUntouched = true;
   for (const [at, meta] of list.entries()) {
     const fields = snapshotLogFields(meta);
     try {
       const opened = await snaps.open(meta.id);
       log.info(fields, 'starting restore from snapshot');
+      isFsmUntouched = false;
       await restoreFsm(sources, opened);
       log.info(fields, 'restored from snapshot');
       return list.slice(at);
@@ -179,7 +183,8 @@ export async function restoreNewestSnapshot(
       onError(asError(error));
     }
   }
-  return list.length === 0 ? list : null;
+  // A failed restore may leave a part of its state behind, so the log cannot be replayed on it.
+  return list.length === 0 || (sources.acceptDataLoss && isFsmUntouched) ? [] : null;
 }
 
 /**

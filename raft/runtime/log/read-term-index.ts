@@ -1,7 +1,7 @@
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TermIndex, type TermRun } from '../../core/term-index.ts';
-import { ErrLogNotFound, hasCode } from '../../errors.ts';
+import { asError, ErrLogNotFound, hasCode } from '../../errors.ts';
 import type { LogStore } from '../../ports/log.ts';
 
 /** The term of a stored entry, undefined when there is none. */
@@ -49,29 +49,38 @@ export async function readTermIndex(
 }
 
 /**
- * Like {@link readTermIndex}, but recovers from corruption that the snapshot covers by compacting
- * the covered entries. If entries follow the snapshot, the entry at the snapshot index must be
- * intact, because its term shows whether they belong to the same history (rule 8).
+ * Like {@link readTermIndex}, but tolerates corruption that the snapshot covers by omitting the
+ * covered entries. If entries follow the snapshot, the entry at the snapshot index must be intact,
+ * because its term shows whether they belong to the same history (rule 8).
  */
+export async function readIntactTerms(
+  logs: LogStore,
+  snapshotIndex: number,
+): Promise<{ readonly terms: TermIndex; readonly corruption: Error | null }> {
+  try {
+    return { terms: await readTermIndex(logs, snapshotIndex), corruption: null };
+  } catch (error) {
+    if (!hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
+    const hasLaterEntries = (await logs.lastIndex()) > snapshotIndex;
+    const terms = hasLaterEntries
+      ? await readTermIndex(logs, snapshotIndex, snapshotIndex)
+      : new TermIndex();
+    return { terms, corruption: asError(error) };
+  }
+}
+
+/** Like {@link readIntactTerms}, but also deletes the omitted entries. */
 export async function readTermsAtStartup(
   logs: LogStore,
   snapshotIndex: number,
   log: Logger,
 ): Promise<TermIndex> {
-  try {
-    return await readTermIndex(logs, snapshotIndex);
-  } catch (error) {
-    if (!hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
-    const first = await logs.firstIndex();
-    const last = await logs.lastIndex();
-    const hasLaterEntries = last > snapshotIndex;
-    const terms = hasLaterEntries
-      ? await readTermIndex(logs, snapshotIndex, snapshotIndex)
-      : new TermIndex();
-    log.error({ error }, 'log is corrupt, deleting the entries that the snapshot covers');
-    await logs.deleteRange(first, hasLaterEntries ? snapshotIndex - 1 : last);
-    return terms;
-  }
+  const { terms, corruption } = await readIntactTerms(logs, snapshotIndex);
+  if (corruption === null) return terms;
+  log.error({ error: corruption }, 'log is corrupt, deleting the entries that the snapshot covers');
+  const last = terms.lastIndex > 0 ? snapshotIndex - 1 : await logs.lastIndex();
+  await logs.deleteRange(await logs.firstIndex(), last);
+  return terms;
 }
 
 /** Finds the last index where `holds` is true. It must be true at `inside`, false at `beyond`. */

@@ -120,7 +120,12 @@ async function requestRecovery(operator: Operator, host: Host, store: ReplicaSto
   if ((await readRecord(store, RECOVERY)) !== null)
     throw new Error('a recovery is already pending');
   const [snapshot = null] = await store.snapshots.list();
-  const { lastIndex, latest } = await readStoppedLog(store, snapshot, newInmemTransport('')[1]);
+  const { lastIndex, latest } = await readStoppedLog(
+    { logs: store, stable: store },
+    snapshot,
+    [],
+    newInmemTransport('')[1],
+  );
   const members = latest.servers;
   if (members.length === 0) throw new Error('this server has no cluster data');
   const lastTerm = host.disk.visible.termAt(lastIndex) ?? 0;
