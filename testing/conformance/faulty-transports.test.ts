@@ -232,6 +232,7 @@ const faults: Record<string, Fault> = {
   'preserves integers up to Number.MAX_SAFE_INTEGER': altered(({ term }) => ({
     term: term > 2 ** 52 ? term - 1 : term,
   })),
+  'preserves the restoring flag of a heartbeat': altered(() => ({ restoring: false })),
   'fails a call that receives both a response and an error': direct(
     (args, settle) => new RPC(args, null, settle),
     ({ error, response }) => {
