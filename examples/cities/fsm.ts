@@ -1,6 +1,4 @@
 /** The state machine. Both the main thread and the snapshot worker import this module. */
-import { createInterface } from 'node:readline';
-import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { type AppliedLog, type BatchingFSM, type FSMSnapshot, LogType } from '../../index.ts';
 import { createSinkStream } from '../../snapshot/index.ts';
@@ -16,6 +14,18 @@ export function* encodeLines(entries: readonly Entry[]): Generator<Uint8Array> {
   for (let i = 0; i < entries.length; i += RECORDS_PER_LINE) {
     yield Buffer.from(`${JSON.stringify(entries.slice(i, i + RECORDS_PER_LINE))}\n`);
   }
+}
+
+/** Splits only at `\n`. `node:readline` also splits at U+2028 and U+2029 inside JSON strings. */
+async function* splitLines(reader: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder();
+  let partialLine = '';
+  for await (const chunk of reader) {
+    const lines = (partialLine + decoder.decode(chunk, { stream: true })).split('\n');
+    partialLine = lines.pop() ?? '';
+    yield* lines;
+  }
+  if (partialLine !== '') throw new Error('the snapshot ends in the middle of a line');
 }
 
 /** Stores cities by ID. Commands are idempotent, so a new leader can safely repeat them. */
@@ -45,7 +55,7 @@ export class CitiesFSM implements BatchingFSM {
   /** Parses line by line, because the live FSM is restored on the main thread. */
   async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
     this.cities.clear();
-    for await (const line of createInterface(Readable.from(reader))) this.#insert(line);
+    for await (const line of splitLines(reader)) this.#insert(line);
     this.stats.restoredRecords = this.cities.size;
   }
 
