@@ -144,6 +144,13 @@ class BatchingState extends State implements BatchingFSM {
   }
 }
 
+/** Parses a whole snapshot without yielding to the event loop, as `JSON.parse` does. */
+class BlockingState extends State {
+  override async restore(reader: AsyncIterable<Uint8Array>): Promise<void> {
+    await super.restore(Readable.from([await buffer(Readable.from(reader))]));
+  }
+}
+
 class ConfigState extends State implements ConfigurationStore {
   storeConfiguration(index: number, _configuration: Configuration): void {
     this.configIndex = index;
@@ -176,6 +183,8 @@ export function asDurable(state: State): DurableFSM {
 export function newState(kind: string): State {
   if (kind === 'plain' || kind === 'durable' || kind === 'worker') return new State();
   if (kind === 'batching') return new BatchingState();
+  if (kind === 'blocking') return new BlockingState();
   if (kind === 'configstore') return new ConfigState();
-  throw new Error(`--fsm must be plain, durable, worker, batching or configstore, got "${kind}"`);
+  const kinds = 'plain, durable, worker, batching, blocking or configstore';
+  throw new Error(`--fsm must be ${kinds}, got "${kind}"`);
 }
