@@ -3,7 +3,7 @@ import { onAbort } from '../../internal/abort.ts';
 import { asError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import type { SnapshotBuild, SnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
-import { SnapshotStoreError } from '../../raft/runtime/fsm/snapshot-store-error.ts';
+import { SnapshotStoreError } from '../../raft/ports/snapshot-store-error.ts';
 import { CHUNK_BYTES, FileSnapshotReader } from '../file/file-snapshot-reader.ts';
 import { isWorkerSnapshotSink } from '../file/state-file.ts';
 import {

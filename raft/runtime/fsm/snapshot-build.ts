@@ -10,9 +10,9 @@ import type {
   SnapshotStore,
 } from '../../ports/snapshot.ts';
 import type { SnapshotBuild, SnapshotBuilder } from '../../ports/snapshot-builder.ts';
+import { SnapshotStoreError } from '../../ports/snapshot-store-error.ts';
 import type { SnapshotEnd } from '../../ports/stable.ts';
 import type { NodeContext } from '../context.ts';
-import { SnapshotStoreError } from './snapshot-store-error.ts';
 
 /**
  * The period between two restores, during which the FSM's state equals `base` plus the applied log

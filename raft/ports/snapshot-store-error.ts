@@ -1,5 +1,5 @@
-import { RaftError } from '../../../internal/raft-error.ts';
-import { asError } from '../../errors.ts';
+import { RaftError } from '../../internal/raft-error.ts';
+import { asError } from '../errors.ts';
 
 /**
  * The snapshot store failed during a build. The node does not fall back to the live FSM, which
