@@ -89,6 +89,7 @@ describe('verify', () => {
     expect(await verify(directory)).toEqual({
       isGood: true,
       mayStart: true,
+      hasUsableStores: true,
       lines: [
         'log: 3100 entries, 1 to 3100; current term 2',
         'snapshots: 1 valid, 0 corrupt, 0 unfinished',
@@ -362,6 +363,7 @@ describe('verify', () => {
     expect(await verify(directory)).toEqual({
       isGood: true,
       mayStart: true,
+      hasUsableStores: true,
       lines: [
         expect.stringMatching(/^log: none;/),
         'snapshots: 0 valid, 0 corrupt, 1 unfinished',
