@@ -68,6 +68,7 @@ export async function openDurableFSM(
       view.checkRestore();
       const chunks: Uint8Array[] = [];
       for await (const chunk of reader) chunks.push(chunk);
+      if (view.blockInRestore !== null) await view.blockInRestore();
       await connection.stage([concatBytes(chunks)]);
     },
     async swap(position) {

@@ -40,6 +40,8 @@ interface ReportedState {
   /** The index of the configuration. */
   serversAt: number;
   lastContactMs: number | null;
+  /** The known leader's address, or an empty string. */
+  leader: string;
 }
 
 /** The nodes' settings. */
@@ -47,6 +49,7 @@ const tuning: Tuning = {
   heartbeatTimeoutMs: 100,
   electionTimeoutMs: 100,
   leaseTimeoutMs: 50,
+  preVoteDisabled: false,
   maxAppendEntries: 64,
   applyMs: 0,
   readDelayMs: 0,
@@ -64,6 +67,7 @@ const INITIAL_STATE: ReportedState = {
   servers: members,
   serversAt: 1,
   lastContactMs: null,
+  leader: '',
 };
 
 /** Three passive nodes, driven by a scenario and observed by the checker. */
@@ -86,6 +90,7 @@ export class CheckerFixture {
         commitIndex: () => reported.commit,
         lastIndex: () => reported.last,
         appliedIndex: () => reported.applied,
+        leader: () => reported.leader,
         stats: () => ({}),
         getConfiguration: () => new KnownConfiguration(reported.servers, reported.serversAt),
       };
@@ -97,6 +102,7 @@ export class CheckerFixture {
         raft,
         resumedMs: 0,
         isRestoring: false,
+        restoreGraceMs: 1000,
         profile: tuning,
         get lastContactMs() {
           return reported.lastContactMs;

@@ -11,7 +11,12 @@ import {
 import { invariants } from '../../../testing/sim/invariants/index.ts';
 import { SNAPSHOT_TIMEOUT_FACTOR } from '../../../testing/sim/network/sim-transport.ts';
 import { MAX_LATENCY_MS } from '../../../testing/sim/world/delays.ts';
-import { drawProfile, drawSegmentBytes, drawSwarm } from '../../../testing/sim/world/profile.ts';
+import {
+  drawProfile,
+  drawRestores,
+  drawSegmentBytes,
+  drawSwarm,
+} from '../../../testing/sim/world/profile.ts';
 import { newRaftCluster, type Prepare } from '../../../testing/sim/world/raft-program.ts';
 import { Scheduler } from '../../../testing/sim/world/scheduler.ts';
 import { drawTransportBytes } from '../../../testing/sim/world/small-limits.ts';
@@ -21,7 +26,11 @@ import { newWorld, randomStreams } from '../../../testing/sim/world/world.ts';
 import { drawDurableShare } from '../durable/databases.ts';
 import { DurableNodes } from '../durable/durable-nodes.ts';
 import { drawBuilderShare, SnapshotBuilders } from './builds/snapshot-builders.ts';
-import { cannotRestoreAgain, restoreAgain } from './clients/user-restore.ts';
+import {
+  cannotRestoreAgain,
+  restoreAgain,
+  toleratesBlockingRestores,
+} from './clients/user-restore.ts';
 import { Workload } from './clients/workload.ts';
 import { Neighbours } from './neighbours.ts';
 import { withOwnState } from './own-state.ts';
@@ -37,6 +46,8 @@ const RARE_SHARE = 0.2;
  * timeout. Fuzzing has produced stalls of 15 election timeouts.
  */
 const PROGRESS_ELECTION_TIMEOUTS = 20;
+/** A restore blocks the leader and then the followers, each twice if its FSM is durable. */
+const BLOCKS_PER_RESTORE = 4;
 /** How long idle servers are observed. */
 const IDLE_MS = 1_500;
 /** Maximum duration of a write that does not hang. */
@@ -158,6 +169,10 @@ class Simulation {
     this.#durable.databases.clearFaults();
     this.#neighbours?.stop();
     this.#cluster.world.network.shareAdvertisedAddress([]);
+    // Where followers cannot wait for a blocked leader, the block is itself a fault.
+    if (!toleratesBlockingRestores(this.#cluster)) {
+      for (const node of this.#cluster.nodes) node.blocksInRestores = false;
+    }
     const disks = this.#cluster.nodes.flatMap((node) => node.disks);
     const busy = new Set(disks.filter(({ isIdle }) => !isIdle));
     const isOver = (): boolean => {
@@ -308,9 +323,10 @@ class Simulation {
 
   /** The longest that a fault-free cluster may go without progress. */
   #progressLimitMs(): number {
-    const { rpcTimeoutMs } = this.#cluster.world.profile;
+    const { rpcTimeoutMs, restoreBlockMs } = this.#cluster.world.profile;
+    const restoreMs = BLOCKS_PER_RESTORE * restoreBlockMs;
     const electionsMs = PROGRESS_ELECTION_TIMEOUTS * this.#longestElectionTimeoutMs();
-    return Math.ceil(electionsMs + SNAPSHOT_TIMEOUT_FACTOR * rpcTimeoutMs);
+    return Math.ceil(electionsMs + SNAPSHOT_TIMEOUT_FACTOR * rpcTimeoutMs + restoreMs);
   }
 
   #allAreUp(): boolean {
@@ -362,7 +378,12 @@ class Simulation {
 export async function runSimulation(options: SimulationOptions): Promise<SimulationResult> {
   const durableShare = isUnconstrained(options) ? drawDurableShare(options.seed) : 0;
   const builderShare = isUnconstrained(options) ? drawBuilderShare(options.seed) : 0;
-  return new Simulation({ durableShare, builderShare, ...pickTargetedRun(options) }).run();
+  const run = pickTargetedRun(options);
+  // Scripts depend on their timing, so they choose the restore settings themselves.
+  const isRandom = isUnconstrained(options) && run.script === undefined;
+  const restores = isRandom ? drawRestores(randomStreams(options.seed)('restores')) : {};
+  const profile = { ...restores, ...run.profile };
+  return new Simulation({ durableShare, builderShare, ...run, profile }).run();
 }
 
 /** Formats a failed run's violation and the trace leading up to it. */

@@ -24,6 +24,8 @@ export class Facts {
   hasUserRestores = false;
   /** Snapshots from user restores whose outcome is unknown and that have not been superseded. */
   readonly restoresInDoubt = new Set<Uint8Array>();
+  /** When each leader's heartbeats began to announce a restore, for as long as they do. */
+  readonly restoreAnnouncedMs = new Map<ServerID, number>();
   /** Every node that ever ran. */
   readonly nodes: NodeView[] = [];
   /** The replies sent to candidates and leaders. */
@@ -175,7 +177,14 @@ export class Facts {
   /** A node has started a new process. */
   started(node: NodeView): void {
     this.stateIndexes.delete(node.id);
+    this.restoreAnnouncedMs.delete(node.id);
     this.#checks.forget(node);
+  }
+
+  /** A leader has sent a heartbeat. */
+  heartbeatSent({ id }: NodeView, announcesRestore: boolean): void {
+    if (!announcesRestore) this.restoreAnnouncedMs.delete(id);
+    else if (!this.restoreAnnouncedMs.has(id)) this.restoreAnnouncedMs.set(id, this.nowMs);
   }
 
   /**

@@ -1,7 +1,7 @@
 import type { ServerAddress, ServerID } from '../../../raft/configuration.ts';
 import type { ApplyOutcome } from '../../../raft/future.ts';
 import type { Log } from '../../../raft/ports/log.ts';
-import type { RPCReply, RPCRequest } from '../../../raft/ports/messages.ts';
+import { isHeartbeat, type RPCReply, type RPCRequest } from '../../../raft/ports/messages.ts';
 import { RaftState } from '../../../raft/state.ts';
 import type { DiskWatcher, DiskWrite } from '../disk/disk-image.ts';
 import type { NetworkWatcher } from '../network/network.ts';
@@ -195,6 +195,7 @@ export class InvariantChecker implements DiskWatcher, NetworkWatcher {
     // Followers get the commit index before the leader publishes it, which waits for its disk.
     if (request.kind === 'AppendEntriesRequest') {
       this.#observeCommitIndex(node, request.leaderCommitIndex, request.term);
+      if (isHeartbeat(request)) this.facts.heartbeatSent(node, request.restoring === true);
     }
     for (const handler of this.#handlersFor('requestSent'))
       handler(node, request, this.#byName.get(to));

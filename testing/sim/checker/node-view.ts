@@ -12,6 +12,7 @@ type RaftView = Pick<
   | 'lastIndex'
   | 'appliedIndex'
   | 'getConfiguration'
+  | 'leader'
   | 'stats'
 >;
 
@@ -33,6 +34,8 @@ export interface NodeView {
   readonly resumedMs: number;
   /** True while its state machine restores a snapshot. */
   readonly isRestoring: boolean;
+  /** The node's `Config.restoreGracePeriod`. */
+  readonly restoreGraceMs: number;
   /** The node's settings. */
   readonly profile: Tuning;
 }

@@ -18,6 +18,7 @@ import { messageTermsMonotonic } from './election/message-terms-monotonic.ts';
 import { noPrematureCampaign } from './election/no-premature-campaign.ts';
 import { oneVotePerTerm } from './election/one-vote-per-term.ts';
 import { onlyVotersCampaign } from './election/only-voters-campaign.ts';
+import { postponedElectionsBounded } from './election/postponed-elections-bounded.ts';
 import { preVotePreservesLastContact } from './election/pre-vote-preserves-last-contact.ts';
 import { timeoutsEnforced } from './election/timeouts-enforced.ts';
 import { acknowledgedEntriesRetained } from './log/acknowledged-entries-retained.ts';
@@ -46,6 +47,7 @@ import { removedLeadersStepDown } from './membership/removed-leaders-step-down.t
 import { failedRestoresHaveNoEffect } from './snapshot/failed-restores-have-no-effect.ts';
 import { logAgreesWithSnapshot } from './snapshot/log-agrees-with-snapshot.ts';
 import { oldSnapshotsAreRemoved } from './snapshot/old-snapshots-are-removed.ts';
+import { restoresAreConfirmed } from './snapshot/restores-are-confirmed.ts';
 import { sentSnapshotsWithinLog } from './snapshot/sent-snapshots-within-log.ts';
 import { snapshotConfigurationMatches } from './snapshot/snapshot-configuration-matches.ts';
 import { snapshotEqualsReplay } from './snapshot/snapshot-equals-replay.ts';
@@ -126,4 +128,6 @@ export const invariants: readonly Invariant[] = [
   logTermsMonotonic,
   fsmCallsSerialized,
   sentSnapshotsWithinLog,
+  postponedElectionsBounded,
+  restoresAreConfirmed,
 ];

@@ -60,7 +60,9 @@ export function describeMessage(message: RPCRequest | RPCReply): string {
       const last = entries?.at(-1);
       const from = first === undefined ? '' : `${first.index}:${first.term}`;
       const span = last === first ? from : `${from}..${last?.index}:${last?.term}`;
-      return `append t${term} prev ${prevLogEntry}:${prevLogTerm} [${span}] c${leaderCommitIndex}`;
+      const flag = message.restoring === true ? ' restoring' : '';
+      const previous = `${prevLogEntry}:${prevLogTerm}`;
+      return `append t${term} prev ${previous} [${span}] c${leaderCommitIndex}${flag}`;
     }
     case 'AppendEntriesResponse':
       return `append-reply t${message.term} ${message.success ? 'ok' : 'no'} ${message.lastLog}`;

@@ -22,6 +22,7 @@ function hashMessage(message: RPCRequest | RPCReply): number {
   if (message.kind !== 'AppendEntriesRequest') return hashText(textOf(message));
   hash = mix(mix(hash, message.term), message.leaderCommitIndex);
   hash = mix(mix(hash, message.prevLogEntry), message.prevLogTerm);
+  if (message.restoring === true) hash = mix(hash, 1);
   for (const log of message.entries ?? []) {
     hash = mix(mix(mix(hash, log.index), log.term), hashOfLog(log));
   }

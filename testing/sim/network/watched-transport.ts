@@ -314,7 +314,11 @@ export class WatchedTransport extends NetworkTransport implements SimEndpoint {
     const quietMs = Math.max(this.#network.healthySinceMs, peer.#sinceMs) + RECOVERY_MS;
     // The response may still be in flight.
     const hasJustReplied = peer.#lastReplyMs > (sentMs + this.#network.scheduler.nowMs) / 2;
-    if (sentMs < quietMs || hasJustReplied) return;
+    // A process reads nothing while a restore blocks its event loop.
+    const wasBlocked = [this, peer].some(
+      ({ process }) => process.isPaused || process.resumedMs >= sentMs,
+    );
+    if (sentMs < quietMs || hasJustReplied || wasBlocked) return;
     const text = `request from ${this.address} timed out although ${target} has no pending requests`;
     this.#network.watcherOf(this.address).violated?.('requests-are-read', text);
   }

@@ -54,6 +54,12 @@ export interface Profile {
   readonly applyMs: number;
   /** FSM latency per restore; 0 adds no delay. */
   readonly restoreMs: number;
+  /** How long each restore blocks the node's event loop, as `JSON.parse` would; 0 never blocks. */
+  readonly restoreBlockMs: number;
+  /** `Config.restoreGracePeriod` of every node. */
+  readonly restoreGraceMs: number;
+  /** Whether a snapshot can be read before its sink is closed. Custom stores may not allow it. */
+  readonly readableSinks: boolean;
   /** Clients add and remove servers. */
   readonly memberChanges: boolean;
   /** The maximum interval between client requests. */
@@ -107,6 +113,7 @@ export type Tuning = Pick<
   | 'heartbeatTimeoutMs'
   | 'electionTimeoutMs'
   | 'leaseTimeoutMs'
+  | 'preVoteDisabled'
   | 'maxAppendEntries'
   | 'applyMs'
   | 'readDelayMs'
@@ -123,6 +130,14 @@ const MODEL_STORES = 0.4;
 /** Returns a random segment size, or 0 to select a model store. */
 export function drawSegmentBytes(random: Random): number {
   return random.next() < MODEL_STORES ? 0 : oneOf(random, [2_000, 8_000, 16_000]);
+}
+
+/** Returns random restore settings. Blocks range from a fraction of a lease to several timeouts. */
+export function drawRestores(random: Random): Partial<Profile> {
+  return {
+    restoreBlockMs: oneOf(random, [0, 0, 0, 40, 200, 600]),
+    readableSinks: random.next() < 0.75,
+  };
 }
 
 /** Generates a random profile, with `fixed` as overrides. */
@@ -174,6 +189,9 @@ export function drawProfile(random: Random, fixed: Partial<Profile>): Profile {
     noticesDeadLeaders: random.next() < 0.75,
     buffersPerSync: random.next() < 0.9 ? 128 : oneOf(random, [1, 2, 3]),
     sharedName: false,
+    restoreBlockMs: 0,
+    restoreGraceMs: 1500,
+    readableSinks: true,
     transportBytes: TRANSPORT_LIMITS.maxBytes,
   };
   // Mutate in place so that all profiles share a hidden class; invariants read them on every step.

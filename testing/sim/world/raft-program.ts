@@ -13,6 +13,7 @@ import type { SimProcess } from './scheduler.ts';
 import { BatchingSimFSM, SimFSM } from './sim-fsm.ts';
 import type { Program, RunningProgram, SimNode } from './sim-node.ts';
 import { SupervisedCluster } from './supervised-cluster.ts';
+import { withUnreadableSinks } from './unreadable-sinks.ts';
 import type { World } from './world.ts';
 
 /** Creates a process's state machine, replacing the simulator's default. */
@@ -61,12 +62,18 @@ export function raftProgram(
     const stable = isLegacy ? new LegacyStableStore(baseStable) : baseStable;
     const logs = profile.cachedEntries === 0 ? store : newLogCache(profile.cachedEntries, store);
     const files = await node.openSnapshots(process);
-    const snaps = isLegacy ? legacySnapshotStore(files) : files;
+    const sinks = profile.readableSinks ? files : withUnreadableSinks(files);
+    const snaps = isLegacy ? legacySnapshotStore(sinks) : sinks;
     const trans = newTransport(node, process);
     // Go's nodes do not notice that their leader has closed its connections.
     if (isLegacy || !profile.noticesDeadLeaders) trans.setDisconnectHandler = () => {};
     const own = { clock: process, random: node.newRandom(), logger: node.newLogger(process) };
-    const config = { ...configOf(profile), localID: id, ...own };
+    const config = {
+      ...configOf(profile),
+      localID: id,
+      restoreGracePeriod: node.restoreGraceMs,
+      ...own,
+    };
     // An interrupted bootstrap may already have been persisted.
     if (bootstraps && node.disk.visible.lastIndex === 0) {
       await bootstrapCluster(config, logs, stable, snaps, trans, first);
@@ -114,7 +121,7 @@ function drawIsLegacy({ world, address, disk, random }: SimNode, bootstraps: boo
 
 function newSimFSM(node: SimNode, process: SimProcess): SimFSM {
   const { checker } = node.world;
-  const { batchingFSM, applyMs, restoreMs } = node.profile;
+  const { batchingFSM, applyMs, restoreMs, restoreBlockMs } = node.profile;
   const watcher = {
     applied: checker.applied.bind(checker, node),
     restored: checker.restored.bind(checker, node),
@@ -123,6 +130,11 @@ function newSimFSM(node: SimNode, process: SimProcess): SimFSM {
   const Fsm = batchingFSM ? BatchingSimFSM : SimFSM;
   const fsm = new Fsm(watcher, applyMs === 0 ? null : () => process.sleep(applyMs));
   if (restoreMs > 0) fsm.pauseInRestore = () => process.sleep(restoreMs);
+  if (restoreBlockMs > 0) {
+    fsm.blockInRestore = async () => {
+      if (node.blocksInRestores) await process.block(restoreBlockMs);
+    };
+  }
   return fsm;
 }
 

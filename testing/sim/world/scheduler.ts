@@ -224,6 +224,7 @@ export class SimProcess implements Clock {
   readonly #clockOffsetMs: number;
   #alive = true;
   #paused = false;
+  #isBlocked = false;
   #held: SimEvent[] = [];
   #resumedMs = 0;
   /** The last virtual instant at which `nextTurn` callbacks ran, and how many did. */
@@ -325,9 +326,25 @@ export class SimProcess implements Clock {
     this.watcher?.('paused');
   }
 
+  /**
+   * Blocks the event loop for `ms`, as synchronous code does. Unlike a pause, a block cannot be
+   * ended early, and the caller continues before any overdue timer fires.
+   */
+  block(ms: number): Promise<void> {
+    this.pause();
+    this.#isBlocked = true;
+    return new Promise((resolve) => {
+      this.#scheduler.schedule(ms, () => {
+        this.#isBlocked = false;
+        this.#held.unshift(new SimEvent(0, 0, 0, this, true, resolve));
+        this.resume();
+      });
+    });
+  }
+
   /** Resumes the process. As in Node's event loop, overdue timers fire before pending I/O. */
   resume(): void {
-    if (!this.#paused || !this.#alive) return;
+    if (!this.#paused || !this.#alive || this.#isBlocked) return;
     this.#paused = false;
     this.watcher?.('resumed');
     this.#resumedMs = this.#scheduler.nowMs;

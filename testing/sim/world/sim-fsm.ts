@@ -107,6 +107,8 @@ export class SimFSM implements CheckingFSM {
   readonly #pause: (() => Promise<void>) | null;
   /** Simulates restore latency; `null` adds no delay. */
   pauseInRestore: (() => Promise<void>) | null = null;
+  /** Simulates a restore that blocks the event loop; `null` does not block. */
+  blockInRestore: (() => Promise<void>) | null = null;
   /** True while it restores a snapshot. */
   isRestoring = false;
   /** Whether to reject snapshots from other servers and from users. */
@@ -199,6 +201,7 @@ export class SimFSM implements CheckingFSM {
     try {
       for await (const chunk of reader) text += utf8ToString(chunk);
       await this.pauseInRestore?.();
+      if (this.blockInRestore !== null) await this.blockInRestore();
     } finally {
       this.isRestoring = false;
     }

@@ -62,6 +62,8 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
   fsm: SimFSM | null = null;
   /** Whether the node keeps restarting on a corrupt disk until an operator resets it. */
   restartsIfCorrupt = false;
+  /** Whether restores block the event loop for the profile's `restoreBlockMs`. */
+  blocksInRestores = true;
   readonly #program: Program<R>;
   /** The node's last contact with a leader, by its wall clock and in virtual time. */
   #contact: { readonly wallMs: number; readonly atMs: number } | null = null;
@@ -109,6 +111,11 @@ export class SimNode<R extends RunningProgram = RunningProgram> implements NodeV
 
   get isRestoring(): boolean {
     return this.fsm?.isRestoring ?? false;
+  }
+
+  /** Like Go's, a legacy node does not wait for a server that is restoring. */
+  get restoreGraceMs(): number {
+    return this.world.network.legacyNodes.has(this.address) ? 0 : this.profile.restoreGraceMs;
   }
 
   /** Overrides the snapshot settings until the next restart. */

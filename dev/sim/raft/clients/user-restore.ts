@@ -78,6 +78,11 @@ export async function newUserState(
   return { index, restore };
 }
 
+/** True if every server postpones elections during a restore, which requires pre-vote. */
+export function toleratesBlockingRestores({ nodes, world }: SupervisedCluster): boolean {
+  return !world.profile.oldNodes && nodes.every(({ profile }) => !profile.preVoteDisabled);
+}
+
 /** Retries a restore on the leader, as an operator would, until none has an unknown outcome. */
 export function restoreAgain(cluster: SupervisedCluster, everyMs: number): void {
   const { checker, scheduler } = cluster.world;

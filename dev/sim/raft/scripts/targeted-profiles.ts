@@ -198,6 +198,18 @@ export const RESTORES_ONLY: Partial<Profile> = {
   workEveryMs: 10_000,
 };
 
+/** Clusters whose restores block a server for several election timeouts. */
+export const BLOCKING_RESTORES: Partial<Profile> = {
+  ...RESTORES_ONLY,
+  preVoteDisabled: false,
+  restoreBlockMs: 400,
+  commitTimeoutMs: 50,
+  applyMs: 0,
+  workEveryMs: 1e9,
+  proposalsPerSecond: 10,
+  diskSpeed: { minSyncMs: 0.2, maxSyncMs: 3 },
+};
+
 /** Two clusters started together in one process, like the Raft groups of one service. */
 export const SIBLINGS: Partial<Profile> = {
   nodes: 3,

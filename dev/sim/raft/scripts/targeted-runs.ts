@@ -6,6 +6,13 @@ import type { Profile } from '../../../../testing/sim/world/profile.ts';
 import { hashText } from '../../../../testing/sim/world/trace.ts';
 import type { SimulationOptions } from '../run-options.ts';
 import {
+  INTERRUPTED_RESTORE_RUN_MS,
+  interruptBlockedLeader,
+  restoreUnannounced,
+  restoreWithoutFaults,
+  retryBlockingRestores,
+} from './blocking-restores.ts';
+import {
   loseAcknowledgedEntries,
   rollBackLeader,
   WIPE_RUN_MS,
@@ -45,6 +52,7 @@ import {
   restartWithCorruption,
 } from './store.ts';
 import {
+  BLOCKING_RESTORES,
   CHANGES,
   CONTINUOUS_SNAPSHOTS,
   DELAYED_RESPONSES,
@@ -212,6 +220,31 @@ export const interruptedBuilds: TargetedRun = {
   builderShare: 1,
   durableShare: 0,
 };
+/** A restore that blocks every server in turn, on a healthy network. */
+export const blockingRestore: TargetedRun = {
+  durationMs: 3000,
+  faults: [],
+  profile: BLOCKING_RESTORES,
+  script: restoreWithoutFaults,
+};
+/** One follower does not learn that the leader is restoring. */
+export const unannouncedRestore: TargetedRun = { ...blockingRestore, script: restoreUnannounced };
+/** The leader fails while its restore blocks it. */
+export const interruptedRestore: TargetedRun = {
+  ...blockingRestore,
+  durationMs: INTERRUPTED_RESTORE_RUN_MS,
+  script: interruptBlockedLeader,
+};
+/** An operator retries blocking restores while servers fail. */
+export const retriedRestores: TargetedRun = {
+  ...interruptedRestore,
+  script: retryBlockingRestores,
+};
+
+/** Returns a run with some of its profile replaced. */
+function varied(run: TargetedRun, profile: Partial<Profile>): TargetedRun {
+  return { ...run, profile: { ...run.profile, ...profile } };
+}
 
 /**
  * Scenarios that need a precise sequence of events, which random faults rarely produce: a disk that
@@ -260,6 +293,14 @@ const weightedRuns: readonly (readonly [number, TargetedRun])[] = [
   [3, uncheckedJoins],
   [1, { ...uncheckedJoins, faults: [...PARTITION_FAULTS, 'power-loss', 'slow-disk'] }],
   [3, distantServers],
+  [2, blockingRestore],
+  [1, varied(blockingRestore, { nodes: 5, readableSinks: false })],
+  [1, unannouncedRestore],
+  [2, interruptedRestore],
+  [1, varied(interruptedRestore, { preVoteDisabled: true })],
+  [1, retriedRestores],
+  [1, varied(retriedRestores, { readableSinks: false })],
+  [1, varied(retriedRestores, { nodes: 5, mixedConfigs: true, oldNodes: true })],
 ];
 const targetedRuns = weightedRuns.flatMap(([weight, run]) =>
   new Array<TargetedRun>(weight).fill(run),

@@ -1,3 +1,4 @@
+import { LogType } from '../../../../raft/ports/log.ts';
 import { RaftState } from '../../../../raft/state.ts';
 import type { Facts } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
@@ -32,6 +33,25 @@ function quorumContactMs(facts: Facts, node: NodeView, term: number): number {
   );
 }
 
+/** The period after a user restore in which followers may be blocked while they load it. */
+interface RestoreGrace {
+  readonly term: number;
+  readonly noopIndex: number;
+  untilMs: number;
+}
+
+/**
+ * True if a quorum has acknowledged that the leader is restoring, and has not been silent for
+ * longer than the grace period. The leader must not step down while it loads the snapshot.
+ */
+function isInAnnouncedRestore(facts: Facts, node: NodeView, term: number): boolean {
+  const announcedMs = facts.restoreAnnouncedMs.get(node.id);
+  if (announcedMs === undefined) return false;
+  const contactMs = quorumContactMs(facts, node, term);
+  const limitMs = Math.max(node.restoreGraceMs, node.profile.electionTimeoutMs);
+  return contactMs >= announcedMs && facts.nowMs <= Math.max(contactMs, node.resumedMs) + limitMs;
+}
+
 /** The state of a leader's lease. */
 interface Lease {
   readonly term: number;
@@ -47,7 +67,8 @@ interface Lease {
 
 /**
  * A leader steps down unless a majority replies within the lease timeout. A delayed reply counts as
- * if it had arrived one lease after its request was sent.
+ * if it had arrived one lease after its request was sent. After a user restore, the lease is
+ * suspended until the no-op commits, but at most for the leader's grace period.
  */
 export const leaderLeaseEnforced: Invariant = {
   name: 'leader-lease-enforced',
@@ -55,6 +76,16 @@ export const leaderLeaseEnforced: Invariant = {
   watch(facts, violated) {
     const leases = new Map<string, Lease>();
     const writes = new Map<string, Writes>();
+    const graces = new Map<string, RestoreGrace>();
+    const isInRestoreGrace = ({ id, raft, profile }: NodeView, term: number): boolean => {
+      const grace = graces.get(id);
+      if (grace?.term !== term) return false;
+      // The next lease check notices the commit, and the one after that is enforced.
+      if ((raft?.commitIndex() ?? 0) >= grace.noopIndex) {
+        grace.untilMs = Math.min(grace.untilMs, facts.nowMs + 2 * profile.leaseTimeoutMs);
+      }
+      return facts.nowMs <= grace.untilMs;
+    };
     /** A server may block on a slow disk write. */
     const isStalled = (id: string): boolean => {
       const { count, sinceMs } = writes.get(id) ?? NO_WRITES;
@@ -73,9 +104,15 @@ export const leaderLeaseEnforced: Invariant = {
         leases.delete(id);
         writes.delete(id);
       },
-      writeIssued({ id }, { kind }) {
+      writeIssued({ id, disk, profile, restoreGraceMs }, write) {
         // Snapshot files are written in the background.
-        if (kind === 'snapshot') return;
+        if (write.kind === 'snapshot') return;
+        const [first] = write.kind === 'store' || write.kind === 'replace' ? write.logs : [];
+        // Only a user restore is followed by a no-op in the snapshot's own term.
+        if (first?.type === LogType.LogNoop && disk.issued.snapshots[0]?.meta.term === first.term) {
+          const untilMs = facts.nowMs + restoreGraceMs + profile.leaseTimeoutMs;
+          graces.set(id, { term: first.term, noopIndex: first.index, untilMs });
+        }
         const { count, sinceMs } = writes.get(id) ?? NO_WRITES;
         writes.set(id, { count: count + 1, sinceMs: count === 0 ? facts.nowMs : sinceMs });
       },
@@ -90,9 +127,13 @@ export const leaderLeaseEnforced: Invariant = {
       stepped(node) {
         const { id, raft } = node;
         const { leaseTimeoutMs } = node.profile;
-        const isBusy = (): boolean =>
-          facts.isBlockedOnFSM(node) || facts.isInUserRestore(node) || isStalled(id);
-        if (raft?.state() !== RaftState.Leader || isBusy()) {
+        const isBusy = (term: number): boolean =>
+          isInRestoreGrace(node, term) ||
+          isInAnnouncedRestore(facts, node, term) ||
+          facts.isBlockedOnFSM(node) ||
+          facts.isInUserRestore(node) ||
+          isStalled(id);
+        if (raft?.state() !== RaftState.Leader || isBusy(raft.currentTerm())) {
           leases.delete(id);
           return;
         }

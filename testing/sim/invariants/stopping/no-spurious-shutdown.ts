@@ -1,9 +1,21 @@
+import { codeOf } from '../../../../raft/errors.ts';
+import type { Facts } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import type { NodeView } from '../../checker/node-view.ts';
 import { isMember } from '../../checker/reference-rules.ts';
 
+/** True if the node announced a restore, and then a newer term began or its grace period ended. */
+function hasLostRestore(facts: Facts, { id, stableDisk, restoreGraceMs }: NodeView): boolean {
+  const announcedMs = facts.restoreAnnouncedMs.get(id);
+  if (announcedMs === undefined) return false;
+  const term = stableDisk.issued.number('CurrentTerm');
+  const isDeposed = facts.nodes.some((node) => node.stableDisk.issued.number('CurrentTerm') > term);
+  return isDeposed || facts.nowMs - announcedMs >= restoreGraceMs;
+}
+
 /**
- * A node shuts itself down only on removal, disk failure or corruption, never because of a peer's
- * message or an internal inconsistency.
+ * A node shuts itself down only on removal, disk failure, corruption or the loss of its leadership
+ * during a user restore, never because of a peer's message or an internal inconsistency.
  */
 export const noSpuriousShutdown: Invariant = {
   name: 'no-spurious-shutdown',
@@ -22,6 +34,7 @@ export const noSpuriousShutdown: Invariant = {
         if (cause === null && !isRemoved) {
           violated(`${id} shut down while still a member`);
         }
+        if (codeOf(cause) === 'ERR_RESTORE_INTERRUPTED' && hasLostRestore(facts, node)) return;
         const hasReason = disk.hasFailed || stableDisk.hasFailed || disk.isCorrupt;
         if (cause !== null && !hasReason) violated(`${id} stops: ${cause.message}`);
       },

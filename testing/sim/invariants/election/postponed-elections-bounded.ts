@@ -1,0 +1,60 @@
+import { isHeartbeat } from '../../../../raft/ports/messages.ts';
+import { RaftState } from '../../../../raft/state.ts';
+import type { Invariant } from '../../checker/invariant-checker.ts';
+
+/** A timer may fire this late. */
+const SLACK_MS = 25;
+
+/** A follower that has received an announcement of a restore. */
+interface Waiting {
+  /** How long it may postpone an election; 0 once the announcement is withdrawn. */
+  readonly graceMs: number;
+  /** When it was last busy with its disk or FSM. */
+  busyMs: number;
+}
+
+/**
+ * A follower waits for a silent leader that has announced a restore for at most its own grace
+ * period. It does not wait without pre-vote, or after a heartbeat without the announcement.
+ */
+export const postponedElectionsBounded: Invariant = {
+  name: 'postponed-elections-bounded',
+  source: 'docs/reference/configuration.md (restoreGracePeriod)',
+  watch(facts, violated) {
+    const waiting = new Map<string, Waiting>();
+    return {
+      started: ({ id }) => void waiting.delete(id),
+      requestArrived({ id }, { kind }) {
+        // Installing a snapshot suspends the heartbeat timer.
+        if (kind === 'InstallSnapshotRequest') waiting.delete(id);
+      },
+      replySent({ id, profile, restoreGraceMs }, request, reply) {
+        if (request.kind !== 'AppendEntriesRequest' || !isHeartbeat(request)) return;
+        const isAnnounced = request.restoring === true;
+        if (!('success' in reply && reply.success) || !(isAnnounced || waiting.has(id))) return;
+        const graceMs = isAnnounced && !profile.preVoteDisabled ? restoreGraceMs : 0;
+        waiting.set(id, { graceMs, busyMs: facts.nowMs });
+      },
+      writeSynced({ id }) {
+        const follower = waiting.get(id);
+        if (follower !== undefined) follower.busyMs = facts.nowMs;
+      },
+      stepped(node) {
+        const { id, raft, profile } = node;
+        const follower = waiting.get(id);
+        if (follower === undefined) return;
+        if (raft?.state() !== RaftState.Follower || raft.leader() === '') {
+          waiting.delete(id);
+          return;
+        }
+        const isWriting = !node.disk.isIdle || !node.stableDisk.isIdle;
+        if (isWriting || node.isRestoring || facts.isBlockedOnFSM(node))
+          follower.busyMs = facts.nowMs;
+        const sinceMs = Math.max(node.lastContactMs ?? 0, node.resumedMs, follower.busyMs);
+        const silentMs = facts.nowMs - sinceMs;
+        if (silentMs <= follower.graceMs + 2 * profile.heartbeatTimeoutMs + SLACK_MS) return;
+        violated(`${id} still follows a leader that has been silent for ${silentMs.toFixed()} ms`);
+      },
+    };
+  },
+};
