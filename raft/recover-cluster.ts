@@ -25,7 +25,11 @@ import {
 } from './ports/stable.ts';
 import type { Transport } from './ports/transport.ts';
 import { DurableState } from './runtime/durable/durable-state.ts';
-import { checkDatabaseMark, DatabaseStartup } from './runtime/durable/start-databases.ts';
+import {
+  checkDatabaseMark,
+  DatabaseStartup,
+  forgetDatabases,
+} from './runtime/durable/start-databases.ts';
 import { restoreNewestSnapshot, skippedSnapshots } from './runtime/fsm/restore-fsm.ts';
 import { CheckedLogs } from './runtime/log/checked-stores.ts';
 import { readIntactTerms } from './runtime/log/read-term-index.ts';
@@ -224,6 +228,7 @@ export async function recoverCluster(
   if (loss !== null) checkLoss(loss, durable !== null, acceptDataLoss);
   else if (snapshot !== null) await checkSnapshotAlone(parts, snapshot, acceptDataLoss);
   await databases?.finish({ snapshot, terms, logs: checkedLogs, stable });
+  await recoveryStep('failed to clear the database mark', () => forgetDatabases(parts));
   await mark('recovering');
   const from = snapshot ?? { index: 0, term: 0 };
   const replayed = await replay(parts, from, terms.lastIndex, async (entry) => {

@@ -19,7 +19,7 @@ import {
   type StableStore,
   writeRecord,
 } from '../ports/stable.ts';
-import { checkDatabaseMark } from './durable/start-databases.ts';
+import { checkDatabaseMark, forgetDatabases } from './durable/start-databases.ts';
 import { EntryApplier } from './fsm/entry-applier.ts';
 import { persistInto } from './fsm/persist.ts';
 import { scanLog } from './log/scan-log.ts';
@@ -133,6 +133,7 @@ export async function readRecoveredState(
   await checkDatabaseMark(sources, false);
   const request = await readRecord(stable, RECOVERY);
   const before = await readInitialState(sources, request?.acceptLossAfter);
+  await forgetDatabases(sources);
   const { loss } = before;
   if (request === null) return before;
   const { clusterID } = request;

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type Server, startServers } from '../../../dev/fixtures/durable/servers.ts';
 import { SimulatedDatabase } from '../../../dev/sim/durable/simulated-database.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
+import { newInmemSnapshotStore } from '../../../snapshot/index.ts';
 import { typedFSM } from '../../../typed.ts';
 import { Configuration } from '../../configuration.ts';
 import { isCheckpoint } from '../../durable/checkpoint-format.ts';
@@ -121,6 +122,22 @@ describe('recovery with a durable FSM', () => {
     const { server } = await soleSurvivor();
     const recovered = recover(server, new SimulatedDatabase().fsm());
     await expect(recovered).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
+  });
+
+  it('refuses to give up a lost checkpoint even with acceptDataLoss', async () => {
+    const { servers, server } = await soleSurvivor();
+    const { node, store, snaps, database } = server;
+    const [checkpoint] = await snaps.list();
+    await store.deleteRange(1, checkpoint?.index ?? 0);
+    const alone = new Configuration([{ id: node.id, address: node.address }]);
+    const stores = [store, store, newInmemSnapshotStore(), node.transport] as const;
+    const options = { acceptDataLoss: true };
+    await expect(
+      recoverCluster(node.config, database.fsm(), ...stores, alone, options),
+    ).rejects.toThrow('a database cannot be rolled back');
+    await recover(server);
+    await server.restart();
+    await servers.expectAppliedExactlyOnce();
   });
 
   const STEPS = ['after applyBatch', 'after sync', 'after close', 'write delete'];

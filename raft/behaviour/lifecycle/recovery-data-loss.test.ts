@@ -4,7 +4,13 @@ import { stoppedNode, storeSnapshot } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
-import { NEEDED_SNAPSHOT, RECOVERY, writeRecord } from '../../ports/stable.ts';
+import {
+  DATABASES,
+  NEEDED_SNAPSHOT,
+  RECOVERY,
+  readRecord,
+  writeRecord,
+} from '../../ports/stable.ts';
 import { getConfiguration } from '../../read-configuration.ts';
 import { type RecoverClusterOptions, recoverCluster } from '../../recover-cluster.ts';
 import { selfOf } from '../../runtime/parts.ts';
@@ -109,6 +115,19 @@ it('never builds on a state machine whose restore failed', async () => {
   await expect(recover(ACCEPT, fsm)).rejects.toThrow('failed to restore any');
   expect(store.writes).toEqual([]);
 });
+
+it.each(['recover', 'start'] as const)(
+  'forgets a database on %s only if the in-memory FSM has the whole state',
+  async (operation) => {
+    const [lost, intact] = [await survivor('all missing'), await survivor('none')];
+    for (const { store } of [lost, intact]) await writeRecord(store, DATABASES, ['']);
+    await expect(lost[operation]()).rejects.toThrow('is missing');
+    // Without the mark, the FSM would load a checkpoint as its state once the snapshots are back.
+    expect(await readRecord(lost.store, DATABASES)).toEqual(['']);
+    await intact[operation]();
+    expect(await readRecord(intact.store, DATABASES)).toEqual([]);
+  },
+);
 
 it('rejects an acceptDataLoss that is not a boolean', async () => {
   const { recover } = await survivor('missing');

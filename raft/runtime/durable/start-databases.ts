@@ -23,7 +23,7 @@ interface StartupStores {
 
 /**
  * Throws if an in-memory state machine would mistake checkpoints for snapshots, or if a node would
- * treat entries applied by an interrupted recovery as committed.
+ * treat entries applied by an interrupted recovery as committed. It writes nothing.
  *
  * @param isRecovery false for a normal startup
  */
@@ -45,6 +45,14 @@ export async function checkDatabaseMark(
     const text = `expected a durable state machine for checkpoint ${id}, got an in-memory one`;
     throw new RaftError('ERR_STARTUP', `${text}: to switch, ${REJOIN_ADVICE}`);
   }
+}
+
+/**
+ * Records that an in-memory state machine has replaced the databases. Call it only once the stores
+ * are known to be complete: a snapshot that is missing now may be a checkpoint, and may come back.
+ */
+export async function forgetDatabases({ stable, durable = null }: StartupStores): Promise<void> {
+  if (durable !== null || (await readRecord(stable, DATABASES)).length === 0) return;
   await writeRecord(stable, DATABASES, []);
 }
 
