@@ -1,5 +1,5 @@
 import { mkdir, rm, truncate, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { quorateWithInput } from '../../dev/fixtures/admin/admin-cluster.ts';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
@@ -8,7 +8,9 @@ import { ListFSM } from '../../dev/fixtures/runtime.ts';
 import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { Configuration, defaultConfig, newRaft, silentLogger, systemClock } from '../../index.ts';
 import { utf8 } from '../../internal/bytes.ts';
+import { RaftError } from '../../internal/raft-error.ts';
 import { newFileSnapshotStore } from '../../snapshot/index.ts';
+import { recordStartupFailure } from '../../store/failure-file.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newMux, newTCPStreamLayer, newTCPTransport } from '../../transport/index.ts';
 import type { TLSOptions } from '../../transport/stream/tls-stream-layer.ts';
@@ -93,6 +95,10 @@ describe('quorate recover', () => {
     const snapshots = join(directory, 'a', 'snapshots');
     const [newest] = await listSnapshots(snapshots);
     await truncate(join(snapshots, newest?.id ?? '', 'state.bin'), 1);
+    // The snapshot does not explain this failure, so the recovery would run into it too.
+    const [storeFile = ''] = (await findDataPaths(join(directory, 'a'))).stores;
+    await recordStartupFailure(dirname(storeFile), new RaftError('ERR_STARTUP', 'restore threw'));
+    expect(await run('a', ['--accept-data-loss', oldID])).toMatch(/^1: .*last run.*restore threw/s);
     await expect(start()).rejects.toMatchObject({ code: 'ERR_STATE_CORRUPT' });
 
     const advice = `To recover without entries \\d+ to \\d+, add --accept-data-loss ${oldID}$`;

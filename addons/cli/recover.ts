@@ -10,12 +10,12 @@ import {
   readRecord,
   writeRecord,
 } from '../../raft/internal.ts';
-import { type DataPaths, findDataPaths } from '../admin/stored/data-paths.ts';
+import { findDataPaths } from '../admin/stored/data-paths.ts';
 import type { ConnectionFlags } from './connection.ts';
 import { findRecoveryBlocker, type MemberResponse, type Survivor } from './recovery-checks.ts';
 import { ALTERNATIVES, checkStartup } from './startup-checks.ts';
 import { queryFormerMembers } from './survey/former-members.ts';
-import { readSurvivor, type Stores, withStores } from './survivor.ts';
+import { readSurvivor, type StoredSurvivor, type Stores, withStores } from './survivor.ts';
 import { Exit, refusal } from './terminal/exit.ts';
 import type { Terminal } from './terminal/terminal.ts';
 import { verify } from './verify.ts';
@@ -108,12 +108,11 @@ function describeLoss({ firstIndex, last }: DataLoss): string {
 
 async function request(
   terminal: Terminal,
-  places: DataPaths,
+  survivor: StoredSurvivor,
   stores: Stores,
   flags: RecoverFlags,
   hasSnapshotFault: boolean,
 ): Promise<void> {
-  const survivor = await readSurvivor(places, stores);
   const { id, lastIndex, lastTerm, writtenMs, members, loss } = survivor;
   const hasDatabase = (await readRecord(stores.stable, DATABASES_RECORD)).length > 0;
   if (hasSnapshotFault) checkSnapshotFault(survivor, hasDatabase, flags);
@@ -170,7 +169,8 @@ export async function recover(
       throw refusal('a recovery has begun here: start the server to complete it');
     }
     if (flags.cancel) return cancel(terminal, stores.stable);
-    await checkStartup(directory, places, stores.stable, hasSnapshotFault);
-    return request(terminal, places, stores, flags, hasSnapshotFault);
+    const survivor = await readSurvivor(places, stores);
+    await checkStartup(directory, places, stores.stable, hasSnapshotFault ? survivor : null);
+    return request(terminal, survivor, stores, flags, hasSnapshotFault);
   });
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import type { StableStore } from '../../index.ts';
 import type { RaftErrorCode } from '../../internal/raft-error.ts';
 import { humanizeBytes } from '../../internal/text.ts';
-import { asError, DATABASES_RECORD, readRecord } from '../../raft/internal.ts';
+import { asError, DATABASES_RECORD, type DataLoss, readRecord } from '../../raft/internal.ts';
 import {
   checkFile,
   freeBytes,
@@ -17,6 +17,13 @@ import { listSnapshots } from '../admin/stored/read-snapshots.ts';
 import { readFailure } from './read-failure.ts';
 import { refusal } from './terminal/exit.ts';
 
+/** What is left of a server's snapshots. */
+export interface SnapshotState {
+  readonly loss: DataLoss | null;
+  /** True if at least one snapshot is valid. */
+  readonly hasSnapshot: boolean;
+}
+
 /** Failures that can come from a database or state machine, which `verify` cannot check. */
 const DATA_FAILURES: ReadonlySet<string> = new Set<RaftErrorCode>([
   'ERR_STARTUP',
@@ -26,9 +33,16 @@ const DATA_FAILURES: ReadonlySet<string> = new Set<RaftErrorCode>([
 ]);
 export const ALTERNATIVES = 'recover another server, or restore a backup (both can lose writes)';
 
-async function checkLastRun(directory: string): Promise<void> {
+/** True if a corrupt or missing snapshot makes startup fail with `code`. */
+function isExplainedBySnapshots(code: string, { loss, hasSnapshot }: SnapshotState): boolean {
+  if (code === 'ERR_STATE_CORRUPT') return loss !== null;
+  return code === 'ERR_STARTUP' && !hasSnapshot;
+}
+
+async function checkLastRun(directory: string, fault: SnapshotState | null): Promise<void> {
   const failure = await readFailure(directory);
   if (failure === null || !DATA_FAILURES.has(failure.code)) return;
+  if (fault !== null && isExplainedBySnapshots(failure.code, fault)) return;
   throw refusal(
     `the last run could not use this server's data: ${failure.detail} (${failure.code})`,
     'do not reset the last copy of the data. Fix the cause, start the server once, stop it and ' +
@@ -67,15 +81,15 @@ async function checkSnapshotSpace(snapshots: string): Promise<void> {
 /**
  * Throws if the startup that recovers a directory would fail for a reason that `verify` cannot see.
  *
- * @param hasSnapshotFault true if a snapshot is corrupt or missing, which explains a failed last run
+ * @param fault set if a snapshot is corrupt or missing, which may explain a failed last run
  */
 export async function checkStartup(
   directory: string,
   { snapshots }: DataPaths,
   stable: StableStore,
-  hasSnapshotFault: boolean,
+  fault: SnapshotState | null,
 ): Promise<void> {
   await checkDatabases(directory, stable);
-  if (!hasSnapshotFault) await checkLastRun(directory);
+  await checkLastRun(directory, fault);
   if (snapshots !== null) await checkSnapshotSpace(snapshots);
 }

@@ -11,6 +11,7 @@ import { type DataPaths, NotADataDirectory } from '../admin/stored/data-paths.ts
 import { readSnapshots, skippedAmong } from '../admin/stored/read-snapshots.ts';
 import { readStoredFormat } from '../admin/stored/read-store.ts';
 import type { Survivor } from './recovery-checks.ts';
+import type { SnapshotState } from './startup-checks.ts';
 
 /** The stores of a stopped server; one object may be both. */
 export interface Stores {
@@ -46,11 +47,17 @@ export async function withStores<T>(
   }
 }
 
-/** Reads the state that recovery would keep. `writtenMs` is its last entry's time; 0 if unknown. */
+/** A survivor, as read from its data directory. */
+export interface StoredSurvivor extends Omit<Survivor, 'loss'>, SnapshotState {
+  /** The time of the last entry; 0 if unknown. */
+  readonly writtenMs: number;
+}
+
+/** Reads the state that recovery would keep. */
 export async function readSurvivor(
   { snapshots }: DataPaths,
   { logs, stable }: Stores,
-): Promise<Survivor & { readonly writtenMs: number }> {
+): Promise<StoredSurvivor> {
   const { good, bad } = await readSnapshots(snapshots);
   const [snapshot = null] = good;
   const { clusterID, serverID } = await readRecord(stable, IDENTITY);
@@ -66,6 +73,7 @@ export async function readSurvivor(
   return {
     id: serverID,
     loss,
+    hasSnapshot: snapshot !== null,
     clusterID: snapshot?.clusterID || clusterID,
     lastIndex: (last ?? snapshot)?.index ?? 0,
     lastTerm: (last ?? snapshot)?.term ?? 0,
