@@ -103,6 +103,12 @@ export async function listSnapshots(
   return metas.sort(newestFirst);
 }
 
+/** Identifies the finished snapshots by name alone, which includes those with corrupt metadata. */
+export async function identifySnapshots(directory: string | null) {
+  const names = (await namesIn(directory)).filter((name) => !name.endsWith('.tmp'));
+  return names.flatMap((name) => parseSnapshotName(name) ?? []);
+}
+
 /** Identifies the bad snapshots that are newer than `used`, which startup would have to skip. */
 export function skippedAmong(bad: readonly BadSnapshot[], used: SnapshotMeta | undefined) {
   return bad

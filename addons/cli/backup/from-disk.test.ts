@@ -1,4 +1,5 @@
-import { readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
@@ -7,6 +8,7 @@ import { temporaryDirectory } from '../../../dev/fixtures/real-world.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
 import { Configuration } from '../../../raft/configuration.ts';
+import { NEEDED_SNAPSHOT, writeRecord } from '../../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
 import { addressTransport } from '../../../testing/conformance/snapshot-store.ts';
@@ -48,15 +50,34 @@ it('saves the newest snapshot of a node that has its store open', async () => {
   });
 });
 
-it('falls back to the previous snapshot when the newest is corrupt', async () => {
-  const whole = await snapshot(4);
-  const corrupt = await snapshot(7);
-  const file = join(node, 'snapshots', corrupt, 'state.bin');
-  expect(await readFile(file, 'utf8')).toBe('state of 7');
-  await writeFile(file, 'state of 8');
-  expect(await backUp(node, target)).toMatch(`saved snapshot ${whole}`);
-  expect((await saved()).state).toBe('state of 4');
-  await writeFile(join(node, 'snapshots', whole, 'state.bin'), '');
+it.each(['state.bin', 'meta.json', 'missing'])(
+  'falls back to an older snapshot only with --stale (%s)',
+  async (fault) => {
+    const whole = await snapshot(4);
+    const newest = join(node, 'snapshots', await snapshot(7));
+    if (fault === 'missing') {
+      const store = await newWALStore({ path: join(node, 'raft') });
+      await writeRecord(store, NEEDED_SNAPSHOT, { index: 7, term: 1 });
+      await store.close();
+      await rm(newest, { recursive: true });
+    } else await writeFile(join(newest, fault), 'state of 8');
+    const lost = 'up to entry 7, is corrupt or missing';
+    await expect(backUp(node, target)).rejects.toThrow(new RegExp(`${lost}.*add --stale`, 's'));
+    expect(existsSync(target)).toBe(false);
+    const summary = await backUp(node, target, true);
+    expect(summary).toMatch(new RegExp(`^saved snapshot ${whole}.*STALE: .*${lost}`, 's'));
+    expect((await saved()).state).toBe('state of 4');
+  },
+);
+
+it('ignores a corrupt snapshot that is older than the one it saves', async () => {
+  await writeFile(join(node, 'snapshots', await snapshot(4), 'meta.json'), '');
+  await snapshot(7);
+  expect(await backUp(node, target)).not.toMatch('STALE');
+});
+
+it('fails if every snapshot is corrupt', async () => {
+  await writeFile(join(node, 'snapshots', await snapshot(4), 'state.bin'), '');
   await expect(backUp(node, target)).rejects.toThrow(/cannot find a valid snapshot in .*got 0/);
 });
 

@@ -3,17 +3,25 @@ import type { OpenSnapshot } from '../../../index.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { HeldReader } from '../../../internal/held-reader.ts';
 import { humanizeBytes, humanizeCount, QUORATE } from '../../../internal/text.ts';
-import { asError } from '../../../raft/internal.ts';
+import {
+  asError,
+  compareSnapshots,
+  NEEDED_SNAPSHOT,
+  type SnapshotEnd,
+} from '../../../raft/internal.ts';
 import { FileSnapshotReader, parseSnapshotName } from '../../../snapshot/internal.ts';
-import { findDataPaths, NotADataDirectory } from '../../admin/stored/data-paths.ts';
+import { type DataPaths, findDataPaths, NotADataDirectory } from '../../admin/stored/data-paths.ts';
 import { throwUnlessCorruption } from '../../admin/stored/findings.ts';
 import {
   checkState,
+  identifySnapshots,
   ignoreCorruption,
   isStoredCheckpoint,
   listSnapshots,
   readMeta,
 } from '../../admin/stored/read-snapshots.ts';
+import { readStoredRecord } from '../../admin/stored/read-store.ts';
+import { refusal } from '../terminal/exit.ts';
 import { formatAge } from './inspect.ts';
 import { saveBackup } from './pipes.ts';
 
@@ -32,8 +40,20 @@ async function openVerified(snapshot: string, id: string): Promise<OpenSnapshot>
   };
 }
 
-async function openNewestValid(directory: string): Promise<OpenSnapshot> {
-  const { snapshots, unreadable } = await findDataPaths(directory);
+/** Returns the newest snapshot that the node is known to have stored, even if it is lost. */
+async function findNewestStored({ stores, snapshots }: DataPaths): Promise<SnapshotEnd> {
+  // An unreadable log store must not prevent the rescue of a snapshot.
+  const needed = await readStoredRecord(stores, NEEDED_SNAPSHOT).catch(
+    () => NEEDED_SNAPSHOT.initial,
+  );
+  const named: readonly SnapshotEnd[] = await identifySnapshots(snapshots);
+  return named.reduce((one, other) => (compareSnapshots(other, one) > 0 ? other : one), needed);
+}
+
+async function openNewestValid(
+  directory: string,
+  { snapshots, unreadable }: DataPaths,
+): Promise<OpenSnapshot> {
   if (snapshots === null && unreadable.length > 0) throw unreadable[0];
   let failure = 'there is none yet';
   for (let attempt = 0; snapshots !== null && attempt < MAX_ATTEMPTS; attempt += 1) {
@@ -59,20 +79,36 @@ async function openNewestValid(directory: string): Promise<OpenSnapshot> {
 }
 
 /**
- * Saves a node's newest valid snapshot as an archive. This does not touch the log store, so the
+ * Saves a node's newest valid snapshot as an archive. This does not lock the log store, so the
  * node may be running.
  *
+ * @param allowsOlder if false, refuses when a newer snapshot is corrupt or missing
  * @returns a summary to print, including the snapshot's age
  * @throws NotADataDirectory if there is no snapshot, or only a checkpoint; a system error if a file
  *   cannot be read or written
  */
-export async function backUp(directory: string, file: string): Promise<string> {
-  const { meta, reader } = await openNewestValid(directory);
+export async function backUp(
+  directory: string,
+  file: string,
+  allowsOlder = false,
+): Promise<string> {
+  const places = await findDataPaths(directory);
+  // Read this first, because a running node may store a newer snapshot at any time.
+  const newest = await findNewestStored(places);
+  const { meta, reader } = await openNewestValid(directory, places);
   const takenMs = parseSnapshotName(meta.id)?.wallMs;
   const state = new HeldReader(reader);
+  const isOlder = compareSnapshots(meta, newest) < 0;
+  const lost = `the newest snapshot, up to entry ${humanizeCount(newest.index)}, is corrupt or missing`;
+  if (isOlder && !allowsOlder) {
+    await state.release();
+    const older = `the older snapshot, up to entry ${humanizeCount(meta.index)}`;
+    throw refusal(lost, `back up another server, or add --stale to save ${older}`);
+  }
   const backup = { meta, cluster: '', time: new Date(takenMs ?? 0), isStale: true, state };
   await saveBackup(file, backup).finally(() => state.release());
   const what = `${humanizeBytes(meta.size)} of state up to entry ${humanizeCount(meta.index)}`;
   const taken = takenMs === undefined ? 'at an unknown time' : formatAge(takenMs);
-  return `saved snapshot ${meta.id}: ${what}\nit was taken ${taken}; later writes are not included`;
+  const saved = `saved snapshot ${meta.id}: ${what}\nit was taken ${taken}; later writes are not included`;
+  return isOlder ? `${saved}\nSTALE: ${lost}` : saved;
 }

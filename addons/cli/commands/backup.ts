@@ -53,7 +53,10 @@ export function addBackup({ command, terminal }: Program): void {
     'backup /data monday.tar.gz',
   );
   withConnectionFlags(subcommand)
-    .option('--stale', "skip the leader and save this server's state, which may be stale")
+    .option(
+      '--stale',
+      'skip the leader, or a lost snapshot in a directory; the backup may be stale',
+    )
     .option('-y, --yes', 'replace the file if it exists')
     .action(async (source, file, flags) => {
       assertNotBareHost(source);
@@ -63,7 +66,7 @@ export function addBackup({ command, terminal }: Program): void {
             const server = await identifyServer(connection, { id: '', address: source });
             return download(connection, server, file, flags.stale === true);
           })
-        : await backUp(source, file);
+        : await backUp(source, file, flags.stale === true);
       if (isStandardOutput(file)) terminal.note(line);
       else terminal.print(line);
     });
