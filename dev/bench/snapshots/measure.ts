@@ -5,10 +5,12 @@ import {
   Configuration,
   defaultConfig,
   type FSM,
+  type Logger,
   newRaft,
   type Raft,
   silentLogger,
 } from '../../../index.ts';
+import { BUILD_FAILED } from '../../../raft/runtime/fsm/snapshot-loop.ts';
 import { newFileSnapshotStore } from '../../../snapshot/index.ts';
 import { withSnapshotWorker } from '../../../snapshot/worker/index.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
@@ -62,9 +64,6 @@ async function newFSM(method: Method): Promise<{ fsm: FSM; encode(entries: Entry
   }
   const module = new URL('../../processes/peer/customers.js', import.meta.url);
   const fsm = method === 'worker' ? await withSnapshotWorker(module) : newJSONCustomers();
-  if (method === 'worker') {
-    fsm.snapshot = () => Promise.reject(new Error('the snapshot fell back to the main thread'));
-  }
   return { fsm, encode: (entries) => Buffer.from(JSON.stringify(entries)) };
 }
 
@@ -75,12 +74,14 @@ export async function measureSnapshot(
   directory: string,
 ): Promise<SnapshotCost> {
   const { fsm, encode } = await newFSM(method);
-  const config = {
-    ...defaultConfig(),
-    localID: 'a',
-    logger: silentLogger,
-    snapshotInterval: 3_600_000,
+  const fallbacks: unknown[] = [];
+  const logger: Logger = {
+    ...silentLogger,
+    warn(fields, message) {
+      if (message === BUILD_FAILED) fallbacks.push(fields['error']);
+    },
   };
+  const config = { ...defaultConfig(), localID: 'a', logger, snapshotInterval: 3_600_000 };
   const store = await newLMDBStore({ path: `${directory}/raft` });
   const snapshots = await newFileSnapshotStore(directory, 1);
   const raft = await newRaft(config, fsm, store, store, snapshots, newInmemTransport('a')[1]);
@@ -99,7 +100,11 @@ export async function measureSnapshot(
     nextID = 0;
     while (nextID < objects / 20) await write(LOAD_BATCH);
     globalThis.gc?.();
-    return await snapshotUnderLoad(raft, write);
+    const cost = await snapshotUnderLoad(raft, write);
+    if (fallbacks.length > 0) {
+      throw new Error(`a snapshot fell back to the main thread: ${fallbacks[0]}`);
+    }
+    return cost;
   } finally {
     await raft.shutdown();
     await store.close();
