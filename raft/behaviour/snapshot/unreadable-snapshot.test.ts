@@ -144,7 +144,7 @@ it('refuses to start if the metadata of a required snapshot is corrupt', async (
       code: 'ERR_STATE_CORRUPT',
       message:
         `snapshot ${newest} cannot be read, the previous snapshot ends at 5, and the log does not ` +
-        'have entry 10 of term 2',
+        'have entry 10 of term 2: restore the snapshot files, or replace this server',
     });
   } finally {
     await rm(directory, { recursive: true });
