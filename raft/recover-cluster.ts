@@ -1,3 +1,4 @@
+import { newDefaultLogger } from '../internal/log/default-logger.ts';
 import type { Logger } from '../internal/log/logger.ts';
 import { RaftError } from '../internal/raft-error.ts';
 import { assertBoolean, objectOf, optional } from '../internal/validators.ts';
@@ -141,7 +142,7 @@ async function dropLog(logs: LogStore): Promise<void> {
  * recovered cluster gets a new cluster ID, so it rejects servers that still have the old one. To
  * read the configuration from a `peers.json`, see `readConfigJSON`. Go: `RecoverCluster`.
  *
- * @param conf the node's settings; recovery uses its logger, clock and `skipEntries`
+ * @param conf the node's settings; recovery uses its logging settings, clock and `skipEntries`
  * @param fsm used to rebuild the state, so start the node with a fresh instance afterwards. A
  *   `DurableFSM` resumes from its position, and the node starts with the same database
  * @param logs emptied once the new snapshot is durable
@@ -182,7 +183,8 @@ export async function recoverCluster(
       'refused to recover cluster with no initial state, this is probably an operator error';
     throw new RaftError('ERR_RECOVER', text);
   }
-  const log = loggerOf(conf);
+  const logger = conf.logger ?? newDefaultLogger('raft', conf.logOutput, conf.logLevel);
+  const log = loggerOf({ ...conf, logger });
   const runnable = runnableFSM(fsm);
   setSliceClock(runnable, clockOf(conf));
   const durable = DurableState.of(runnable, clockOf(conf), log);

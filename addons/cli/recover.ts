@@ -85,7 +85,7 @@ function checkSnapshotFault(
   { acceptDataLoss }: RecoverFlags,
 ): void {
   const reason = 'the data is corrupt: a snapshot is unreadable or missing';
-  const advice = `put the snapshot back, ${ALTERNATIVES}`;
+  const advice = `put the snapshot back. Otherwise, ${ALTERNATIVES}`;
   if (members.length === 0) throw refusal(`${reason}, and no earlier state is left`, advice);
   if (loss && hasDatabase) throw refusal(`${reason}, and a database cannot be rolled back`, advice);
   const name = clusterID || 'unknown';

@@ -4,6 +4,7 @@ import { stoppedNode, storeSnapshot } from '../../../dev/fixtures/recovery.ts';
 import { ListFSM } from '../../../dev/fixtures/runtime.ts';
 import { utf8 } from '../../../internal/bytes.ts';
 import { silentLogger } from '../../../internal/log/logger.ts';
+import { defaultConfig } from '../../config.ts';
 import {
   DATABASES,
   NEEDED_SNAPSHOT,
@@ -50,7 +51,7 @@ async function survivor(fault: Fault, lastIndex = 4) {
       expect.objectContaining({ 'first-index': first, 'last-index': lastIndex }),
       'data loss was accepted, recovering without these entries',
     );
-  return { store, snaps, recover, start, members, expectLogged };
+  return { node, store, snaps, recover, start, members, expectLogged };
 }
 
 describe.each<[Fault, number, string[]]>([
@@ -107,6 +108,20 @@ it('separates a server that lost entries from one that was recovered with them',
   await intact.recover(ACCEPT);
   await corrupt.recover(ACCEPT);
   expect((await corrupt.start()).clusterID).not.toBe((await intact.start()).clusterID);
+});
+
+it('logs the lost entries to logOutput if the config has no logger', async () => {
+  const { node, store, snaps } = await survivor('missing');
+  const lines: string[] = [];
+  const logOutput = { write: (line: string) => void lines.push(line) };
+  const config = { ...defaultConfig(), localID: 'a', logOutput };
+  await recoverCluster(config, node.fsm, store, store, snaps, node.transport, voters('a'), ACCEPT);
+  expect(lines.join('')).toContain('recovering without these entries: first-index=3 last-index=4');
+});
+
+it('says so if it finds a compacted log and no snapshot', async () => {
+  const { recover } = await survivor('all missing', 6);
+  await expect(recover()).rejects.toThrow('the log starts at 5, but there is no readable snapshot');
 });
 
 it('never builds on a state machine whose restore failed', async () => {

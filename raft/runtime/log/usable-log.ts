@@ -61,10 +61,12 @@ function describeMissing(
 ): string | null {
   const isInLog = ({ index, term }: SnapshotEnd) => terms.termAt(index) === term;
   if (terms.firstIndex > used.index + 1) {
-    return (
-      `the log starts at ${terms.firstIndex}, but the newest readable snapshot ends at ` +
-      `${used.index}: entries ${used.index + 1} to ${terms.firstIndex - 1} are missing`
-    );
+    const found =
+      used.index === 0
+        ? 'there is no readable snapshot'
+        : `the newest readable snapshot ends at ${used.index}`;
+    const missing = `entries ${used.index + 1} to ${terms.firstIndex - 1} are missing`;
+    return `the log starts at ${terms.firstIndex}, but ${found}: ${missing}`;
   }
   const unreadable = skipped.find((snapshot) => !isInLog(snapshot));
   if (unreadable !== undefined) {
