@@ -102,6 +102,31 @@ describe('verification', () => {
     expect(complaints(cluster.leader)).toEqual([]);
   });
 
+  it('repeats a first check that a restore cancelled', async () => {
+    const cluster = await singleNode();
+    const { time, leader, raft, builder, live } = cluster;
+    const gate = new Gate();
+    builder.afterBuild = gate.pass;
+    await applyMany(cluster, leader, 98);
+    await time.until(() => gate.waiting === 1);
+    await time.result(raft.restore(backupMeta(5), Readable.from([utf8('["r"]')])));
+    builder.afterBuild = () => {};
+    gate.open();
+    await time.pass(20);
+    live.applied[0] = 'X';
+    await applyMany(cluster, leader, 100);
+    await time.pass(20);
+    expect(leader.lines).toContain(`error: ${BUILD_DIFFERS}`);
+  });
+
+  it('detects a build that is a prefix of the live encoding', async () => {
+    let encodings = 0;
+    // The second encoding is the build's.
+    const { leader, snapshot } = await singleNode(paddedBy(() => (encodings++ === 1 ? 0 : 1)));
+    await snapshot();
+    expect(leader.lines).toContain(`error: ${BUILD_DIFFERS}`);
+  });
+
   it.each([false, true])('ends silently for a varying encoding (busy: %s)', async (isBusy) => {
     let encodings = 0;
     const { leader, raft, builder, live, snapshot } = await singleNode(paddedBy(() => encodings++));
