@@ -1,3 +1,4 @@
+import { silentLogger } from '../../../internal/log/logger.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import { Configuration } from '../../../raft/configuration.ts';
 import { isCheckpoint } from '../../../raft/durable/checkpoint-format.ts';
@@ -52,7 +53,8 @@ export class DurableNodes {
       // open.
       this.#rowsToRecover ??= storedRows(node, database);
       const alone = new Configuration([{ id: node.id, address: node.address }]);
-      await recoverCluster(config, await open(), logs, stable, snaps, trans, alone);
+      const quiet = { logger: silentLogger, ...config };
+      await recoverCluster(quiet, await open(), logs, stable, snaps, trans, alone);
       this.#recovering = null;
     }
     this.databases.watch(node, trans);
