@@ -3,7 +3,7 @@ import { utf8 } from '../../internal/bytes.ts';
 import { RateLimitedLogger } from '../../internal/log/component-logger.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Random } from '../../internal/random.ts';
-import { Configuration, type ServerAddress, type ServerID } from '../configuration.ts';
+import { Configuration, type ServerAddress, type ServerID, votersOf } from '../configuration.ts';
 import type { RPCHeader } from '../ports/messages.ts';
 import { RaftState, raftStateToString } from '../state.ts';
 import type { FormerMembers } from './admit/former-members.ts';
@@ -227,4 +227,9 @@ export function checkInvariants(node: NodeState): void {
     violation = `vote term ${vote.term} must not exceed current term ${currentTerm}`;
   }
   if (violation !== null) throw new AssertionError(violation);
+}
+
+/** True if another server could lead. */
+export function hasOtherVoter({ configurations, self }: NodeState): boolean {
+  return votersOf(configurations.latest).some(({ id }) => id !== self.id);
 }

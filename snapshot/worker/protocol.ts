@@ -12,7 +12,7 @@ import type { FSMModule } from './fsm-module.ts';
 export type FileSummary = Omit<StateFile, 'path'>;
 
 /** The snapshot could not be written. A result, because a cloned error would lose its code. */
-export interface OutputFailure {
+interface OutputFailure {
   readonly outputError: { readonly message: string; readonly code: string };
 }
 

@@ -9,7 +9,7 @@ import { integerInRange, optional } from '../../internal/validators.ts';
 import { performStep, wrapError } from '../../raft/errors.ts';
 import type { FSM } from '../../raft/ports/fsm.ts';
 import { setSnapshotBuilder } from '../../raft/ports/snapshot-builder.ts';
-import { watchSnapshotCalls } from '../../raft/runtime/fsm/unisolated-snapshots.ts';
+import { watchSnapshotCalls } from '../../raft/ports/unisolated-snapshots.ts';
 import { importFactory } from './fsm-module.ts';
 import { SnapshotThread } from './thread.ts';
 import { FSM_METHODS, WorkerBuilder } from './worker-builder.ts';

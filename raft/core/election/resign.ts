@@ -1,7 +1,7 @@
-import { formatPeer, votersOf } from '../../configuration.ts';
+import { formatPeer } from '../../configuration.ts';
 import { ErrLeadershipLost } from '../../errors.ts';
 import type { Effects } from '../effect.ts';
-import type { NodeState } from '../node-state.ts';
+import { hasOtherVoter } from '../node-state.ts';
 import { becomeFollower } from '../role.ts';
 import type { InputOf, PeerRule, Rule } from '../rule.ts';
 import { MAX_FAILURE_SCALE } from '../timers.ts';
@@ -44,8 +44,3 @@ export const onReadFailed: PeerRule<'readFailed'> = (node, { peer }, out) => {
   node.log.error(fields, 'failed to read entries or snapshot for a follower, stepping down');
   resign({ kind: 'resign', leadership: peer.leadership }, out);
 };
-
-/** True if another server could lead. */
-export function hasOtherVoter({ configurations, self }: NodeState): boolean {
-  return votersOf(configurations.latest).some(({ id }) => id !== self.id);
-}

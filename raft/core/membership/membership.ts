@@ -12,9 +12,8 @@ import {
 import { asError, ErrLeadershipTransferInProgress, ErrNotLeader } from '../../errors.ts';
 import { LogType } from '../../ports/log.ts';
 import type { Effects } from '../effect.ts';
-import { hasOtherVoter } from '../election/resign.ts';
 import type { Now } from '../input.ts';
-import { lastIndexOf, type NodeState } from '../node-state.ts';
+import { hasOtherVoter, lastIndexOf, type NodeState } from '../node-state.ts';
 import { resolveConfirmedReads } from '../read/verify-leader.ts';
 import { sendHeartbeat } from '../replication/heartbeat.ts';
 import { dispatch } from '../replication/proposal.ts';

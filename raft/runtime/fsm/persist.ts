@@ -6,7 +6,7 @@ import { asError, throwIfError } from '../../errors.ts';
 import type { FSM, FSMSnapshot } from '../../ports/fsm.ts';
 import { type SnapshotSink, sinkStreams } from '../../ports/snapshot.ts';
 import { snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
-import { callSnapshot } from './unisolated-snapshots.ts';
+import { callSnapshot } from '../../ports/unisolated-snapshots.ts';
 
 /** Tracks an FSM's writes to a sink, since the FSM might not await them or check their errors. */
 class WriteTracker {

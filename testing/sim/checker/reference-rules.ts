@@ -1,4 +1,5 @@
 import type { Configuration, ServerID } from '../../../raft/configuration.ts';
+import type { AppendEntriesRequest, RPCRequest } from '../../../raft/ports/messages.ts';
 import type { DiskImage } from '../disk/disk-image.ts';
 
 /**
@@ -87,4 +88,10 @@ export function endOf(disk: DiskImage): LogEnd {
   const { lastIndex: index } = disk;
   if (snapshot.index >= index) return snapshot;
   return { index, term: disk.entry(index)?.term ?? 0 };
+}
+
+/** Returns whether a request carries no entries, consistency check or commit index. */
+export function isHeartbeat(request: RPCRequest): request is AppendEntriesRequest {
+  if (request.kind !== 'AppendEntriesRequest' || request.leaderCommitIndex > 0) return false;
+  return request.prevLogEntry === 0 && (request.entries?.length ?? 0) === 0;
 }

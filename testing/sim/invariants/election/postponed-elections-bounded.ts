@@ -1,6 +1,6 @@
-import { isHeartbeat } from '../../../../raft/ports/messages.ts';
 import { RaftState } from '../../../../raft/state.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import { isHeartbeat } from '../../checker/reference-rules.ts';
 
 /** A timer may fire this late. */
 const SLACK_MS = 25;
@@ -29,7 +29,7 @@ export const postponedElectionsBounded: Invariant = {
         if (kind === 'InstallSnapshotRequest') waiting.delete(id);
       },
       replySent({ id, profile, restoreGraceMs }, request, reply) {
-        if (request.kind !== 'AppendEntriesRequest' || !isHeartbeat(request)) return;
+        if (!isHeartbeat(request)) return;
         const isAnnounced = request.restoring === true;
         if (!('success' in reply && reply.success) || !(isAnnounced || waiting.has(id))) return;
         const graceMs = isAnnounced && !profile.preVoteDisabled ? restoreGraceMs : 0;

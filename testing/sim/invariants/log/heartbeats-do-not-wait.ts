@@ -1,5 +1,6 @@
-import type { AppendEntriesRequest, RPCRequest } from '../../../../raft/ports/messages.ts';
+import type { RPCRequest } from '../../../../raft/ports/messages.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
+import { isHeartbeat } from '../../checker/reference-rules.ts';
 
 /** The maximum latency of a reply that is not blocked. */
 const SLACK_MS = 1;
@@ -9,12 +10,6 @@ interface Followed {
   readonly term: number;
   /** When the first write of this leader's entries was issued. */
   readonly sinceMs: number;
-}
-
-/** Returns whether a request carries no entries, consistency check or commit index. */
-function isHeartbeat(request: RPCRequest): request is AppendEntriesRequest {
-  if (request.kind !== 'AppendEntriesRequest' || request.leaderCommitIndex > 0) return false;
-  return request.prevLogEntry === 0 && (request.entries?.length ?? 0) === 0;
 }
 
 /**

@@ -1,4 +1,3 @@
-import { codeOf } from '../../../../raft/errors.ts';
 import type { Facts } from '../../checker/facts.ts';
 import type { Invariant } from '../../checker/invariant-checker.ts';
 import type { NodeView } from '../../checker/node-view.ts';
@@ -34,7 +33,8 @@ export const noSpuriousShutdown: Invariant = {
         if (cause === null && !isRemoved) {
           violated(`${id} shut down while still a member`);
         }
-        if (codeOf(cause) === 'ERR_RESTORE_INTERRUPTED' && hasLostRestore(facts, node)) return;
+        const code = cause !== null && 'code' in cause ? cause.code : null;
+        if (code === 'ERR_RESTORE_INTERRUPTED' && hasLostRestore(facts, node)) return;
         const hasReason = disk.hasFailed || stableDisk.hasFailed || disk.isCorrupt;
         if (cause !== null && !hasReason) violated(`${id} stops: ${cause.message}`);
       },

@@ -3,8 +3,8 @@
  * `persist` has finished. A hand-written wrapper hides such an FSM from the node, but it still calls
  * the FSM's `snapshot()`. This module detects that call, whatever the wrapper does with its result.
  */
-import { checkSnapshot, type FSM, type FSMSnapshot } from '../../ports/fsm.ts';
-import { snapshotBuilderOf } from '../../ports/snapshot-builder.ts';
+import { checkSnapshot, type FSM, type FSMSnapshot } from './fsm.ts';
+import { snapshotBuilderOf } from './snapshot-builder.ts';
 
 /**
  * The number of calls to a watched `snapshot()` that no node made directly. All nodes share it: a
