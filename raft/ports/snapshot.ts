@@ -108,7 +108,8 @@ export interface SnapshotSink {
  * A sink that can be read back, so the FSM can validate and restore a snapshot before it is
  * finalized. With other sinks, the node closes the sink first and skips `FSM.checkRestore`. An
  * unreadable snapshot then stops the node and remains the latest in the store. To avoid
- * that, `restore()` keeps a copy of a backup of up to 512 MiB in memory. No Go equivalent.
+ * that, `restore()` keeps a copy of a backup of up to 512 MiB in memory. Only a sole voter accepts
+ * a larger one. No Go equivalent.
  */
 export interface ReadableSnapshotSink extends SnapshotSink {
   /**

@@ -147,3 +147,19 @@ describe('a leader that is partitioned while its FSM restores', () => {
     await nodes.close();
   });
 });
+
+describe('a backup that is too large to keep in memory', () => {
+  it('is rejected if the sink is unreadable, because it could not be rolled back', async () => {
+    const { nodes, time, leader, raft } = await startWithLeader(3);
+    await time.result(raft.barrier());
+    makeSinksUnreadable(leader);
+    async function* read(): AsyncIterable<Uint8Array> {
+      yield new Uint8Array(1);
+    }
+    const error = await time.error(raft.restore(backupMeta(2 ** 30), read()));
+    expect(error?.message).toContain('cannot roll back a restore of 1073741824 bytes');
+    expect(await leader.snaps.list()).toEqual([]);
+    await time.result(raft.barrier());
+    await nodes.close();
+  });
+});

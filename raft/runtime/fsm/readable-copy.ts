@@ -1,4 +1,5 @@
 import { copyBytes } from '../../../internal/bytes.ts';
+import { RaftError } from '../../../internal/raft-error.ts';
 import type { EffectOf } from '../../core/effect.ts';
 import {
   isReadableSnapshotSink,
@@ -7,7 +8,7 @@ import {
 } from '../../ports/snapshot.ts';
 
 /** The largest backup that is also kept in memory. */
-export const MAX_READABLE_COPY_BYTES = 512 * 1024 * 1024;
+const MAX_READABLE_COPY_BYTES = 512 * 1024 * 1024;
 
 /**
  * Makes the sink of a user restore readable before it is closed, by keeping a copy of its data in
@@ -36,4 +37,13 @@ export function withReadableCopy(
     close: () => sink.close(),
     cancel: () => sink.cancel(),
   };
+}
+
+/** The error for a backup that would have to be stored before the leader confirms its quorum. */
+export function tooLargeToRollBack(sizeBytes: number): RaftError {
+  return new RaftError(
+    'ERR_SNAPSHOT',
+    `cannot roll back a restore of ${sizeBytes} bytes if it fails: give the snapshot store's ` +
+      'sinks a read() method, or restore into a cluster with a single voter',
+  );
 }

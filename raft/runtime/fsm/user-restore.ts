@@ -2,6 +2,7 @@ import { HeldReader } from '../../../internal/held-reader.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import type { TimerHandle } from '../../../internal/time/clock.ts';
 import type { EffectOf } from '../../core/effect.ts';
+import { hasOtherVoter } from '../../core/node-state.ts';
 import type { RequestID } from '../../core/state-parts.ts';
 import { requireFullSnapshot } from '../../durable/checkpoint-format.ts';
 import {
@@ -18,7 +19,7 @@ import type { NodeContext } from '../context.ts';
 import { EntryWaiter } from '../main-lane/pending-replies.ts';
 import { ChunkPump, cancelSink, createSink } from './chunk-pump.ts';
 import type { FsmLoop } from './fsm-loop.ts';
-import { withReadableCopy } from './readable-copy.ts';
+import { tooLargeToRollBack, withReadableCopy } from './readable-copy.ts';
 import { lacksFallback } from './replace-state.ts';
 import type { SnapshotReceiver } from './snapshot-receiver.ts';
 
@@ -137,6 +138,10 @@ export class UserRestores {
     requested.reader = reader;
     const sink = withReadableCopy(await this.#create(effect, requested.pump), effect);
     requested.sink = sink;
+    if (!isReadableSnapshotSink(sink) && hasOtherVoter(this.#context.node)) {
+      this.#discard(requested);
+      throw tooLargeToRollBack(effect.size);
+    }
     // Reject checkpoints here: a non-readable sink is closed before staging validates it, so the
     // next startup would load the checkpoint.
     const isUnchecked = this.#context.durable !== null && !isReadableSnapshotSink(sink);
