@@ -1,4 +1,5 @@
 import type { Random } from '../../../../internal/random.ts';
+import { hasCode } from '../../../../raft/errors.ts';
 import { type Log, LogType } from '../../../../raft/ports/log.ts';
 import type {
   SnapshotBuild,
@@ -78,9 +79,16 @@ export class SimSnapshotBuilder implements SnapshotBuilder {
     batches: SnapshotBuild['entries'],
     alter: (batch: readonly Log[]) => readonly Log[],
   ): AsyncGenerator<readonly Log[]> {
-    for await (const batch of batches) {
-      await this.#step(MAX_BATCH_DELAY_MS);
-      yield alter(batch);
+    try {
+      for await (const batch of batches) {
+        await this.#step(MAX_BATCH_DELAY_MS);
+        yield alter(batch);
+      }
+    } catch (error) {
+      // The live FSM has applied a build's entries, so the node need not stop at a corrupt one.
+      // Any other reader that needs the entry detects the corruption again.
+      if (hasCode(error, 'ERR_STORE_CORRUPT')) this.#node.disk.corruptionSeenMs = null;
+      throw error;
     }
   }
 
