@@ -33,6 +33,7 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialler'>): Protocol {
         logger: target.logger,
         limits: LIMITS,
         maxRequestBytes: (kind) => admin.maxRequestBytes(kind),
+        screen: (kind, sizeBytes, stream) => admin.screen(kind, sizeBytes, stream),
         handle: (kind, body, stream) => admin.handle(kind, body, stream),
       });
       return {

@@ -24,7 +24,12 @@ export interface Frame {
 /** A received message. */
 export interface ReceivedFrame extends Frame {
   readonly sizeBytes: number;
+  /** Set if the frame was rejected from its header. Its body was discarded and is `null`. */
+  readonly rejection?: Error;
 }
+
+/** Returns the reason to discard a frame's body, or `undefined` to read it. */
+type FrameScreen = (kind: number, sizeBytes: number) => Error | undefined;
 
 const HEADER_BYTES = 9;
 const LENGTH_PREFIX_BYTES = 4;
@@ -61,13 +66,17 @@ export function encodeFrame({ id, kind, body }: Frame): Uint8Array {
 /** Reassembles frames from a byte stream. */
 export class FrameReader {
   readonly #maxBytesOf: (kind: number) => number;
+  readonly #screen: FrameScreen | undefined;
   readonly #buffer = new ReceiveBuffer();
   /** The header of the frame whose body is incomplete. */
   #head: Omit<ReceivedFrame, 'body'> | null = null;
+  /** How much of a rejected frame's body has arrived. */
+  #discardedBytes = 0;
 
   /** @param maxBytesOf returns the frame size limit for a kind */
-  constructor(maxBytesOf: (kind: number) => number) {
+  constructor(maxBytesOf: (kind: number) => number, screen?: FrameScreen) {
     this.#maxBytesOf = maxBytesOf;
+    this.#screen = screen;
   }
 
   /** Buffered bytes that `take()` has not consumed. */
@@ -86,13 +95,29 @@ export class FrameReader {
       this.#head ??= this.#takeHead();
       if (this.#head === null) return;
       const bodyBytes = this.#head.sizeBytes - HEADER_BYTES;
-      if (this.#buffer.length < bodyBytes) return;
-      const bytes = this.#buffer.takeBytes(bodyBytes);
-      if (this.#buffer.length < bodyBytes) this.#copyRest();
-      const frame = { ...this.#head, body: readValue(bytes, BODY_LIMITS) };
+      const isRejected = this.#head.rejection !== undefined;
+      const isComplete = isRejected ? this.#discard(bodyBytes) : this.#buffer.length >= bodyBytes;
+      if (!isComplete) return;
+      const frame = { ...this.#head, body: isRejected ? null : this.#takeBody(bodyBytes) };
       this.#head = null;
       yield frame;
     }
+  }
+
+  #takeBody(bodyBytes: number): unknown {
+    const bytes = this.#buffer.takeBytes(bodyBytes);
+    if (this.#buffer.length < bodyBytes) this.#copyRest();
+    return readValue(bytes, BODY_LIMITS);
+  }
+
+  /** Drops the buffered part of a body. Returns true once all of it has been dropped. */
+  #discard(bodyBytes: number): boolean {
+    const count = Math.min(this.#buffer.length, bodyBytes - this.#discardedBytes);
+    if (count > 0) this.#buffer.takeBytes(count);
+    this.#discardedBytes += count;
+    if (this.#discardedBytes < bodyBytes) return false;
+    this.#discardedBytes = 0;
+    return true;
   }
 
   /**
@@ -112,7 +137,8 @@ export class FrameReader {
     const kind = head.getUint8(8);
     const maxBytes = this.#maxBytesOf(kind);
     if (sizeBytes > HEADER_BYTES && sizeBytes <= maxBytes) {
-      return { sizeBytes, id: head.getUint32(4), kind };
+      const rejection = this.#screen?.(kind, sizeBytes);
+      return { sizeBytes, id: head.getUint32(4), kind, ...(rejection && { rejection }) };
     }
     const text =
       head.getUint32(0) === HTTP

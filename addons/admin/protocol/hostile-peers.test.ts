@@ -23,6 +23,43 @@ describe('RequestServer with a hostile client', () => {
     expect(untrusted.isOpen).toBe(false);
   });
 
+  it('disconnects a read-only client at the header of a large proposal', async () => {
+    const { untrusted, send } = await serveUntrustedClient(async () => null);
+    untrusted.origin = { kind: 'reader' };
+    await send(greeting, request(RequestKind.Propose, 'x'.repeat(5000)).subarray(0, 9));
+    expect(untrusted.isOpen).toBe(false);
+  });
+
+  it('stops reading from a read-only client with 64 KiB of pending requests', async () => {
+    let started = 0;
+    const limits = { ...REPLICA_LIMITS, startedAtOnce: 1000 };
+    const { untrusted, send } = await serveUntrustedClient(() => {
+      started += 1;
+      return new Promise(() => {});
+    }, limits);
+    untrusted.origin = { kind: 'reader' };
+    await send(greeting, ...Array(100).fill(request(RequestKind.Hello, 'x'.repeat(4000))));
+    expect([started, untrusted.isPaused]).toEqual([17, true]);
+  });
+
+  it('discards the body of a rejected frame as it arrives, and reads the next frame', () => {
+    const rejection = new Error('too large');
+    const reader = new FrameReader(
+      () => 1_000_000,
+      (_kind, sizeBytes) => (sizeBytes > 100 ? rejection : undefined),
+    );
+    const large = request(RequestKind.Propose, 'x'.repeat(100_000));
+    const bytes = Buffer.concat([large, large, request(RequestKind.Stats, 'next')]);
+    const frames = [];
+    for (let at = 0; at < bytes.length; at += 7000) {
+      reader.push(bytes.subarray(at, at + 7000));
+      frames.push(...reader.take());
+      expect(reader.heldBytes).toBeLessThan(100);
+    }
+    const rejected = { body: null, rejection };
+    expect(frames).toMatchObject([rejected, rejected, { body: 'next' }]);
+  });
+
   it('truncates an error message that quotes the request', async () => {
     const { untrusted, send } = await serveUntrustedClient((_kind, body) =>
       Promise.reject(new Error(`${body}`)),

@@ -10,6 +10,7 @@ import {
   ConnectionLimiter,
   type ConnectionUsage,
   DEFAULT_STALL_TIMEOUT_MS,
+  isReader,
   type LimitedConnection,
 } from '../../../transport/portable.ts';
 import {
@@ -23,6 +24,8 @@ import {
 
 /** The approximate memory overhead of each array item in a request. */
 const ITEM_OVERHEAD_BYTES = 256;
+/** Replaces {@link RequestLimits.pendingRequestBytes} for a read-only client. */
+const READER_PENDING_BYTES = 64 * 1024;
 
 /** Handles a request. A thrown error is sent to the caller. */
 export type RequestHandler = (
@@ -51,8 +54,17 @@ export interface RequestServerOptions {
   readonly layer: StreamLayer;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Returns the request size limit for a kind, in bytes. */
-  readonly maxRequestBytes: (kind: number) => number;
+  /** Returns the request size limit for a kind, in bytes. A larger request closes the connection. */
+  readonly maxRequestBytes: (kind: number, stream: StreamConnection) => number;
+  /**
+   * Checks a request from its header. If it returns an error, the body is discarded as it arrives,
+   * the caller receives the error, and the connection stays open.
+   */
+  readonly screen?: (
+    kind: number,
+    sizeBytes: number,
+    stream: StreamConnection,
+  ) => Error | undefined;
   readonly limits: RequestLimits;
   readonly handle: RequestHandler;
 }
@@ -79,7 +91,10 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     this.#stream = stream;
     this.#options = options;
     this.#limits = limits;
-    this.#frames = new FrameReader(options.maxRequestBytes);
+    this.#frames = new FrameReader(
+      (kind) => options.maxRequestBytes(kind, stream),
+      (kind, sizeBytes) => options.screen?.(kind, sizeBytes, stream),
+    );
     this.#usage = limits.add(this);
     stream.start(this);
   }
@@ -162,8 +177,8 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     if (this.#isYielding || this.#isCongested) return true;
     const { pendingRequests, pendingRequestBytes } = this.#options.limits;
     if (this.#inFlight >= pendingRequests) return true;
-    if (this.#inFlightBytes >= pendingRequestBytes) return true;
-    return false;
+    const maxBytes = isReader(this.#stream) ? READER_PENDING_BYTES : pendingRequestBytes;
+    return this.#inFlightBytes >= maxBytes;
   }
 
   /**
@@ -197,15 +212,17 @@ class InboundConnection implements StreamHandler, LimitedConnection {
     throw unknownVersion('ERR_MALFORMED_MESSAGE', format, PROTOCOL_VERSION, chunk[0]);
   }
 
-  async #respond({ id, kind, body, sizeBytes }: ReceivedFrame): Promise<void> {
+  async #respond({ id, kind, body, sizeBytes, rejection }: ReceivedFrame): Promise<void> {
     // At the connection limit, read-only clients are evicted before members.
-    this.#usage.hasRequested = this.#stream.origin?.kind !== 'reader';
+    this.#usage.hasRequested = !isReader(this.#stream);
     this.#inFlight += 1;
     const costBytes = sizeBytes + (Array.isArray(body) ? body.length * ITEM_OVERHEAD_BYTES : 0);
     this.#inFlightBytes += costBytes;
     let response: Uint8Array;
     try {
-      const result = await this.#options.handle(kind, body, this.#stream);
+      const result = await (rejection === undefined
+        ? this.#options.handle(kind, body, this.#stream)
+        : Promise.reject(rejection));
       response = encodeFrame({ id, kind: ResponseKind.Result, body: result ?? null });
     } catch (thrown) {
       const error = asError(thrown);

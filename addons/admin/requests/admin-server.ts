@@ -13,13 +13,15 @@ import { logHandlers } from './read-log.ts';
 import { PROBE_KIND, RELAY_KIND, RELAYED_KIND, Relay, readRelay, readRelayed } from './relay.ts';
 import type { AdminTarget, Handler } from './request.ts';
 import { restoreHandlers } from './restore.ts';
-import { statusHandlers } from './status.ts';
+import { PADDING_BYTES, statusHandlers } from './status.ts';
 import { StreamSlot } from './stream-slot.ts';
 import { CHALLENGE_KIND, PROOF_KIND, tokenFromEnv } from './token.ts';
 
 const DEFAULT_MAX_BYTES = 4096;
 /** Space reserved for the fields that a member adds when it relays a request. */
 const ENVELOPE_BYTES = 4096;
+/** The largest request that needs only the `status` permission: a padded status request, relayed. */
+const MAX_STATUS_BYTES = PADDING_BYTES + ENVELOPE_BYTES;
 
 /** Serves the admin API. */
 export class AdminServer {
@@ -63,6 +65,16 @@ export class AdminServer {
       return Math.max(...kinds.map((inner) => this.maxRequestBytes(inner))) + ENVELOPE_BYTES;
     }
     return this.#handlers.get(kind)?.maxBytes ?? DEFAULT_MAX_BYTES;
+  }
+
+  /**
+   * Returns the permission error for a large request from a caller who may only view the status.
+   * Closing the connection would not do: the CLI presents its token only after this error.
+   */
+  screen(kind: number, sizeBytes: number, stream: StreamConnection): Error | undefined {
+    if (sizeBytes <= MAX_STATUS_BYTES) return undefined;
+    if (this.#authorizer.identifyCaller(stream).permission === 'admin') return undefined;
+    return this.#authorizer.permissionError(this.#handlers.get(kind)?.name ?? 'relay', stream);
   }
 
   /** Authorizes and handles a request received on `stream`. */

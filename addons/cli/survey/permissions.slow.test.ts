@@ -92,6 +92,29 @@ it('limits an untrusted client on a non-TLS port to status and health check requ
   expect(membersOf(cluster.server('a').raft)).toEqual(before);
 });
 
+it.each([
+  ['Raft nodes', raftCluster],
+  ['replicas', replicaCluster],
+])('reads a large request to %s only once the caller has the token', async (_what, start) => {
+  vi.mocked(isLoopback).mockReturnValue(false);
+  vi.stubEnv('QUORATE_ADMIN_TOKEN', 'secret');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const cluster = await start();
+  const layer = await newTCPStreamLayer(ANY_PORT, null);
+  onTestFinished(() => layer.close());
+  // A server that reads this body finds that it is not a relay request.
+  const body = encodeBody(new Uint8Array(1_000_000));
+  const errorWith = (token: string) => {
+    const client = new AdminClient(diallerOver(layer), systemClock, token);
+    onTestFinished(() => client.close());
+    const request = { kind: RELAY_KIND, body, timeoutMs: GENEROUS_MS };
+    return client.call(cluster.addresses.a, request).catch(({ code }) => code);
+  };
+  expect(await errorWith('')).toBe('ERR_UNAUTHENTICATED');
+  expect(await errorWith('a guess')).toBe('ERR_PERMISSION_DENIED');
+  expect(await errorWith('secret')).toBe('ERR_MALFORMED_MESSAGE');
+});
+
 describe('a read-only certificate', () => {
   it('allows only status and health check requests on replicas, and no Raft RPCs', async () => {
     const cluster = await replicaCluster(() => ({ tls: member }));

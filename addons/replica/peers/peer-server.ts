@@ -56,8 +56,10 @@ export class PeerServer {
       clock,
       logger,
       limits,
-      maxRequestBytes: (kind) =>
-        kind < FIRST_ADMIN_KIND ? maxRequestBytes(kind) : admin.maxRequestBytes(kind),
+      maxRequestBytes: (kind, stream) =>
+        kind < FIRST_ADMIN_KIND ? maxRequestBytes(kind, stream) : admin.maxRequestBytes(kind),
+      screen: (kind, sizeBytes, stream) =>
+        kind < FIRST_ADMIN_KIND ? undefined : admin.screen(kind, sizeBytes, stream),
       handle: (kind, body, stream) =>
         kind < FIRST_ADMIN_KIND
           ? this.#handle(kind, body, stream)

@@ -2,6 +2,8 @@ import type { ServerID } from '../../../index.ts';
 import { MAX_RAW_BYTES } from '../../../internal/msgpack/scan.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { QUORATE } from '../../../internal/text.ts';
+import type { StreamConnection } from '../../../transport/index.ts';
+import { isReader } from '../../../transport/portable.ts';
 import { truncateErrorText } from '../../admin/protocol/frames.ts';
 
 /**
@@ -48,7 +50,9 @@ const MAX_JOIN_BYTES = MAX_SMALL_REQUEST_BYTES + 64 * 1024;
 const MAX_PROPOSE_BYTES = MAX_RAW_BYTES + 5 * 1024 * 1024;
 
 /** Returns the size limit for a request kind, in bytes. */
-export function maxRequestBytes(kind: number): number {
+export function maxRequestBytes(kind: number, stream: StreamConnection): number {
+  // A read-only client may send none of these requests. A small one is read to tell it so.
+  if (isReader(stream)) return MAX_SMALL_REQUEST_BYTES;
   if (kind === RequestKind.Propose) return MAX_PROPOSE_BYTES;
   const hasList =
     kind === RequestKind.Join || kind === RequestKind.Admit || kind === RequestKind.Stats;
