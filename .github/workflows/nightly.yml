@@ -16,7 +16,9 @@ jobs:
     outputs:
       jobs: ${{ steps.list.outputs.jobs }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
       - id: list
         shell: bash
         run: .ci/nightly list | jq -nRr '"jobs=\([inputs])"' >>"$GITHUB_OUTPUT"
@@ -39,8 +41,9 @@ jobs:
     env:
       KUBE_STATE: /kubernetes
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
+          persist-credentials: false
           fetch-depth: 0 # The upgrade test builds the previous release.
       - uses: ./.github/actions/setup
       - run: .ci/nightly ${{ matrix.job }}

@@ -10,10 +10,10 @@ runs:
       run: |
         git config --system --add safe.directory "$GITHUB_WORKSPACE"
         chown root: "$HOME"
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
       with:
         init-shell: none
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
       with:
         go-version: stable
         cache-dependency-path: dev/interop/go/*/*.sum
