@@ -7,6 +7,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { pid } from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { FILE_MODE } from '../internal/files/modes.ts';
 import { STAT_INTERVAL_MS, WatchedFile } from '../internal/files/watched-file.ts';
 import { LockedByOtherProcessError, RaftError } from '../internal/raft-error.ts';
 
@@ -40,7 +41,7 @@ async function lockFile(file: FileHandle): Promise<boolean> {
 async function lockOwnerFile(directory: string): Promise<FileHandle> {
   const path = join(directory, OWNER_FILE);
   // Append mode creates the file if needed, without truncating it.
-  await (await open(path, 'a')).close();
+  await (await open(path, 'a', FILE_MODE)).close();
   const file = await open(path, 'r+');
   // If `flock` is missing or not permitted, the owner ID still protects the directory.
   if (await lockFile(file).catch(() => true)) return file;

@@ -1,6 +1,7 @@
 import { constants, type FileHandle, open, readFile, realpath, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8 } from '../internal/bytes.ts';
+import { FILE_MODE } from '../internal/files/modes.ts';
 import { syncFile } from '../internal/files/node-file-system.ts';
 import {
   assertFiniteNumber,
@@ -120,7 +121,11 @@ export class FailureFile implements DiskReport {
    */
   static async open(directory: string, isOurs: () => boolean): Promise<FailureFile> {
     const found = await readFailureFile(directory);
-    const handle = await open(join(directory, FAILURE_FILE), constants.O_RDWR | constants.O_CREAT);
+    const handle = await open(
+      join(directory, FAILURE_FILE),
+      constants.O_RDWR | constants.O_CREAT,
+      FILE_MODE,
+    );
     const file = new FailureFile(directory, handle, isOurs);
     file.#runs = found;
     if (found === EMPTY_HISTORY) await file.#write(found).catch(() => {});

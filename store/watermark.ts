@@ -1,6 +1,7 @@
 import { constants, type FileHandle, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { utf8, utf8ToString } from '../internal/bytes.ts';
+import { FILE_MODE } from '../internal/files/modes.ts';
 import { runDiskOperation } from '../internal/thread-pool.ts';
 import { hasCode } from '../raft/errors.ts';
 import { corrupt, decodeValue, encodeValue } from './entry-codec.ts';
@@ -73,7 +74,11 @@ export class WatermarkWriter {
 
   /** Opens or creates the file. `found` is the watermark that was read from it. */
   static async open(directory: string, found: Watermark): Promise<WatermarkWriter> {
-    const file = await open(join(directory, WATERMARK_FILE), constants.O_RDWR | constants.O_CREAT);
+    const file = await open(
+      join(directory, WATERMARK_FILE),
+      constants.O_RDWR | constants.O_CREAT,
+      FILE_MODE,
+    );
     return new WatermarkWriter(file, found);
   }
 

@@ -25,7 +25,7 @@ export class SQLiteMachine {
   #statements;
 
   constructor(directory) {
-    mkdirSync(directory, { recursive: true });
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
     this.#directory = directory;
     this.#file = join(directory, 'state.db');
     this.#staged = join(directory, 'staged.db');

@@ -13,6 +13,7 @@ import type {
   ReadableFile,
   WritableFile,
 } from './file-system.ts';
+import { DIRECTORY_MODE, FILE_MODE } from './modes.ts';
 import { syncDirectory as syncNames } from './sync-directory.ts';
 import { WatchedFile } from './watched-file.ts';
 
@@ -126,7 +127,7 @@ function isHeld(directory: string): boolean {
 
 async function editableFile(path: string): Promise<EditableFile> {
   const { O_RDWR, O_CREAT, O_DSYNC } = fs.constants;
-  const fd = await openFile(path, O_RDWR | O_CREAT | (WRITES_THROUGH ? O_DSYNC : 0), 0o666);
+  const fd = await openFile(path, O_RDWR | O_CREAT | (WRITES_THROUGH ? O_DSYNC : 0), FILE_MODE);
   const watched = new WatchedFile(path);
   return {
     ...readableFile(fd),
@@ -205,7 +206,9 @@ export function remove(path: string, { recursive = true } = {}): Promise<void> {
 }
 
 async function makeDirectory(path: string): Promise<void> {
-  const topmostMade = await runDiskOperation(() => mkdir(path, { recursive: true, mode: 0o755 }));
+  const topmostMade = await runDiskOperation(() =>
+    mkdir(path, { recursive: true, mode: DIRECTORY_MODE }),
+  );
   // Sync even if the directory exists: a crashed process may have created it without syncing, and a
   // power loss would then discard it (rule 5).
   const last = dirname(resolve(topmostMade ?? path));
@@ -223,7 +226,7 @@ export const nodeFileSystem: EditableFileSystem = Object.freeze({
     const entries = await runDiskOperation(() => readdir(path, { withFileTypes: true }));
     return entries.map((entry) => ({ name: entry.name, isDirectory: entry.isDirectory() }));
   },
-  create: async (path: string) => writableFile(await openFile(path, 'w', 0o666)),
+  create: async (path: string) => writableFile(await openFile(path, 'w', FILE_MODE)),
   open: openToRead,
   edit: editableFile,
   rename,

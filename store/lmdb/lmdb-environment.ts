@@ -4,6 +4,7 @@ import type { Database, Key, RootDatabase, RootDatabaseOptionsWithPath } from 'l
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
 import { invalidArgument } from '../../internal/checks.ts';
 import { assertNoGoStoreFiles } from '../../internal/files/go-stores.ts';
+import { FILE_MODE } from '../../internal/files/modes.ts';
 import { nodeFileSystem, syncDirectory } from '../../internal/files/node-file-system.ts';
 import { checkPlatform } from '../../internal/files/platform.ts';
 import { WatchedFile } from '../../internal/files/watched-file.ts';
@@ -43,6 +44,7 @@ const SETTINGS = {
   overlappingSync: false,
   eventTurnBatching: false,
   mapSize: RESERVED_MAP_BYTES,
+  permissionsMode: FILE_MODE,
   encoding: 'binary',
 } as const;
 

@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { invalidArgument } from '../../../internal/checks.ts';
+import { FILE_MODE } from '../../../internal/files/modes.ts';
 import {
   remove,
   rename,
@@ -38,7 +39,7 @@ export async function writeArchiveFile(
   const temporary = `${path}.tmp`;
   try {
     await remove(temporary, { recursive: false });
-    const file = await open(temporary, 'wx', 0o600);
+    const file = await open(temporary, 'wx', FILE_MODE);
     try {
       for await (const chunk of archive) await file.writeFile(chunk);
       await syncFile(file.fd);

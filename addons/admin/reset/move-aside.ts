@@ -1,6 +1,7 @@
 /** Moves a set of files so that a server never starts on a partial set, even after a crash. */
 import { cp, lstat, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
+import { FILE_MODE } from '../../../internal/files/modes.ts';
 import {
   nodeFileSystem,
   remove,
@@ -54,7 +55,7 @@ async function writeResetMarker(store: string, moves: readonly Move[]): Promise<
     from: relative(store, from),
     to: relative(store, to),
   }));
-  await writeFile(`${mark}.tmp`, JSON.stringify(list));
+  await writeFile(`${mark}.tmp`, JSON.stringify(list), { mode: FILE_MODE });
   await syncTree(`${mark}.tmp`);
   await rename(`${mark}.tmp`, mark);
   await syncDirectory(store);

@@ -6,6 +6,7 @@ import process from 'node:process';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { isatty } from 'node:tty';
+import { FILE_MODE } from '../../../internal/files/modes.ts';
 import { remove } from '../../../internal/files/node-file-system.ts';
 import { humanizeBytes } from '../../../internal/text.ts';
 import { type Backup, readArchive, writeArchive } from '../../admin/archive/archive.ts';
@@ -79,7 +80,7 @@ export async function saveBackup(file: string, backup: Backup): Promise<void> {
     process.stdout.once('error', () => {});
     return writeChecked(archive, writeStandardOutput);
   }
-  const stream = await open(file, 'w');
+  const stream = await open(file, 'w', FILE_MODE);
   try {
     assertNotTTY({ isTTY: isatty(stream.fd) });
     await writeChecked(archive, (chunk) => stream.writeFile(chunk));
@@ -94,7 +95,7 @@ export async function withFile<T>(file: string, use: (path: string) => Promise<T
   const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
   try {
     const path = join(directory, 'backup.tar.gz');
-    await pipeline(readStream(file), createWriteStream(path, { mode: 0o600 }));
+    await pipeline(readStream(file), createWriteStream(path, { mode: FILE_MODE }));
     return await use(path);
   } finally {
     await remove(directory);

@@ -1,8 +1,9 @@
-import { existsSync, realpathSync } from 'node:fs';
-import { cp, mkdir } from 'node:fs/promises';
+import { constants, existsSync, realpathSync } from 'node:fs';
+import { lstat, mkdir, open, readdir } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { Log, LogStore, SnapshotMeta, StableStore } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
+import { DIRECTORY_MODE } from '../../../internal/files/modes.ts';
 import {
   nodeFileSystem,
   remove,
@@ -11,10 +12,10 @@ import {
   syncTree,
 } from '../../../internal/files/node-file-system.ts';
 import { newestFirst, parseSnapshotName } from '../../../snapshot/internal.ts';
-import { dataBytes } from '../../../store/internal.ts';
+import { dataBytes, nullIfMissing } from '../../../store/internal.ts';
 import { newLMDBStore } from '../../../store/lmdb/index.ts';
 import { newWALStore } from '../../../store/wal/index.ts';
-import { NotADataDirectory } from '../../admin/stored/data-paths.ts';
+import { LOST_AND_FOUND, NotADataDirectory } from '../../admin/stored/data-paths.ts';
 import { type BadSnapshot, readSnapshots } from '../../admin/stored/read-snapshots.ts';
 import { verify } from '../verify.ts';
 import { GoDirectory, type Report, snapshotsNotFound } from './go-directory.ts';
@@ -25,6 +26,7 @@ const BATCH_BYTES = 1 << 20;
 /** Kept small because verifying the copy loads a whole segment into memory. */
 const SEGMENT_BYTES = 4 << 20;
 const REPORT_INTERVAL_MS = 1000;
+const SNAPSHOT_FILES = ['meta.json', 'state.bin'];
 
 /** The store types that an import can create. */
 export const IMPORT_STORES = ['lmdb', 'wal'] as const;
@@ -53,18 +55,60 @@ function checkTarget(from: string, to: string, unfinished: string): void {
  * False for other snapshot stores: Vault uses the same directory names but different file names.
  */
 function hasGoSnapshotFile({ path }: BadSnapshot): boolean {
-  return ['meta.json', 'state.bin'].some((name) => existsSync(join(dirname(path), name)));
+  return SNAPSHOT_FILES.some((name) => existsSync(join(dirname(path), name)));
 }
 
-/** Copies the directory of one snapshot durably. */
+function notRegularFile(path: string): NotADataDirectory {
+  return new NotADataDirectory(`${path} is not a regular file: replace it with a copy of its data`);
+}
+
+/**
+ * Rejects links and special files before they are read. The import may run as root, and a link
+ * could lead to a file that the owner of the source directory is not allowed to read.
+ */
+async function checkSnapshotFiles(directory: string): Promise<void> {
+  for (const entry of await readdir(directory, { withFileTypes: true })) {
+    if (!entry.isDirectory() || entry.name === LOST_AND_FOUND) continue;
+    for (const name of SNAPSHOT_FILES) {
+      const path = join(directory, entry.name, name);
+      if ((await lstat(path).catch(nullIfMissing))?.isFile() === false) throw notRegularFile(path);
+    }
+  }
+}
+
+/** Copies the contents of a regular file, but not its mode or owner. */
+async function copyContents(from: string, to: string): Promise<void> {
+  // The file may have been replaced since it was checked. Windows has neither of the last two flags.
+  const source = await open(from, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    if (!(await source.stat()).isFile()) throw notRegularFile(from);
+    const copy = await nodeFileSystem.create(to);
+    try {
+      const buffer = new Uint8Array(BATCH_BYTES);
+      for (;;) {
+        const { bytesRead } = await source.read(buffer, 0, buffer.length, null);
+        if (bytesRead === 0) return;
+        await copy.write(buffer.subarray(0, bytesRead));
+      }
+    } finally {
+      await copy.close();
+    }
+  } finally {
+    await source.close();
+  }
+}
+
+/** Copies one snapshot durably. */
 async function copySnapshot(from: string, to: string): Promise<void> {
-  await cp(from, to, { recursive: true });
+  await mkdir(to, DIRECTORY_MODE);
+  for (const name of SNAPSHOT_FILES) await copyContents(join(from, name), join(to, name));
   await syncTree(to);
   await syncDirectory(dirname(to));
 }
 
 /** Copies the snapshots, and returns the newest. */
 async function copySnapshots(from: string, to: string, report: Report) {
+  await checkSnapshotFiles(from);
   const { good, bad } = await readSnapshots(from);
   const [first] = bad;
   if (first !== undefined && good.length === 0 && !bad.some(hasGoSnapshotFile)) {
@@ -154,7 +198,7 @@ async function convert(source: GoDirectory, to: string, report: Report, name: St
   }
   const snapshots = await source.snapshots();
   const copies = join(to, 'snapshots');
-  await mkdir(copies);
+  await mkdir(copies, DIRECTORY_MODE);
   const newest = await copySnapshots(snapshots, copies, report);
   const path = join(to, 'raft');
   const store =
@@ -179,8 +223,8 @@ async function convert(source: GoDirectory, to: string, report: Report, name: St
  * `to`/snapshots. Never modifies `from`. The result is renamed into place once complete and synced.
  *
  * @throws CorruptSourceError; NotADataDirectory if `from` is in use or is not a single Go server's
- *   directory, if its snapshots are not found, or if `to` exists; a system or store error if a file
- *   cannot be read or written
+ *   directory, if its snapshots are not found or are not regular files, or if `to` exists; a
+ *   system or store error if a file cannot be read or written
  */
 export async function importDirectory(
   from: string,
@@ -193,7 +237,7 @@ export async function importDirectory(
   checkTarget(from, target, unfinished);
   const source = new GoDirectory(from);
   await nodeFileSystem.makeDirectory(dirname(target));
-  await mkdir(unfinished);
+  await mkdir(unfinished, DIRECTORY_MODE);
   try {
     const before = await source.modificationTimes();
     await convert(source, unfinished, report, store);

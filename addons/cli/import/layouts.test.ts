@@ -1,5 +1,6 @@
+import { execFileSync } from 'node:child_process';
 import { createReadStream } from 'node:fs';
-import { cp, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, cp, lstat, mkdir, readdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip } from 'node:zlib';
@@ -101,4 +102,37 @@ it.each<[string, (snapshot: string) => Promise<void>]>([
   const { snapshot, convert } = await layOut();
   await change(snapshot);
   await expect(convert()).rejects.toThrow(CorruptSourceError);
+});
+
+it('copies only the contents of meta.json and state.bin, into private files', async (test) => {
+  needs(test, 'Unix');
+  const { from, snapshot, convert } = await layOut();
+  await writeFile(join(snapshot, 'extra'), '');
+  await chmod(join(snapshot, 'state.bin'), 0o4755);
+  await convert();
+  const to = join(from, '../node');
+  const copied = await readdir(join(to, 'snapshots', SNAPSHOT));
+  expect(copied.sort()).toEqual(['meta.json', 'state.bin']);
+  for (const name of ['.', ...(await readdir(to, { recursive: true }))]) {
+    const stats = await lstat(join(to, name));
+    // A directory may inherit the set-group-ID bit.
+    if (stats.isDirectory()) expect(stats.mode & 0o777, name).toBe(0o700);
+    else expect(stats.mode & 0o7777, name).toBe(0o600);
+  }
+});
+
+it.for(['meta.json', 'state.bin'])('refuses a symbolic link as %s', async (name, test) => {
+  needs(test, 'symbolic links');
+  const { from, snapshot, convert } = await layOut();
+  await rename(join(snapshot, name), join(from, 'moved'));
+  await symlink(join(from, 'moved'), join(snapshot, name));
+  await expect(convert()).rejects.toThrow(`${name} is not a regular file`);
+});
+
+it('refuses a named pipe in a snapshot instead of waiting for a writer', async (test) => {
+  needs(test, 'mkfifo');
+  const { snapshot, convert } = await layOut();
+  await rm(join(snapshot, 'state.bin'));
+  execFileSync('mkfifo', [join(snapshot, 'state.bin')]);
+  await expect(convert()).rejects.toThrow('state.bin is not a regular file');
 });

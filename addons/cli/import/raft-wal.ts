@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Log } from '../../../index.ts';
 import type { BoltFile } from './bolt-file.ts';
@@ -30,7 +30,9 @@ function listSegments(bolt: BoltFile): Segment[] {
 function openSegment(directory: string, { BaseIndex, ID, MaxIndex }: Segment): SourceFile {
   const name = `${String(BaseIndex).padStart(20, '0')}-${ID.toString(16).padStart(16, '0')}.wal`;
   const path = join(directory, name);
-  if (existsSync(path)) return new SourceFile(path);
+  const found = statSync(path, { throwIfNoEntry: false });
+  if (found?.isFile()) return new SourceFile(path);
+  if (found !== undefined) throw new CorruptSourceError(`${path} is not a regular file`);
   // raft-wal lists a new file before it creates it, so a crash looks the same as a lost file.
   const advice = '; if the Go server was killed before it made this file, start and stop it once';
   throw new CorruptSourceError(`${path}: the file is missing${MaxIndex === 0 ? advice : ''}`);

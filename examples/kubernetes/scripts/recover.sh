@@ -29,7 +29,7 @@ compare_volumes() {
   local pod files entry own='' found=() newest
   for pod in $(pods_except "$abandoned"); do
     log "Verifying the volume of $pod"
-    files=$(kubectl exec "$pod" -c replica -- sh -c "mkdir -p $DATA_DIR && ls $DATA_DIR")
+    files=$(kubectl exec "$pod" -c replica -- sh -c "mkdir -p -m 700 $DATA_DIR && ls $DATA_DIR")
     [[ -n $files ]] || continue
     # `quorate recover` verifies the survivor, and accepts corruption that a snapshot covers.
     [[ $pod == "$survivor" ]] || quorate "$pod" verify "$DATA_DIR" >&2 ||

@@ -28,7 +28,7 @@ save_current_state() {
 
 rewrite_volumes() {
   local pod first=$RELEASE-0 copy=/tmp/backup.tar.gz
-  kubectl exec -i "$first" -c replica -- sh -c "cat >$copy" <"$file"
+  kubectl exec -i "$first" -c replica -- sh -c "umask 077 && cat >$copy" <"$file"
   quorate "$first" inspect "$copy" >/dev/null
   for pod in $pods; do set_data_aside "$pod"; done
   log "Restoring into $first"

@@ -81,7 +81,7 @@ start_new_cluster() {
 set_data_aside() {
   local output cluster_id
   log "Setting aside the data of $1"
-  kubectl exec "$1" -c replica -- mkdir -p "$DATA_DIR"
+  kubectl exec "$1" -c replica -- mkdir -p -m 700 "$DATA_DIR"
   # If the volume has data, this attempt is refused with the cluster ID that confirms the reset.
   if output=$(quorate_tls "$1" reset "$DATA_DIR" 2>&1); then return; fi
   [[ $output =~ --accept-data-loss[[:space:]]+([[:alnum:]]+) ]] || fail "cannot reset $1: $output"
