@@ -1,8 +1,12 @@
 import { editDistance } from './edit-distance.ts';
 import { RaftError, type RaftErrorCode } from './raft-error.ts';
+import { hasSecret, REDACTED } from './redact.ts';
 import { hasMethod } from './type-guards.ts';
 
-/** Describes a value for an error message: its type, and the value if that is short. */
+/**
+ * Describes a value for an error message: its type, and the value if that is short and does not
+ * look like a secret.
+ */
 export function describe(value: unknown): string {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'an array';
@@ -10,7 +14,8 @@ export function describe(value: unknown): string {
     const tag = Object.prototype.toString.call(value).slice('[object '.length, -1);
     return tag === 'Object' ? 'an object' : `${/^[AEIO]/.test(tag) ? 'an' : 'a'} ${tag}`;
   }
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, 40));
+  if (typeof value === 'string')
+    return hasSecret(value) ? REDACTED : JSON.stringify(value.slice(0, 40));
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
   return String(value);
 }
@@ -18,6 +23,11 @@ export function describe(value: unknown): string {
 /** Throws `ERR_INVALID_ARGUMENT` with the expected and actual value. */
 export function throwInvalid(name: string, expected: string, value: unknown): never {
   throw invalidArgument(`${name} must be ${expected}, got ${describe(value)}`);
+}
+
+/** Like {@link throwInvalid}, but omits the value, because errors end up in logs. */
+export function throwInvalidSecret(name: string, expected: string, value: unknown): never {
+  throw invalidArgument(`${name} must be ${expected}, got a value of type ${typeof value}`);
 }
 
 /** Creates an `ERR_INVALID_ARGUMENT` error with a custom message; see also {@link throwInvalid}. */
@@ -64,7 +74,9 @@ export function assertOptions<Key extends string>(
   codeForUnknownKey: RaftErrorCode = 'ERR_INVALID_ARGUMENT',
 ): { readonly [K in Key]?: unknown } {
   if (Object.prototype.toString.call(value) !== '[object Object]') {
-    throwInvalid(name, `an object with any of ${known.join(', ')}`, value);
+    // A string in place of `tls` or `discover` may be a key.
+    const fail = typeof value === 'string' ? throwInvalidSecret : throwInvalid;
+    fail(name, `an object with any of ${known.join(', ')}`, value);
   }
   const given: Record<string, unknown> = Object(value);
   for (const key of Object.keys(given)) {

@@ -6,6 +6,7 @@ import { silentLogger } from '../../internal/log/logger.ts';
 import { RaftError } from '../../internal/raft-error.ts';
 import { systemClock } from '../../internal/time/clock.ts';
 import { isError } from '../../internal/type-guards.ts';
+import { codeOf } from '../../raft/internal.ts';
 import {
   newMux,
   newTCPStreamLayer,
@@ -78,6 +79,16 @@ function readPEM(flags: ConnectionFlags, path: string): Promise<Buffer> {
   return bytes;
 }
 
+/** Omits `path` from errors, because it may be the key itself. */
+async function readKey(flags: ConnectionFlags, path: string): Promise<Buffer> {
+  try {
+    return await readPEM(flags, path);
+  } catch (error) {
+    const text = `expected --tls-key to be the path of a readable file, got ${codeOf(error)}`;
+    throw new RaftError('ERR_INVALID_ARGUMENT', text);
+  }
+}
+
 async function openLayer(flags: ConnectionFlags): Promise<StreamLayer> {
   const { tlsCa: ca, tlsCert: cert, tlsKey: key, tlsServerName: serverName } = flags;
   if ((ca ?? cert ?? key ?? serverName) === undefined) return newTCPStreamLayer(UNUSED_PORT, null);
@@ -88,7 +99,7 @@ async function openLayer(flags: ConnectionFlags): Promise<StreamLayer> {
   return newTLSStreamLayer(UNUSED_PORT, null, {
     ca: await readPEM(flags, ca),
     cert: await readPEM(flags, cert),
-    key: await readPEM(flags, key),
+    key: await readKey(flags, key),
     logger: silentLogger,
     ...(serverName !== undefined && { serverName }),
   });

@@ -1,6 +1,7 @@
 import { createRequire } from 'node:module';
 import { MsgpackError } from '../../internal/msgpack/error.ts';
 import { RaftError } from '../../internal/raft-error.ts';
+import { hasSecret } from '../../internal/redact.ts';
 import { asError, codeOf } from '../../raft/internal.ts';
 import { NotADataDirectory } from '../admin/stored/data-paths.ts';
 import { isSystemError } from '../admin/stored/findings.ts';
@@ -68,6 +69,17 @@ export function describeError(error: Error): string {
   return 'path' in error ? `${explanation}: ${error.path}` : explanation;
 }
 
+/** No subcommand accepts such arguments, and many errors would quote them. */
+function checkForSecrets(args: readonly string[]): void {
+  const position = args.findIndex(hasSecret) + 1;
+  if (position === 0) return;
+  throw new Failure(
+    Exit.CannotRun,
+    `argument ${position} has PEM data or a password: pass certificates and keys as file paths, ` +
+      'and addresses as host:port',
+  );
+}
+
 /** Runs `quorate` with these arguments, and returns its exit code. */
 export async function run(args: readonly string[], given: Terminal): Promise<Exit> {
   const terminal = sanitizeTerminal(given);
@@ -79,7 +91,9 @@ export async function run(args: readonly string[], given: Terminal): Promise<Exi
     .configureHelp({ helpWidth: WIDTH, minWidthToWrap: 20 })
     .configureOutput({
       writeOut: (text) => terminal.print(text.trimEnd(), 'verbatim'),
-      writeErr: (text) => terminal.note(text.trimEnd()),
+      // The value of an unknown flag, such as --token=VALUE, may be a secret.
+      writeErr: (text) =>
+        terminal.note(text.trimEnd().replace(/(unknown option '[^=']*)=.*'/s, "$1'")),
     })
     .exitOverride();
   let code: Exit = Exit.Success;
@@ -88,6 +102,7 @@ export async function run(args: readonly string[], given: Terminal): Promise<Exi
   };
   for (const add of SUBCOMMANDS) add({ command, terminal, exit });
   try {
+    checkForSecrets(args);
     await command.parseAsync(args, { from: 'user' });
     return code;
   } catch (error) {

@@ -1,7 +1,7 @@
 import { bytesToBase64 } from '../../internal/base64.ts';
 import { bytesEqual } from '../../internal/bytes.ts';
+import { throwInvalidSecret } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import { assertArray } from '../../internal/validators.ts';
 import type { GossipEffect } from './core/effect.ts';
 import { parseGossipKey } from './options.ts';
 import type { KeyResult } from './serf-queries.ts';
@@ -38,7 +38,7 @@ export class GossipKeys {
    * nothing if the list is empty or a key is invalid.
    */
   set(keys: readonly (Uint8Array | string)[]): void {
-    assertArray('keys', keys);
+    if (!Array.isArray(keys)) throwInvalidSecret('keys', 'an array', keys);
     if (keys.length === 0) throw new GossipError('ERR_GOSSIP_KEY', 'expected a key, got none');
     this.#keys = keys.map(parseGossipKey);
   }

@@ -2,18 +2,11 @@ import { isIP } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { base64ToBytes } from '../../internal/base64.ts';
 import { copyBytes } from '../../internal/bytes.ts';
-import { assertOptions, checkObject } from '../../internal/checks.ts';
+import { assertOptions, checkObject, throwInvalidSecret } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
-import { isError } from '../../internal/type-guards.ts';
-import {
-  assertArray,
-  assertBoolean,
-  assertBytes,
-  assertString,
-  listOf,
-  oneOf,
-  optional,
-} from '../../internal/validators.ts';
+import { quoteAddress } from '../../internal/redact.ts';
+import { isBytes, isError } from '../../internal/type-guards.ts';
+import { assertBoolean, assertString, listOf, oneOf, optional } from '../../internal/validators.ts';
 import { type HostPort, splitHostPort } from '../../transport/internal.ts';
 import { type GossipProfile, LAN_PROFILE, LOCAL_PROFILE, WAN_PROFILE } from './core/config.ts';
 import type { Tags } from './tags.ts';
@@ -86,6 +79,9 @@ function configError(text: string): GossipError {
 
 /** Splits `host:port`; the port may be missing. */
 export function splitAddress(address: string): HostPort {
+  // Seeds are logged, so reject a URL with credentials instead of treating it as a host name.
+  if (/[@?]/.test(address))
+    throw configError(`expected host or host:port, got ${quoteAddress(address)}`);
   const hasPort = isIP(address) === 0 && /:\d+$/.test(address);
   if (!hasPort) return { host: address.replace(/^\[(.*)\]$/, '$1'), port: DEFAULT_PORT };
   try {
@@ -99,7 +95,7 @@ export function splitAddress(address: string): HostPort {
 function splitIPAddress(option: string, address: string): HostPort {
   const found = splitAddress(address);
   if (isIP(found.host) !== 0) return found;
-  throw configError(`${option} must be an IP address with a port, got ${JSON.stringify(address)}`);
+  throw configError(`${option} must be an IP address with a port, got ${quoteAddress(address)}`);
 }
 
 /** True for `0.0.0.0` and `::`. */
@@ -178,7 +174,9 @@ export function resolveProfile({ profile = 'lan', config }: GossipOptions): Goss
 
 /** Decodes and validates an encryption key. */
 export function parseGossipKey(key: Uint8Array | string): Uint8Array {
-  const bytes = typeof key === 'string' ? base64ToBytes(key) : copyBytes(assertBytes('key', key));
+  if (typeof key !== 'string' && !isBytes(key))
+    throwInvalidSecret('key', 'a string or a Uint8Array', key);
+  const bytes = typeof key === 'string' ? base64ToBytes(key) : copyBytes(key);
   if (bytes !== undefined && KEY_BYTES.includes(bytes.length)) return bytes;
   const got = bytes === undefined ? 'invalid base64' : `${bytes.length} bytes`;
   throw new GossipError('ERR_GOSSIP_KEY', `expected a key of 16, 24 or 32 bytes, got ${got}`);
@@ -204,7 +202,8 @@ export function checkOptions(options: GossipOptions): void {
   for (const key of ['bind', 'advertise', 'label'] as const)
     optional(assertString)(key, options[key]);
   optional(listOf(assertString))('seeds', options.seeds);
-  optional(assertArray)('secretKeys', options.secretKeys);
+  if (options.secretKeys !== undefined && !Array.isArray(options.secretKeys))
+    throwInvalidSecret('secretKeys', 'an array', options.secretKeys);
   optional(assertBoolean)('compress', options.compress);
   optional(oneOf('serf', 'memberlist'))('protocol', options.protocol);
   const { name, label = '' } = options;

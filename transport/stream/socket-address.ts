@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type net from 'node:net';
 import { RaftError } from '../../internal/raft-error.ts';
+import { quoteAddress } from '../../internal/redact.ts';
 import type { ServerAddress } from '../../raft/configuration.ts';
 import { checkOpenFiles } from '../network/open-files.ts';
 
@@ -20,12 +21,12 @@ export interface HostPort {
 
 /** Parses `host:port` or `[ipv6]:port`. Throws `ERR_INVALID_ADDRESS` for anything else. */
 export function splitHostPort(address: string): HostPort {
-  const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):(\d{1,5})$/.exec(address);
+  const match = /^(?:\[([^\]]*)\]|([^:@[\]]*)):(\d{1,5})$/.exec(address);
   const port = Number(match?.[3]);
   if (match === null || !(port <= 65_535)) {
     throw new RaftError(
       'ERR_INVALID_ADDRESS',
-      `expected an address of the form host:port or [ipv6]:port, got ${JSON.stringify(address)}`,
+      `expected an address of the form host:port or [ipv6]:port, got ${quoteAddress(address)}`,
     );
   }
   return { host: match[1] ?? match[2] ?? '', port };

@@ -115,7 +115,7 @@ describe.each([
     ['expected peers or address, got both', { address: 'a:1' }],
     ['expected join or discover, got both', { peers: undefined, join: [], discover: {} }],
     ['expected an ID and an address, got "a" and undefined', { peers: undefined, join: [] }],
-    ['got a:1 twice', { peers: { a: 'a:1', b: 'a:1' } }],
+    ['got "a:1" twice', { peers: { a: 'a:1', b: 'a:1' } }],
     ['config has no key "timeout"', { config: { timeout: 1 } }],
     ['config has no key "preVoteDisabled"', { config: { preVoteDisabled: true } }],
     ['maxCommandSize must be at least 4096', { config: { maxCommandSize: 10 } }],

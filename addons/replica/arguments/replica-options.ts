@@ -5,10 +5,12 @@ import {
   checkMethods,
   invalidConfig,
   throwInvalid,
+  throwInvalidSecret,
 } from '../../../internal/checks.ts';
 import { newDefaultLogger } from '../../../internal/log/default-logger.ts';
 import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
+import { quoteAddress } from '../../../internal/redact.ts';
 import { isBytes } from '../../../internal/type-guards.ts';
 import {
   assertBoolean,
@@ -156,12 +158,6 @@ const readListeners: Validator<ReplicaListeners> = (name, value) => {
   return Object.fromEntries(bound);
 };
 
-/** Omits the value from the message, because errors end up in logs. */
-function throwInvalidSecret(name: string, expected: string, value: unknown): never {
-  const text = `${name} must be ${expected}, got a value of type ${typeof value}`;
-  throw new RaftError('ERR_INVALID_ARGUMENT', text);
-}
-
 /**
  * Copies a secret. TLS and gossip exist only in Node, where slicing a `Buffer` yields a `Buffer`.
  */
@@ -271,7 +267,9 @@ function checkPeers({ id = '', peers = {} }: AnyOptions): void {
   }
   const duplicate = known.find((one, position) => known.indexOf(one) < position);
   if (duplicate !== undefined)
-    throw invalidConfig(`expected a unique address for each peer, got ${duplicate} twice`);
+    throw invalidConfig(
+      `expected a unique address for each peer, got ${quoteAddress(duplicate)} twice`,
+    );
 }
 
 /**
