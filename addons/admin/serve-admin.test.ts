@@ -4,6 +4,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { CapturingLogger } from '../../dev/fixtures/observer/capturing-logger.ts';
 import { GENEROUS_MS } from '../../dev/fixtures/real-world.ts';
 import { ListFSM } from '../../dev/fixtures/runtime.ts';
+import { freeAddress } from '../../dev/processes/cluster/ports.ts';
 import { AppendEntriesRequest, defaultConfig, newRaft, systemClock } from '../../index.ts';
 import type { Transport } from '../../raft/ports/transport.ts';
 import { newInmemSnapshotStore } from '../../snapshot/index.ts';
@@ -116,4 +117,20 @@ it('warns if the transport cannot serve the admin API', async () => {
   const { raft, logger } = await start(newInmemTransport('a')[1]);
   serveAdmin(raft);
   expect(logger.lines.at(-1)?.message).toContain('it has no NetworkTransport');
+});
+
+/** Listens on every interface, as a server in a container does. */
+async function startExposed() {
+  const address = await freeAddress();
+  return start(await newTCPTransport(address.replace(/.*:/, '0.0.0.0:'), address, 1, GENEROUS_MS));
+}
+
+it('warns once about a port without TLS, unless it is bound to loopback', async () => {
+  const counts: number[] = [];
+  for (const { raft, logger } of [await startExposed(), await start(await tcp())]) {
+    serveAdmin(raft);
+    const warnings = logger.lines.filter(({ level }) => level === 'warn');
+    counts.push(warnings.filter(({ message }) => message.includes('without TLS')).length);
+  }
+  expect(counts).toEqual([1, 0]);
 });

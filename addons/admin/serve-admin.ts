@@ -2,6 +2,7 @@ import { Raft } from '../../index.ts';
 import { throwInvalid } from '../../internal/checks.ts';
 import { clockOf, loggerOf } from '../../raft/internal.ts';
 import { canShare, type Protocol } from '../../transport/portable.ts';
+import { warnIfExposed } from './exposed-port.ts';
 import { PROTOCOL_HEADER } from './protocol/frames.ts';
 import { type RequestLimits, RequestServer } from './protocol/request-server.ts';
 import { AdminServer } from './requests/admin-server.ts';
@@ -23,6 +24,7 @@ export function adminProtocol(target: Omit<AdminTarget, 'dialler'>): Protocol {
   return {
     header: PROTOCOL_HEADER,
     serve(layer, raft) {
+      warnIfExposed(layer, target.logger);
       const admin = new AdminServer({
         ...target,
         dialler: { requests: layer.dial, raft: raft.dial },

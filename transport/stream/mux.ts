@@ -55,6 +55,7 @@ export class Mux {
     return {
       maxConnections:
         this.#main?.header === header ? this.#main.maxConnections : this.#maxConnections,
+      isExposed: port.isExposed,
       get certificateExpiry() {
         return port.certificateExpiry;
       },

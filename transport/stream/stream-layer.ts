@@ -67,6 +67,8 @@ export interface StreamLayer {
    * first, then the least recently used. Default: no limit. No Go equivalent.
    */
   readonly maxConnections?: number;
+  /** @internal True if the layer is known to listen without TLS on a non-loopback address. */
+  readonly isExposed?: boolean | undefined;
   /** The expiry of the layer's certificate, if any, for `raft.status()`. No Go equivalent. */
   readonly certificateExpiry?: Date | undefined;
   /**

@@ -20,6 +20,8 @@ import type { StreamConnection, StreamLayer } from './stream-layer.ts';
 export class TCPStreamLayer implements StreamLayer {
   /** The incoming connection limit, derived from the process's file descriptor limit. */
   readonly maxConnections = maxIncomingConnections();
+  /** @internal */
+  readonly isExposed: boolean;
   readonly #server: net.Server;
   readonly #address: ServerAddress;
   readonly #accepted = new AcceptQueue();
@@ -30,8 +32,9 @@ export class TCPStreamLayer implements StreamLayer {
     this.#resolver = names;
     this.#server = server;
     this.#address = address;
+    this.isExposed = !isLoopback(server.address());
     // Use the bind address, not the client's: behind a local proxy, every client looks local.
-    const kind = isLoopback(server.address()) ? 'loopback' : 'network';
+    const kind = this.isExposed ? 'network' : 'loopback';
     server.on('connection', (socket) => {
       const connection = new SocketConnection(socket);
       connection.origin = { kind };

@@ -39,7 +39,7 @@ export class AdminServer {
     this.#comparisons = new Comparisons(target.clock);
     this.#slot = new StreamSlot(target.clock);
     const token = tokenFromEnv();
-    this.#authorizer = new Authorizer(token);
+    this.#authorizer = new Authorizer(token, target.logger, target.clock);
     this.#relay = new Relay(target, token);
     this.#healthChecker = new HealthChecker(target);
     const handlers = [

@@ -1,5 +1,8 @@
+import { rateLimitLogs } from '../../../internal/log/component-logger.ts';
+import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { printable } from '../../../internal/text.ts';
+import type { Clock } from '../../../internal/time/clock.ts';
 import type { StreamConnection } from '../../../transport/index.ts';
 import type { Caller } from './request.ts';
 import { newChallenge, verifyProof } from './token.ts';
@@ -13,12 +16,14 @@ export interface KnownCaller extends Caller {
 /** Authenticates callers and determines each connection's permission. */
 export class Authorizer {
   readonly #token: string;
+  readonly #log: Logger;
   readonly #challenges = new WeakMap<StreamConnection, Uint8Array>();
   readonly #authenticated = new WeakSet<StreamConnection>();
 
   /** @param token empty if the node has none */
-  constructor(token: string) {
+  constructor(token: string, logger: Logger, clock: Pick<Clock, 'monotonicMs'>) {
     this.#token = token;
+    this.#log = rateLimitLogs(logger, clock, 1);
   }
 
   identifyCaller(stream: StreamConnection): KnownCaller {
@@ -43,6 +48,10 @@ export class Authorizer {
     if (challenge === undefined) throw this.permissionError('token authentication', stream);
     if (await verifyProof(proof, this.#token, challenge))
       return void this.#authenticated.add(stream);
+    this.#log.warn(
+      { caller: this.identifyCaller(stream).name },
+      'rejected an incorrect admin token',
+    );
     const text = "authentication failed: QUORATE_ADMIN_TOKEN does not match the server's token";
     throw new RaftError('ERR_PERMISSION_DENIED', text);
   }

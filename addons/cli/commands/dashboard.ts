@@ -3,6 +3,8 @@ import { Connection, withConnectionFlags } from '../connection.ts';
 import { runDashboard } from '../dashboard/dashboard.ts';
 import { addSubcommand, integerFlag, type Program } from './subcommand.ts';
 
+const REJECTION_NOTE_INTERVAL_MS = 60_000;
+
 /** Adds `quorate dashboard`. */
 export function addDashboard({ command, terminal }: Program): void {
   const description = 'serve a web dashboard for the cluster on localhost';
@@ -20,7 +22,14 @@ export function addDashboard({ command, terminal }: Program): void {
         terminal.note(`Open this link. It lets anyone on this machine ${access} the cluster.`);
         terminal.note('Press Ctrl-C to stop the dashboard.');
       };
-      const options = { address, port, allowsChanges, signal: stop.signal, onListening };
+      let notedMs = Number.NEGATIVE_INFINITY;
+      const onRejectedToken = (): void => {
+        if (performance.now() < notedMs + REJECTION_NOTE_INTERVAL_MS) return;
+        notedMs = performance.now();
+        terminal.note('warning: rejected an incorrect token, perhaps from a tab with an old link');
+      };
+      const { signal } = stop;
+      const options = { address, port, allowsChanges, signal, onListening, onRejectedToken };
       process.once('SIGINT', onInterrupt);
       try {
         await Connection.use(flags, (connection) => runDashboard(connection, options));

@@ -21,6 +21,8 @@ export interface DashboardOptions {
   /** Stops the dashboard. */
   readonly signal: AbortSignal;
   readonly onListening: (url: string) => void;
+  /** Called for each request with a missing or incorrect token. */
+  readonly onRejectedToken?: () => void;
 }
 
 function readPage(): Promise<string> {
@@ -31,7 +33,14 @@ function readPage(): Promise<string> {
 /** Serves the dashboard and polls the cluster every second until the signal aborts. */
 export async function runDashboard(
   connection: Connection,
-  { address, port, allowsChanges, signal, onListening }: DashboardOptions,
+  {
+    address,
+    port,
+    allowsChanges,
+    signal,
+    onListening,
+    onRejectedToken = () => {},
+  }: DashboardOptions,
 ): Promise<void> {
   const history = new History();
   // Browsers read only this cache and the history, so they add no load to the cluster.
@@ -45,6 +54,7 @@ export async function runDashboard(
     page: await readPage(),
     view: (serial) => newest && { ...newest, samples: history.after(serial) },
     change: allowsChanges ? (change) => makeChange(connection, address, change) : null,
+    onRejectedToken,
   };
   const server = await serve(site, port);
   try {

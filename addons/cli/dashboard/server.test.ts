@@ -13,7 +13,8 @@ const view = { diagnosis: diagnoseCluster(clusterFixture({}, [])), samples: [], 
 
 async function start(change: Site['change']) {
   const page = '<style>a{}</style><script>go()</script>';
-  const server = await serve({ page, view: () => view, change }, 0);
+  const onRejectedToken = vi.fn();
+  const server = await serve({ page, view: () => view, change, onRejectedToken }, 0);
   onTestFinished(() => server.close());
   const url = new URL(server.url);
   const send = async (method: string, path: string, own: OutgoingHttpHeaders = {}) => {
@@ -23,10 +24,17 @@ async function start(change: Site['change']) {
     const [response] = await once(sent.end(), 'response');
     return { status: response.statusCode, headers: response.headers, body: await text(response) };
   };
-  return { url, send };
+  return { url, send, onRejectedToken };
 }
 
 describe('dashboard server', () => {
+  it('reports only requests with an incorrect token as rejected', async () => {
+    const { send, onRejectedToken } = await start(null);
+    await send('GET', '/view');
+    await send('GET', '/view', { [TOKEN_HEADER]: 'wrong' });
+    expect(onRejectedToken.mock.calls).toEqual([[]]);
+  });
+
   it('serves the view and executes changes for same-origin requests', async () => {
     const change = vi.fn(async () => 'done');
     const { url, send } = await start(change);

@@ -26,6 +26,8 @@ export interface Site {
   readonly view: (serial: number) => Omit<View, 'allowsChanges'> | null;
   /** Executes a change and returns its output; `null` if changes are disabled. */
   readonly change: ((change: Change) => Promise<string>) | null;
+  /** Called for each request with a missing or incorrect token. */
+  readonly onRejectedToken: () => void;
 }
 
 /** A listening HTTP server. */
@@ -57,6 +59,7 @@ async function replyTo(request: IncomingMessage, site: Site, token: string): Pro
   const route = `${method} ${pathname}`;
   if (route === 'GET /') return [200, site.page, 'text/html'];
   if (!hasToken(headers, token)) {
+    site.onRejectedToken();
     return [401, 'Open the full link printed by "quorate dashboard". It changes on every start.'];
   }
   if (route === 'GET /view') {
