@@ -99,8 +99,8 @@ export interface NodeStatus {
   /** Free bytes on the log's disk; `null` if the store does not report it. */
   readonly diskFreeBytes: number | null;
   /**
-   * When the server's certificate or its CA expires, whichever is earlier, in milliseconds since
-   * the Unix epoch; `null` without TLS.
+   * When the server's certificate, its CA or a CRL expires, whichever is first, in milliseconds
+   * since the Unix epoch; `null` without TLS.
    */
   readonly certificateExpiryMs: number | null;
   /** Why the latest snapshot attempt failed; `null` if it did not. */

@@ -18,4 +18,5 @@ export { canShare, type Protocol } from './network/shared-port.ts';
 export { encodeParts, readAppendEntriesResponse } from './network/wire.ts';
 export { readLog } from './network/wire-structs.ts';
 export { newMux } from './stream/mux.ts';
+export { readLogger, readSecret, readTLS } from './stream/read-tls-options.ts';
 export { isReader } from './stream/stream-layer.ts';

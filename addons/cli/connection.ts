@@ -96,13 +96,14 @@ async function openLayer(flags: ConnectionFlags): Promise<StreamLayer> {
     const text = 'expected --tls-ca, --tls-cert and --tls-key together, got only some of them';
     throw new RaftError('ERR_INVALID_ARGUMENT', text);
   }
-  return newTLSStreamLayer(UNUSED_PORT, null, {
+  const options = {
     ca: await readPEM(flags, ca),
     cert: await readPEM(flags, cert),
     key: await readKey(flags, key),
     logger: silentLogger,
     ...(serverName !== undefined && { serverName }),
-  });
+  };
+  return newTLSStreamLayer(UNUSED_PORT, null, options, 'client');
 }
 
 function parseHeader({ header }: ConnectionFlags): number | null {

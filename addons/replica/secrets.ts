@@ -1,7 +1,8 @@
 import { invalidConfig } from '../../internal/checks.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { StreamLayer, TLSStreamLayer } from '../../transport/index.ts';
-import { readSecretKeys, readTLS } from './arguments/replica-options.ts';
+import { readTLS } from '../../transport/portable.ts';
+import { readSecretKeys } from './arguments/replica-options.ts';
 import type { GossipDiscovery } from './membership/discovery.ts';
 
 // Duck-typed, because the classes depend on Node and this file is also in the browser bundle.

@@ -84,7 +84,7 @@ describe('startReplica', () => {
     const untrusted = { ...(await other.member()), ca: replicaCA.pem };
     for (const port of [
       await newTCPStreamLayer('127.0.0.1:0', null),
-      await newTLSStreamLayer('127.0.0.1:0', null, untrusted),
+      await newTLSStreamLayer('127.0.0.1:0', null, untrusted, 'client'),
     ]) {
       const layer = newMux(port).layer(PROTOCOL_HEADER);
       const client = new RequestClient({ layer, clock: systemClock });

@@ -142,7 +142,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: 'warning', server_id: 'a' }
             exp_annotations:
-              summary: 'The certificate of a expires in less than 14 days.'
+              summary: 'The certificate, CA or CRL of a expires in less than 14 days.'
               do: 'Renew it now. Once it expires, new connections to the server will fail.'
               runbook: 'docs/operations/tls.md'
       - { alertname: QuorateCertificateExpiring, eval_time: 12m }

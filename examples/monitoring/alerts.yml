@@ -71,6 +71,6 @@ groups:
         expr: raft_certificate_expiry_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: 'The certificate of {{ $labels.server_id }} expires in less than 14 days.'
+          summary: 'The certificate, CA or CRL of {{ $labels.server_id }} expires in less than 14 days.'
           do: 'Renew it now. Once it expires, new connections to the server will fail.'
           runbook: 'docs/operations/tls.md'

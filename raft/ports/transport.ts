@@ -107,7 +107,7 @@ export class RPC {
  */
 export interface Transport {
   /**
-   * When the TLS certificate expires, if there is one. Reported by `raft.status()`. No Go
+   * When the TLS certificate, its CA or a CRL first expires. Reported by `raft.status()`. No Go
    * equivalent.
    */
   readonly certificateExpiry?: Date | undefined;

@@ -9,6 +9,21 @@ const EXPIRY_WARNING_MS = 14 * DAY_MS;
 const MAX_CLOCK_SKEW_MS = 300_000;
 const PEM_CERTIFICATE = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]+-----/g;
 
+/**
+ * OpenSSL's trust settings for server and client authentication, in DER. It is what
+ * `openssl x509 -addtrust serverAuth -addtrust clientAuth` appends to a certificate.
+ */
+const TRUST_SETTINGS = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex');
+
+/** When a certificate or a certificate revocation list (CRL) expires. */
+export interface Expiry {
+  readonly kind: 'certificate' | 'CRL';
+  /** Identifies the certificate or CRL in a log line. */
+  readonly description: string;
+  /** Milliseconds since the Unix epoch. */
+  readonly timeMs: number;
+}
+
 /** This member's certificate chain, which peers verify. */
 export interface Chain {
   /** The leaf certificate. */
@@ -20,7 +35,7 @@ export interface Chain {
 }
 
 /** Returns a certificate's expiry time in milliseconds since the Unix epoch. */
-export function expiryMs(certificate: X509Certificate): number {
+function expiryMs(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
 
@@ -30,6 +45,39 @@ export function describeCertificate(certificate: X509Certificate): string {
   const owner = [subject, subjectAltName].filter(Boolean).join(', ');
   const text = `${owner}, signed by ${issuer}, valid from ${validFrom} to ${validTo}`;
   return text.replaceAll('\n', ', ');
+}
+
+/** Returns when a certificate expires. */
+export function certificateExpiry(certificate: X509Certificate): Expiry {
+  const description = describeCertificate(certificate);
+  return { kind: 'certificate', description, timeMs: expiryMs(certificate) };
+}
+
+/** True if `certificate` is a root, or if its issuer is among `cas`. */
+export function hasIssuerIn(
+  certificate: X509Certificate,
+  cas: readonly X509Certificate[],
+): boolean {
+  return [certificate, ...cas].some(
+    (ca) => certificate.issuer === ca.subject && certificate.verify(ca.publicKey),
+  );
+}
+
+/**
+ * Splits a CA bundle, and marks each intermediate CA whose issuer is not in it as a trust anchor.
+ * OpenSSL otherwise insists on the root, which also admits the intermediate's siblings. Node's
+ * `allowPartialTrustChain` is not an alternative: `tls.Server` ignores it.
+ */
+export function trustAnchors(pem: string): string[] {
+  const cas = parseCertificates(pem);
+  return (pem.match(PEM_CERTIFICATE) ?? []).map((text) => {
+    const certificate = new X509Certificate(text);
+    const hasTrustSettings = text.startsWith('-----BEGIN TRUSTED');
+    if (hasTrustSettings || !certificate.ca || hasIssuerIn(certificate, cas)) return text;
+    const base64 = Buffer.concat([certificate.raw, TRUST_SETTINGS]).toString('base64');
+    const lines = base64.replace(/.{1,64}/g, '$&\n');
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----`;
+  });
 }
 
 /** Parses all certificates in a PEM string. Throws if one is malformed. */
@@ -70,12 +118,18 @@ export function parseChain(cert: string, caPEM: string): Chain {
   const own = new X509Certificate(cert);
   const presented = parseCertificates(cert);
   // A CA renewed with the same key may appear twice; use the one that expires last.
-  const signer = parseCertificates(caPEM)
-    .filter(({ publicKey }) => presented.some((certificate) => certificate.verify(publicKey)))
-    .sort((a, b) => expiryMs(b) - expiryMs(a))
-    .slice(0, 1);
-  const [firstToExpire = own] = [...presented, ...signer].sort((a, b) => expiryMs(a) - expiryMs(b));
-  return { own, firstToExpire, isTrusted: signer.length > 0 };
+  const cas = parseCertificates(caPEM).sort((a, b) => expiryMs(b) - expiryMs(a));
+  const signers: X509Certificate[] = [];
+  let signer = cas.find((ca) => isSignedBy(presented, [ca]));
+  while (signer !== undefined && !signers.includes(signer)) {
+    signers.push(signer);
+    const signed = [signer];
+    signer = cas.find((ca) => isSignedBy(signed, [ca]));
+  }
+  const [firstToExpire = own] = [...presented, ...signers].sort(
+    (a, b) => expiryMs(a) - expiryMs(b),
+  );
+  return { own, firstToExpire, isTrusted: signers.length > 0 };
 }
 
 /** Returns why identically configured members would reject this chain, or `null` if valid. */
@@ -92,29 +146,26 @@ export function chainRejectionReason(
 }
 
 /**
- * Logs a daily warning as a certificate nears expiry, and a daily error once it has expired. Open
+ * Logs a daily warning as a certificate or CRL nears expiry, and a daily error after it. Open
  * connections survive expiry, so it would otherwise go unnoticed until one of them breaks.
  *
  * @returns a handle that stops the logging when canceled
  */
-export function watchCertificate(
-  certificate: X509Certificate,
+export function watchExpiry(
+  { kind, description, timeMs }: Expiry,
   logger: Logger,
   clock: Clock,
 ): TimerHandle {
-  const fields = { certificate: describeCertificate(certificate) };
+  const fields = { [kind.toLowerCase()]: description };
   let timer: TimerHandle;
   const checkExpiry = (): void => {
-    const remainingMs = expiryMs(certificate) - clock.wallTime().getTime();
+    const remainingMs = timeMs - clock.wallTime().getTime();
     const untilChangeMs =
       [remainingMs - EXPIRY_WARNING_MS, remainingMs].find((ms) => ms > 0) ?? DAY_MS;
     timer = clock.setTimer(Math.min(untilChangeMs, DAY_MS), checkExpiry);
     if (remainingMs <= 0)
-      logger.error(
-        fields,
-        'certificate has expired: new connections will fail until it is renewed',
-      );
-    else if (remainingMs <= EXPIRY_WARNING_MS) logger.warn(fields, 'certificate expires soon');
+      logger.error(fields, `${kind} has expired: new connections will fail until it is renewed`);
+    else if (remainingMs <= EXPIRY_WARNING_MS) logger.warn(fields, `${kind} expires soon`);
   };
   checkExpiry();
   return { cancel: () => timer.cancel() };

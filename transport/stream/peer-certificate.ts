@@ -3,49 +3,19 @@
 // `getPeerX509Certificate` never frees the chain that the peer has sent.
 import { X509Certificate } from 'node:crypto';
 import tls from 'node:tls';
-import { RaftError } from '../../internal/raft-error.ts';
 import { previewText } from '../../internal/text.ts';
 import { describeCertificate } from './certificates.ts';
+import { malformed, parseDER, SEQUENCE_TAG } from './der.ts';
 
 /** Maximum number of characters of a peer certificate to quote in an error. */
 export const MAX_QUOTED_LENGTH = 400;
 
-const SEQUENCE_TAG = 0x30;
 /** The tag of the peer certificate in a serialized OpenSSL session. */
 const PEER_TAG = 0xa3;
 /** The tag of a certificate's version, which may be missing. */
 const VERSION_TAG = 0xa0;
 /** UTF8String, NumericString, PrintableString, T61String, IA5String, UniversalString, BMPString. */
 const TEXT_TAGS = new Set([0x0c, 0x12, 0x13, 0x14, 0x16, 0x1c, 0x1e]);
-
-/** A value in DER, the format of certificates and sessions. */
-interface DERValue {
-  readonly tag: number;
-  readonly content: Buffer;
-}
-
-function malformed(): RaftError {
-  return new RaftError(
-    'ERR_TLS',
-    'malformed certificate: expected DER with string name attributes',
-  );
-}
-
-/** Parses the DER values in `content`. Throws on encodings that OpenSSL might read differently. */
-function parseDER({ content }: Pick<DERValue, 'content'>): DERValue[] {
-  const values: DERValue[] = [];
-  for (let at = 0; at < content.length; ) {
-    const tag = content.readUInt8(at);
-    const size = content.readUInt8(at + 1);
-    if ((tag & 0x1f) === 0x1f || size === 0x80) throw malformed();
-    const sizeBytes = size < 0x80 ? 0 : size - 0x80;
-    const start = at + 2 + sizeBytes;
-    at = start + (sizeBytes === 0 ? size : content.readUIntBE(at + 2, sizeBytes));
-    if (at > content.length) throw malformed();
-    values.push({ tag, content: content.subarray(start, at) });
-  }
-  return values;
-}
 
 /**
  * Extracts the peer's certificate, valid or not, from the serialized TLS session. Node does not

@@ -69,7 +69,7 @@ export interface StreamLayer {
   readonly maxConnections?: number;
   /** @internal True if the layer is known to listen without TLS on a non-loopback address. */
   readonly isExposed?: boolean | undefined;
-  /** The expiry of the layer's certificate, if any, for `raft.status()`. No Go equivalent. */
+  /** When the layer's certificate, CA or CRL first expires, for `raft.status()`. No Go equivalent. */
   readonly certificateExpiry?: Date | undefined;
   /**
    * Resolves with the next incoming connection. Rejects if accepting fails or the layer is closed.

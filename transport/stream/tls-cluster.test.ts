@@ -117,11 +117,8 @@ it('elects a leader and replicates over TLS while rejecting an untrusted client'
   await until(() => leader.state() === RaftState.Leader);
 
   // This client trusts the cluster's CA, but the cluster does not trust the client's CA.
-  const credentials = {
-    ...(await untrustedCA.member({ names: [SERVER_NAME] })),
-    ca: trustedCA.pem,
-  };
-  const untrusted = await newNode('d', credentials);
+  const credentials = await untrustedCA.member({ names: [SERVER_NAME] });
+  const untrusted = await newNode('d', { ...credentials, ca: [trustedCA.pem, untrustedCA.pem] });
   const vote = new RequestVoteRequest({ rpcHeader, term: 1_000_000, leadershipTransfer: true });
   await expect(untrusted.transport.requestVote('a', address, vote)).rejects.toThrow();
 
@@ -130,5 +127,5 @@ it('elects a leader and replicates over TLS while rejecting an untrusted client'
   await until(() => applied().every(({ length }) => length === words.length));
   expect(applied()).toEqual([words, words, words]);
   for (const raft of rafts) expect(raft.currentTerm()).toBe(2);
-  expect(first.refused).toEqual([expect.stringContaining('UNABLE_TO_VERIFY_LEAF_SIGNATURE')]);
+  expect(first.refused).toEqual([expect.stringContaining('SELF_SIGNED_CERT_IN_CHAIN')]);
 });

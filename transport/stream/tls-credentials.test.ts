@@ -125,7 +125,7 @@ describe('TLS credentials', () => {
     [
       'a handshakeTimeout of NaN',
       { handshakeTimeout: Number.NaN },
-      /^handshakeTimeout must be more than/,
+      /^tls.handshakeTimeout must be a/,
     ],
   ])('rejects %s', async (_what, options, message) => {
     await expect(newLayer(options)).rejects.toMatchObject({

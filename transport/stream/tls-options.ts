@@ -1,17 +1,21 @@
-import { constants, createPrivateKey, X509Certificate } from 'node:crypto';
+import { constants, createPrivateKey } from 'node:crypto';
 import tls from 'node:tls';
-import { checkObject, invalidConfig } from '../../internal/checks.ts';
+import { invalidConfig } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { asError } from '../../raft/errors.ts';
 import {
   type Chain,
-  chainRejectionReason,
-  describeCertificate,
+  certificateExpiry,
+  type Expiry,
   isSignedBy,
   parseCertificates,
   parseChain,
   type TrustedCAs,
+  trustAnchors,
 } from './certificates.ts';
+import { checkMemberCredentials, checkRenewedNames } from './member-credentials.ts';
+import { readTLS } from './read-tls-options.ts';
+import { parseRevocationLists } from './revocation-lists.ts';
 import { simplifyTLSError } from './socket-connection.ts';
 
 /** Default TLS handshake timeout. */
@@ -19,12 +23,18 @@ const DEFAULT_HANDSHAKE_TIMEOUT_MS = 10_000;
 
 type MinVersion = 'TLSv1.2' | 'TLSv1.3';
 
+/** A member accepts and opens connections. A client, such as the CLI, only opens them. */
+export type TLSRole = 'member' | 'client';
+
 /** PEM text, as a string or as the bytes of a file. */
 export type PEM = string | Buffer;
 
 /** This member's certificate and key, and the certificate authorities (CAs) that it trusts. */
 export interface TLSCredentials {
-  /** The CAs that issue member certificates. The system trust store is not used. */
+  /**
+   * The CAs that issue member certificates. The system trust store is not used. To trust an
+   * intermediate CA but not its siblings, pass it without its root.
+   */
   readonly ca: PEM | PEM[];
   /** This member's certificate, followed by any intermediate certificates. */
   readonly cert: PEM;
@@ -33,8 +43,8 @@ export interface TLSCredentials {
   /** The passphrase of the private key, if it is encrypted. */
   readonly passphrase?: string;
   /**
-   * Certificate revocation lists (CRLs) signed by the CAs. Once set, this option is required in every
-   * renewal; pass `[]` to disable revocation checking.
+   * Certificate revocation lists (CRLs) signed by the CAs, concatenated or as an array. Once set,
+   * this option is required in every renewal; pass `[]` to disable revocation checking.
    */
   readonly crl?: PEM | PEM[];
 }
@@ -75,7 +85,7 @@ function assertCAs(name: string, ca: PEM | PEM[]): void {
     throw invalidConfig(`${name} must contain at least one CA, got an empty list`);
   for (const caCert of trustedCAs) {
     try {
-      new X509Certificate(caCert);
+      if (parseCertificates(pemText(caCert)).length === 0) throw new Error('no certificate found');
     } catch (error) {
       throw invalidConfig(
         `${name} must be a certificate in PEM format (the contents of a file, not its path)`,
@@ -91,28 +101,38 @@ function pemText(pem: PEM): string {
   return Buffer.from(pem).toString();
 }
 
+function bundleText(pems: PEM | PEM[]): string {
+  return [pems].flat().map(pemText).join('\n');
+}
+
 /** Builds the TLS context for both directions. Throws if the credentials are invalid. */
 function buildContext(
   credentials: TLSCredentials,
   minVersion: MinVersion,
-): Pick<CheckedOptions, 'context' | 'chain'> {
+): Pick<CheckedOptions, 'context' | 'chain' | 'expiry'> {
   const { ca, cert, key, passphrase, crl } = credentials;
   assertCAs('ca', ca);
+  const lists = parseRevocationLists([crl ?? []].flat().map(pemText));
   const options = {
-    ca,
+    ca: trustAnchors(bundleText(ca)),
     cert,
     key,
     ...(passphrase === undefined ? {} : { passphrase }),
-    ...(crl === undefined ? {} : { crl }),
+    // Node reads only the first CRL in each string.
+    crl: lists.map(({ pem }) => pem),
     minVersion,
     // No session resumption: every connection must present its certificate again.
     secureOptions: constants.SSL_OP_NO_TICKET,
   };
   try {
-    const chain = parseChain(pemText(cert), [ca].flat().map(pemText).join('\n'));
+    const chain = parseChain(pemText(cert), bundleText(ca));
     createPrivateKey(passphrase === undefined ? key : { key, passphrase });
     tls.createSecureContext(options);
-    return { context: options, chain };
+    const expiry = lists.reduce(
+      (first, list) => (list.expiry.timeMs < first.timeMs ? list.expiry : first),
+      certificateExpiry(chain.firstToExpire),
+    );
+    return { context: options, chain, expiry };
   } catch (error) {
     const cause = simplifyTLSError(asError(error));
     throw invalidConfig(`cert and key must be a matching PEM pair: ${cause.message}`, {
@@ -144,6 +164,8 @@ export function buildServerContext({
 /** Validated options with defaults. */
 export interface CheckedOptions {
   readonly chain: Chain;
+  /** Whichever expires first: a certificate in the chain, its CA or a CRL. */
+  readonly expiry: Expiry;
   readonly context: tls.SecureContextOptions;
   readonly trustedCAs: TrustedCAs;
   readonly readerCA: TLSOptions['readerCA'];
@@ -154,29 +176,46 @@ export interface CheckedOptions {
   readonly logger: Logger | undefined;
 }
 
-/** Checks and copies options. */
-export function resolveTLSOptions(options: TLSOptions): CheckedOptions {
-  checkObject('options', 'TLSOptions', options);
+/** Checks the names and types of the options, and copies them. */
+function readOptions(options: unknown): TLSOptions {
+  try {
+    return readTLS('tls', options);
+  } catch (error) {
+    throw invalidConfig(asError(error).message);
+  }
+}
+
+/** Loads TLS options. Throws if they are invalid, or if a member could not connect with them. */
+export function resolveTLSOptions(given: TLSOptions, role: TLSRole = 'member'): CheckedOptions {
+  const options = readOptions(given);
   const { minVersion = 'TLSv1.3', handshakeTimeout = DEFAULT_HANDSHAKE_TIMEOUT_MS } = options;
-  if (!(Number.isFinite(handshakeTimeout) && handshakeTimeout > 0)) {
+  if (handshakeTimeout <= 0) {
     throw invalidConfig(`handshakeTimeout must be more than 0, got ${handshakeTimeout}`);
   }
-  const { context, chain } = buildContext(options, minVersion);
-  const { serverName, allowedNames: given, logger } = options;
-  const allowedNames = Array.isArray(given) ? [...given] : given;
+  const { context, chain, expiry } = buildContext(options, minVersion);
+  const { serverName, allowedNames, logger } = options;
   if (Array.isArray(allowedNames) && allowedNames.length === 0) {
     throw invalidConfig('allowedNames must not be empty: every peer would be rejected');
   }
   const trustedCAs = parseCAs(options);
   const readerCA =
-    options.readerCA === undefined ? undefined : [options.readerCA].flat().map(pemText);
+    options.readerCA === undefined ? undefined : trustAnchors(bundleText(options.readerCA));
   const trust = { trustedCAs, readerCA, serverName, allowedNames };
-  return { ...trust, context, chain, minVersion, handshakeTimeout, logger };
+  if (role === 'member') checkMemberCredentials({ ...trust, context, chain });
+  return { ...trust, context, chain, expiry, minVersion, handshakeTimeout, logger };
 }
 
-/** Merges new credentials into `old`. Throws if members would reject the new certificate. */
-export function updateTLSOptions(old: CheckedOptions, options: TLSOptions): CheckedOptions {
-  checkObject('credentials', 'TLSCredentials', options);
+/**
+ * Merges new credentials into `old`. Throws if members would reject the new certificate.
+ *
+ * @param host the host that this member advertises
+ */
+export function updateTLSOptions(
+  old: CheckedOptions,
+  given: TLSOptions,
+  host: string,
+): CheckedOptions {
+  const options = readOptions(given);
   // The old CRLs cannot be reused, because they may have expired or may not cover a new CA.
   if (!options.crl && [old.context.crl || []].flat().length > 0) {
     throw invalidConfig(
@@ -189,15 +228,10 @@ export function updateTLSOptions(old: CheckedOptions, options: TLSOptions): Chec
   const next = resolveTLSOptions({
     ...options,
     minVersion,
+    ...(serverName !== undefined && { serverName }),
     ...(allowedNames !== undefined && { allowedNames }),
     ...(readerCA !== undefined && { readerCA }),
   });
-  const { chain } = next;
-  const problem = chainRejectionReason(chain, Date.now());
-  if (problem !== null) throw invalidConfig(problem);
-  if (serverName !== undefined && tls.checkServerIdentity(serverName, chain.own.toLegacyObject())) {
-    const got = describeCertificate(chain.own);
-    throw invalidConfig(`expected a certificate for ${serverName}, got ${got}`);
-  }
-  return { ...next, serverName, handshakeTimeout: old.handshakeTimeout, logger: old.logger };
+  checkRenewedNames(old.chain.own, next.chain.own, next, host);
+  return { ...next, handshakeTimeout: old.handshakeTimeout, logger: old.logger };
 }

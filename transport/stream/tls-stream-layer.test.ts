@@ -7,6 +7,7 @@ import { type LogFields, silentLogger } from '../../internal/log/logger.ts';
 import { AppendEntriesRequest, AppendEntriesResponse } from '../../raft/ports/messages.ts';
 import type { NetworkTransport } from '../network/network-transport.ts';
 import { newNetworkTransportWithConfig } from '../network/new-network-transport.ts';
+import type { TLSRole } from './tls-options.ts';
 import {
   MAX_HANDSHAKES,
   newTLSStreamLayer,
@@ -58,9 +59,12 @@ async function newNode(
   return { transport, lines };
 }
 
-async function newLayer(options: Partial<TLSOptions> = {}): Promise<TLSStreamLayer> {
+async function newLayer(
+  options: Partial<TLSOptions> = {},
+  role: TLSRole = 'member',
+): Promise<TLSStreamLayer> {
   const settings = { ...member, logger: silentLogger, ...options };
-  const layer = await newTLSStreamLayer('127.0.0.1:0', null, settings);
+  const layer = await newTLSStreamLayer('127.0.0.1:0', null, settings, role);
   open.push(layer);
   return layer;
 }
@@ -375,8 +379,9 @@ describe('TLS server verification', () => {
       /Host: server\.raft\.internal\. is not cert's CN/,
     ],
   ])('rejects a server certificate %s', async (_how, credentials, options, reason) => {
-    const server = await newLayer(await credentials());
-    const caller = await newLayer(options);
+    // Members refuse to start with these credentials.
+    const server = await newLayer(await credentials(), 'client');
+    const caller = await newLayer(options, 'client');
     await expect(caller.dial(server.addr(), GENEROUS_MS)).rejects.toMatchObject({
       code: 'ERR_DIAL',
       message: expect.stringMatching(reason),

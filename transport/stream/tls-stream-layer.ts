@@ -19,13 +19,7 @@ import { newTransportOver } from '../network/new-network-transport.ts';
 import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { catchListenerErrors } from './catch-listener-errors.ts';
-import {
-  expiryMs,
-  isMemberChain,
-  isSignedBy,
-  type TrustedCAs,
-  watchCertificate,
-} from './certificates.ts';
+import { isMemberChain, isSignedBy, type TrustedCAs, watchExpiry } from './certificates.ts';
 import { hostLookup } from './host-lookup.ts';
 import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer-certificate.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
@@ -41,6 +35,7 @@ import {
   type CheckedOptions,
   resolveTLSOptions,
   type TLSOptions,
+  type TLSRole,
   updateTLSOptions,
 } from './tls-options.ts';
 
@@ -113,7 +108,7 @@ function connect(options: tls.ConnectionOptions): tls.TLSSocket {
  * A stream layer that uses mutual TLS (mTLS). If a peer's certificate is missing, expired, signed
  * by an untrusted CA or issued for a different name, the layer logs the reason and closes the
  * connection before reading any data. It also logs daily, starting 14 days before its own
- * certificate expires. Create one with {@link newTLSStreamLayer}. No Go equivalent.
+ * certificate, its CA or a CRL expires. Create one with {@link newTLSStreamLayer}. No Go equivalent.
  */
 export class TLSStreamLayer implements StreamLayer {
   /** The incoming connection limit, derived from the process's file descriptor limit. */
@@ -146,9 +141,9 @@ export class TLSStreamLayer implements StreamLayer {
     this.#watchCertificate();
   }
 
-  /** The earliest expiry in this member's certificate chain, including its CA. */
+  /** The earliest expiry among this member's certificate chain, its CA and the CRLs. */
   get certificateExpiry(): Date {
-    return new Date(expiryMs(this.#options.chain.firstToExpire));
+    return new Date(this.#options.expiry.timeMs);
   }
 
   /** Resolves with the next incoming connection that presents a valid certificate. */
@@ -214,12 +209,12 @@ export class TLSStreamLayer implements StreamLayer {
    * `minVersion` are updated if provided; `handshakeTimeout` and `logger` are never changed.
    *
    * Throws a `RaftError` (`ERR_INVALID_CONFIG`) and keeps the old credentials if the new ones are
-   * malformed, or if the certificate is outside its validity period, is not signed by `ca` or does
-   * not match `serverName`. It also throws if the layer uses `crl` and the new credentials omit it.
+   * malformed, or if the certificate is outside its validity period, is not signed by `ca`, is
+   * revoked or does not match `serverName`: see {@link newTLSStreamLayer}. It also throws if the layer uses `crl` and the new credentials omit it.
    */
   setCredentials(credentials: TLSOptions): void {
-    const options = updateTLSOptions(this.#options, credentials);
-    const isSame = options.chain.firstToExpire.raw.equals(this.#options.chain.firstToExpire.raw);
+    const options = updateTLSOptions(this.#options, credentials, splitHostPort(this.#address).host);
+    const isSame = options.expiry.description === this.#options.expiry.description;
     this.#context = tls.createSecureContext(options.context);
     this.#server.setSecureContext(buildServerContext(options));
     this.#options = options;
@@ -235,11 +230,7 @@ export class TLSStreamLayer implements StreamLayer {
   #watchCertificate(): void {
     this.#expiryTimer?.cancel();
     if (!this.#server.listening) return;
-    this.#expiryTimer = watchCertificate(
-      this.#options.chain.firstToExpire,
-      this.#logger,
-      systemClock,
-    );
+    this.#expiryTimer = watchExpiry(this.#options.expiry, this.#logger, systemClock);
   }
 
   #onConnection(socket: net.Socket): void {
@@ -314,19 +305,33 @@ export class TLSStreamLayer implements StreamLayer {
  * Creates a mutual TLS stream layer that listens on a TCP address. No Go equivalent.
  *
  * Rejects with the system error if binding fails, or with a `RaftError`: `ERR_INVALID_CONFIG` for
- * invalid options (checked before binding), `ERR_NOT_ADVERTISABLE` if the advertised address would
+ * unknown or invalid options, or for credentials with which two members could not connect to each
+ * other (both checked before binding), `ERR_NOT_ADVERTISABLE` if the advertised address would
  * be a wildcard, or `ERR_OPEN_FILE_LIMIT` if the file descriptor limit is too low.
  *
  * @param bindAddr `host:port` or `[ipv6]:port`; port 0 lets the system choose
  * @param advertise the address that peers dial; `null` uses the bound address
  * @param options this member's credentials and peer verification settings
  */
+export function newTLSStreamLayer(
+  bindAddr: string,
+  advertise: ServerAddress | null,
+  options: TLSOptions,
+): Promise<TLSStreamLayer>;
+/** @internal */
+export function newTLSStreamLayer(
+  bindAddr: string,
+  advertise: ServerAddress | null,
+  options: TLSOptions,
+  role: TLSRole,
+): Promise<TLSStreamLayer>;
 export async function newTLSStreamLayer(
   bindAddr: string,
   advertise: ServerAddress | null,
   options: TLSOptions,
+  role: TLSRole = 'member',
 ): Promise<TLSStreamLayer> {
-  const settings = resolveTLSOptions(options);
+  const settings = resolveTLSOptions(options, role);
   const server = tls.createServer({
     ...socketOptions,
     ...buildServerContext(settings),

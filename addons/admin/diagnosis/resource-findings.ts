@@ -115,7 +115,7 @@ function expiringCertificate(status: NodeStatus, timeMs: number): Problem | null
   const load = status.isReplica ? 'replica.setTLS()' : 'setCredentials() of its stream layer';
   return {
     code: 'certificate-expiring',
-    cause: `${id}'s certificate ${expiryMs > timeMs ? 'expires' : 'expired'} on ${day}.`,
+    cause: `${id}'s certificate, CA or CRL ${expiryMs > timeMs ? 'expires' : 'expired'} on ${day}.`,
     advice: [`renew it; then call ${load}, or restart ${id} while all other servers are running`],
   };
 }

@@ -34,8 +34,8 @@ const readerCA = await TestCA.create('read');
 const member = { ...(await raftCA.member()), readerCA: readerCA.pem, logger: silentLogger };
 const reader = { ...(await readerCA.member()), ca: raftCA.pem, logger: silentLogger };
 
-async function tlsLayer(options: TLSOptions) {
-  const layer = await newTLSStreamLayer(ANY_PORT, null, options);
+async function tlsLayer(options: TLSOptions, role: 'member' | 'client' = 'member') {
+  const layer = await newTLSStreamLayer(ANY_PORT, null, options, role);
   onTestFinished(() => layer.close());
   return layer;
 }
@@ -119,7 +119,7 @@ describe('a read-only certificate', () => {
   it('allows only status and health check requests on replicas, and no Raft RPCs', async () => {
     const cluster = await replicaCluster(() => ({ tls: member }));
     const before = membersOf(cluster.server('a').raft);
-    const layer = await tlsLayer(reader);
+    const layer = await tlsLayer(reader, 'client');
     expect(await permittedKinds(layer, cluster.addresses.a)).toEqual([
       STATUS.kind,
       HEALTH_CHECK.kind,
@@ -138,7 +138,7 @@ describe('a read-only certificate', () => {
     const target = { status: () => EMPTY_STATUS, clock: systemClock, logger: silentLogger };
     server.share(adminProtocol(Object(target)));
     for (const cert of [reader.cert, `${reader.cert}\n${member.cert}\n${raftCA.pem}`]) {
-      const layer = await tlsLayer({ ...reader, cert });
+      const layer = await tlsLayer({ ...reader, cert }, 'client');
       const client = new AdminClient(diallerOver(layer), systemClock, '');
       const request = { kind: STATUS.kind, body: encodeBody(null), timeoutMs: GENEROUS_MS };
       await client.call(server.localAddr(), request).finally(() => client.close());
@@ -153,7 +153,7 @@ describe('a read-only certificate', () => {
     const over = (port: StreamLayer) => (header === null ? port : newMux(port).layer(header));
     const server = over(await tlsLayer(member));
     const accepted = server.accept();
-    const stream = await over(await tlsLayer(reader)).dial(server.addr(), GENEROUS_MS);
+    const stream = await over(await tlsLayer(reader, 'client')).dial(server.addr(), GENEROUS_MS);
     const close = () => stream.destroy();
     stream.start({ received() {}, drained() {}, ended: close, failed: close });
     await stream.closed;
@@ -174,7 +174,8 @@ it.each(['server', 'caller'])(
   async (whose) => {
     const expired = { ...(await raftCA.member({ validDays: -1 })), logger: silentLogger };
     const [theirs, own] = whose === 'server' ? [expired, member] : [member, expired];
-    const server = await tlsLayer(theirs);
+    // A member refuses to start with an expired certificate.
+    const server = await tlsLayer(theirs, 'client');
     const directory = await temporaryDirectory(onTestFinished);
     const file = async (name: 'ca' | 'cert' | 'key') => {
       await writeFile(join(directory, name), String(own[name]));

@@ -8,10 +8,8 @@ import {
   throwInvalidSecret,
 } from '../../../internal/checks.ts';
 import { newDefaultLogger } from '../../../internal/log/default-logger.ts';
-import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { quoteAddress } from '../../../internal/redact.ts';
-import { isBytes } from '../../../internal/type-guards.ts';
 import {
   assertBoolean,
   assertFiniteNumber,
@@ -33,7 +31,8 @@ import {
   MAX_SERVERS,
   SYNC_METHODS,
 } from '../../../raft/internal.ts';
-import type { PEM, StreamLayer, TLSOptions } from '../../../transport/index.ts';
+import type { PEM, StreamLayer } from '../../../transport/index.ts';
+import { readLogger, readSecret, readTLS } from '../../../transport/portable.ts';
 import { DISKLESS_WORKER_PREFIX, isDisklessWorker } from '../../admin/diskless-workers.ts';
 import { LAN_PROFILE } from '../../gossip/core/config.ts';
 import type { AnyMachine } from '../commands/state-machine.ts';
@@ -142,11 +141,6 @@ export const readStream: Validator<StreamLayer> = (_name, value) => {
   return value as StreamLayer;
 };
 
-const readLogger: Validator<Logger> = (name, value) => {
-  checkMethods(name, value, ['trace', 'debug', 'info', 'warn', 'error']);
-  return value as Logger;
-};
-
 /** Binds each listener to the object that contains it. */
 const readListeners: Validator<ReplicaListeners> = (name, value) => {
   const given = Object.entries(assertOptions(name, value, EVENT_TYPES));
@@ -157,40 +151,6 @@ const readListeners: Validator<ReplicaListeners> = (name, value) => {
   });
   return Object.fromEntries(bound);
 };
-
-/**
- * Copies a secret. TLS and gossip exist only in Node, where slicing a `Buffer` yields a `Buffer`.
- */
-const readSecret: Validator<PEM> = (name, value) => {
-  if (typeof value === 'string') return value;
-  if (isBytes(value)) return Uint8Array.prototype.slice.call(value) as Buffer;
-  return throwInvalidSecret(name, 'a string or bytes', value);
-};
-
-const readPEMs: Validator<PEM | PEM[]> = (name, value) =>
-  Array.isArray(value) ? listOf(readSecret)(name, value) : readSecret(name, value);
-
-/** Validates and copies the `tls` option. */
-export const readTLS = fieldsOf<TLSOptions>(
-  {
-    ca: readPEMs,
-    cert: readSecret,
-    key: readSecret,
-    passphrase: (name, value) =>
-      typeof value === 'string' ? value : throwInvalidSecret(name, 'a string', value),
-    crl: readPEMs,
-    readerCA: readPEMs,
-    serverName: assertNonEmptyString,
-    allowedNames: (name, value) =>
-      typeof value === 'function'
-        ? (peer) => value(peer)
-        : listOf(assertNonEmptyString)(name, value),
-    minVersion: oneOf('TLSv1.2', 'TLSv1.3'),
-    handshakeTimeout: assertFiniteNumber,
-    logger: readLogger,
-  },
-  ['ca', 'cert', 'key'],
-);
 
 /** Validates and copies gossip encryption keys. */
 export const readSecretKeys: Validator<PEM[]> = (name, value) =>

@@ -11,7 +11,8 @@ import {
 import { isDurableStorage } from '../../../raft/internal.ts';
 import type { StreamLayer, TLSOptions } from '../../../transport/index.ts';
 import { newTCPStreamLayer } from '../../../transport/internal.ts';
-import { readStore, readStream, readTLS } from '../arguments/replica-options.ts';
+import { readTLS } from '../../../transport/portable.ts';
+import { readStore, readStream } from '../arguments/replica-options.ts';
 import { DurableMapMachine } from '../map/disk/durable-map-machine.ts';
 import { type Machine, machineOf } from '../map/replicated-map.ts';
 import type { ReplicaStore } from '../options.ts';
@@ -65,7 +66,7 @@ async function openStreamLayer(tls: unknown): Promise<StreamLayer> {
   if (tls === undefined) return newTCPStreamLayer('127.0.0.1:0', null);
   const options = { logger: silentLogger, ...readTLS('tls', tls) };
   const { newTLSStreamLayer } = await import('../../../transport/stream/tls-stream-layer.ts');
-  return newTLSStreamLayer('127.0.0.1:0', null, options);
+  return newTLSStreamLayer('127.0.0.1:0', null, options, 'client');
 }
 
 /**

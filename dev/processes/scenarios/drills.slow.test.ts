@@ -121,7 +121,7 @@ it('warns about an expiring certificate until it is renewed', async () => {
     await writeFile(file, String(pem));
     drill.flags.push(`--tls-${part}`, file);
   }
-  const output = await drill.waitForStatus(/b's certificate expires on \d{4}-\d\d-\d\d/);
+  const output = await drill.waitForStatus(/b's certificate, CA or CRL expires on \d{4}-\d\d-\d\d/);
   expect(output).toContain('renew it; then call replica.setTLS(), or restart b');
   await drill.restart('b', { tls: await ca.member() });
   expect(await drill.lostKeys()).toEqual([]);

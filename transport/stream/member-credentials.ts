@@ -1,0 +1,148 @@
+import type { X509Certificate } from 'node:crypto';
+import { Duplex } from 'node:stream';
+import tls from 'node:tls';
+import { catchRejection } from '../../internal/callbacks.ts';
+import { invalidConfig } from '../../internal/checks.ts';
+import {
+  type Chain,
+  chainRejectionReason,
+  describeCertificate,
+  hasIssuerIn,
+  type TrustedCAs,
+} from './certificates.ts';
+
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+
+/** The checks that members apply to the names in each other's certificates. */
+interface NameChecks {
+  readonly serverName: string | undefined;
+  readonly allowedNames:
+    | readonly string[]
+    | ((certificate: tls.PeerCertificate) => boolean)
+    | undefined;
+}
+
+interface MemberCredentials extends NameChecks {
+  readonly chain: Chain;
+  readonly context: tls.SecureContextOptions;
+  readonly trustedCAs: TrustedCAs;
+}
+
+/**
+ * Has OpenSSL verify a member's certificate against the member's own CAs and CRLs, in an in-memory
+ * handshake. Only the first round trip runs, because that is all that Node does synchronously.
+ *
+ * @returns `'OK'`, OpenSSL's error code, or `null` if the handshake did not get that far
+ */
+function verifyInHandshake(context: tls.SecureContextOptions): string | null {
+  const secureContext = tls.createSecureContext(context);
+  const sent: Buffer[] = [];
+  const newWire = () =>
+    new Duplex({
+      read() {},
+      write(chunk: Buffer, _encoding, done) {
+        sent.push(chunk);
+        done();
+      },
+    });
+  const [serverWire, clientWire] = [newWire(), newWire()];
+  let result: string | null = null;
+  const server = new tls.TLSSocket(serverWire, { isServer: true, secureContext });
+  const client = tls.connect({
+    socket: clientWire,
+    secureContext,
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
+  });
+  client.once('secureConnect', () => {
+    result = client.authorized ? 'OK' : String(client.authorizationError);
+  });
+  for (const socket of [server, client]) socket.on('error', () => {});
+  for (const wire of [serverWire, clientWire]) wire.emit('data', Buffer.concat(sent.splice(0)));
+  for (const socket of [server, client]) socket.destroy();
+  return result;
+}
+
+function remedyFor(code: string, { trustedCAs: { members } }: MemberCredentials): string {
+  if (code === 'CERT_REVOKED') return 'issue a new certificate';
+  if (code === 'INVALID_PURPOSE') return 'issue one for both server and client authentication';
+  if (code === 'CRL_HAS_EXPIRED') return 'pass a current CRL';
+  if (code === 'CRL_NOT_YET_VALID') return "check this machine's clock and the CA's";
+  const hasIntermediateAnchor = members.some((ca) => !hasIssuerIn(ca, members));
+  if (code.includes('CRL')) {
+    return hasIntermediateAnchor
+      ? 'with crl, add the root CA to ca, and pass the CRLs of only the root and your ' +
+          'intermediate CA; its siblings are then rejected because they have no CRL'
+      : 'pass a CRL from every CA in the chain';
+  }
+  return hasIntermediateAnchor && code === 'UNABLE_TO_GET_ISSUER_CERT'
+    ? `Node.js ${process.version} did not accept the intermediate CA as a trust anchor; ` +
+        'upgrade Node.js, or give the cluster its own root CA'
+    : 'check that cert includes its intermediate certificates, and that ca issued them';
+}
+
+function matches(name: string, certificate: X509Certificate): boolean {
+  return tls.checkServerIdentity(name, certificate.toLegacyObject()) === undefined;
+}
+
+function unexpected(expected: string, got: X509Certificate): Error {
+  return invalidConfig(`expected a certificate for ${expected}, got ${describeCertificate(got)}`);
+}
+
+/** Throws unless two members with these credentials could connect to each other. */
+export function checkMemberCredentials(credentials: MemberCredentials): void {
+  const { chain, context, serverName } = credentials;
+  const code = verifyInHandshake(context);
+  if (code !== 'OK') {
+    const reason = chainRejectionReason(chain, Date.now());
+    if (reason !== null) throw invalidConfig(reason);
+    // The check above tolerates a CA whose clock is slightly ahead.
+    if (code !== null && code !== 'CERT_NOT_YET_VALID') {
+      const problem = `${code} (${describeCertificate(chain.own)})`;
+      const remedy = remedyFor(code, credentials);
+      throw invalidConfig(`members would reject this certificate with ${problem}: ${remedy}`);
+    }
+  }
+  // The handshake verified the certificate only as a server's. Without the extension, any use is valid.
+  const usages = chain.own.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];
+  if (!usages.includes(SERVER_AUTH) || !usages.includes(CLIENT_AUTH)) {
+    throw unexpected('both server and client authentication', chain.own);
+  }
+  if (serverName !== undefined && !matches(serverName, chain.own)) {
+    throw unexpected(serverName, chain.own);
+  }
+}
+
+function isAllowed(certificate: X509Certificate, { allowedNames = [] }: NameChecks): boolean {
+  if (typeof allowedNames !== 'function') {
+    return allowedNames.some((name) => matches(name, certificate));
+  }
+  try {
+    const result: unknown = allowedNames(certificate.toLegacyObject());
+    catchRejection(result);
+    return result === true;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Throws if a renewed certificate fails a name check that the old one passes. A certificate need
+ * not pass these checks in general: `allowedNames` may list only the other members, and they may
+ * dial a host other than the advertised one.
+ */
+export function checkRenewedNames(
+  old: X509Certificate,
+  renewed: X509Certificate,
+  checks: NameChecks,
+  host: string,
+): void {
+  if (renewed.raw.equals(old.raw)) return;
+  if (isAllowed(old, checks) && !isAllowed(renewed, checks)) {
+    throw unexpected('one of allowedNames', renewed);
+  }
+  if (checks.serverName === undefined && matches(host, old) && !matches(host, renewed)) {
+    throw unexpected(host, renewed);
+  }
+}

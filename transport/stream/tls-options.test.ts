@@ -1,0 +1,154 @@
+import tls from 'node:tls';
+import { inspect } from 'node:util';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { TestCA } from '../../dev/fixtures/certificates.ts';
+import { silentLogger } from '../../internal/log/logger.ts';
+import { splitHostPort } from './socket-address.ts';
+import type { TLSRole } from './tls-options.ts';
+import { newTLSStreamLayer, type TLSOptions, type TLSStreamLayer } from './tls-stream-layer.ts';
+
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
+const ca = await TestCA.create('ours');
+const otherCA = await TestCA.create('theirs');
+const firstCRL = await ca.revocations({ ageDays: 2, validDays: 60 });
+const revoked = await ca.member();
+const crl = await ca.revocations();
+const expiredCRL = await ca.revocations({ ageDays: 2, validDays: -1 });
+const otherCRL = await otherCA.revocations();
+const member = await ca.member({ names: ['raft'] });
+
+async function open(options: TLSOptions, role: TLSRole = 'member'): Promise<TLSStreamLayer> {
+  const settings = { logger: silentLogger, ...options };
+  const layer = await newTLSStreamLayer('127.0.0.1:0', null, settings, role);
+  onTestFinished(() => layer.close());
+  return layer;
+}
+
+/** True if a server with these options accepts the client's certificate. */
+async function admits(options: TLSOptions, { cert, key }: TLSOptions): Promise<boolean> {
+  const layer = await open(options);
+  const { host, port } = splitHostPort(layer.addr());
+  const socket = tls.connect({ host, port, cert, key, rejectUnauthorized: false });
+  const isAdmitted = await new Promise<boolean>((resolve) => {
+    socket.on('error', () => {}).resume();
+    socket.on('close', () => resolve(false));
+    layer.accept().then(
+      () => resolve(true),
+      () => {},
+    );
+  });
+  socket.destroy();
+  return isAdmitted;
+}
+
+const daysLeft = (layer: TLSStreamLayer) =>
+  Math.round((layer.certificateExpiry.getTime() - Date.now()) / 86_400_000);
+
+describe('loading TLS options', async () => {
+  it.each<[string, object, string]>([
+    ['an unknown option', { servername: 'raft' }, 'did you mean serverName?'],
+    ['allowedNames that is not a list', { allowedNames: 'raft' }, 'tls.allowedNames must be'],
+    ['a path in place of a CRL', { crl: 'crl.pem' }, 'crl must be complete CRLs'],
+    ['a truncated CRL', { crl: crl + otherCRL.slice(0, 90) }, 'crl must be complete CRLs'],
+    ['a revoked certificate', { ...revoked, crl }, 'CERT_REVOKED'],
+    ['an expired CRL', { crl: expiredCRL }, 'CRL_HAS_EXPIRED'],
+    ["only another CA's CRL", { crl: otherCRL }, 'UNABLE_TO_GET_CRL'],
+    ['an expired certificate', await ca.member({ validDays: -1 }), 'has not expired'],
+    ['the wrong CA', { ca: otherCA.pem }, 'is signed by a configured CA'],
+    ['the wrong name', { serverName: 'web' }, 'expected a certificate for web'],
+    ['a client-only certificate', await ca.member({ usages: [CLIENT_AUTH] }), 'both server and'],
+    ['a server-only certificate', await ca.member({ usages: [SERVER_AUTH] }), 'both server and'],
+  ])('rejects %s at startup and on renewal', async (_what, options, message) => {
+    const bad = { ...member, ...options };
+    await expect(open(bad)).rejects.toMatchObject({
+      code: 'ERR_INVALID_CONFIG',
+      message: expect.stringContaining(message),
+    });
+    const layer = await open(member);
+    expect(() => layer.setCredentials(bad)).toThrow(message);
+    const ends = await Promise.all([layer.accept(), layer.dial(layer.addr(), 0)]);
+    for (const end of ends) end.destroy();
+  });
+
+  it('lets a client use a client-only certificate from another CA', async () => {
+    const reader = { ...(await otherCA.member({ usages: [CLIENT_AUTH] })), ca: ca.pem };
+    const client = await open({ ...reader, serverName: 'raft' }, 'client');
+    const server = await open({ ...member, readerCA: otherCA.pem });
+    const ends = await Promise.all([server.accept(true), client.dial(server.addr(), 0)]);
+    for (const end of ends) end.destroy();
+  });
+
+  it('rejects a renewal that no longer matches allowedNames', async () => {
+    const renewal = await ca.member({ names: ['web'] });
+    const layer = await open({ ...member, allowedNames: ['raft'] });
+    expect(() => layer.setCredentials(renewal)).toThrow('for one of allowedNames');
+    (await open({ ...member, allowedNames: ['another-member'] })).setCredentials(renewal);
+  });
+
+  it('quotes no part of a key or passphrase', async () => {
+    const layer = await open(member);
+    const key = String(member.key);
+    const secret = key.split('\n')[1] ?? '';
+    const mistakes = [{ ca: key }, { cert: key }, { crl: key }, { key: secret }, { key: [secret] }];
+    const all = [...mistakes, { passphrase: 987_654_321 }].map((one) => ({ ...member, ...one }));
+    for (const options of [...all, secret]) {
+      const error = await (async () =>
+        Reflect.apply(layer.setCredentials, layer, [options]))().catch((thrown: unknown) => thrown);
+      expect(error).toMatchObject({ code: 'ERR_INVALID_CONFIG' });
+      expect(inspect(error)).not.toContain(secret.slice(0, 12));
+      expect(inspect(error)).not.toContain('987654321');
+    }
+  });
+});
+
+describe('CRLs', () => {
+  it.each([
+    ['after an older edition', firstCRL + crl],
+    ['before an older edition', crl + firstCRL],
+    ["after another CA's", otherCRL + crl],
+  ])('applies a CRL that is concatenated %s', async (_where, bundle) => {
+    expect(await admits({ ...member, crl: bundle }, revoked)).toBe(false);
+    expect(await admits({ ...member, crl: bundle }, member)).toBe(true);
+  });
+
+  it('reports a CRL that expires before the certificate, but not a superseded one', async () => {
+    const warnings: string[] = [];
+    const warn = (_fields: object, text: string) => void warnings.push(text);
+    const brief = await otherCA.revocations({ validDays: 3 });
+    const layer = await open({ ...member, crl: crl + brief, logger: { ...silentLogger, warn } });
+    expect([daysLeft(layer), warnings]).toEqual([3, ['CRL expires soon']]);
+    layer.setCredentials({ ...member, crl: expiredCRL + crl });
+    expect(daysLeft(layer)).toBe(30);
+  });
+});
+
+describe('an intermediate CA', async () => {
+  const root = await TestCA.create('root', 20);
+  const [ours, sibling] = [await root.intermediate('raft'), await root.intermediate('web')];
+  const crls = [await ours.revocations(), await root.revocations()];
+  const issue = async (issuer: TestCA) => {
+    const credentials = await issuer.member();
+    return { ...credentials, cert: `${credentials.cert}\n${issuer.pem}` };
+  };
+  const [insider, outsider] = [await issue(ours), await issue(sibling)];
+
+  it('is a trust anchor that does not admit its siblings', async () => {
+    expect(await admits(insider, insider)).toBe(true);
+    expect(await admits(insider, outsider)).toBe(false);
+    expect(await admits(insider, { ...outsider, cert: `${outsider.cert}\n${root.pem}` })).toBe(
+      false,
+    );
+  });
+
+  it('needs its root for revocation checks, and still does not admit its siblings', async () => {
+    await expect(open({ ...insider, crl: crls })).rejects.toThrow('add the root CA to ca');
+    const options = { ...insider, ca: [ours.pem, root.pem], crl: crls };
+    expect(await admits(options, insider)).toBe(true);
+    expect(await admits(options, outsider)).toBe(false);
+  });
+
+  it('reports the expiry of a root above it', async () => {
+    expect(daysLeft(await open({ ...insider, ca: [ours.pem, root.pem] }))).toBe(20);
+  });
+});
