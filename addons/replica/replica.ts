@@ -347,8 +347,9 @@ export class Replica<
   }
 
   /**
-   * Replaces the `tls` option for new connections. Throws `ERR_INVALID_CONFIG` if the replica does
-   * not use TLS, `ERR_INVALID_ARGUMENT`, or any error from `TLSStreamLayer.setCredentials`.
+   * Replaces the `tls` option. If the CAs, CRLs or name checks change, peers reconnect one at a
+   * time and are verified again. Throws `ERR_INVALID_CONFIG` if the replica does not use TLS,
+   * `ERR_INVALID_ARGUMENT`, or any error from `TLSStreamLayer.setCredentials`.
    */
   setTLS(tls: TLSOptions): void {
     this.#secrets.setTLS(tls);

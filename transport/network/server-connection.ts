@@ -10,7 +10,11 @@ import { asError } from '../../raft/errors.ts';
 import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport.ts';
 import type { Inbox } from '../inbox.ts';
-import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
+import {
+  type StreamConnection,
+  type StreamHandler,
+  TRUST_CHANGED,
+} from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 import type {
   ConnectionLimiter,
@@ -150,7 +154,8 @@ export class ServerConnection implements StreamHandler, LimitedConnection {
 
   failed(error: Error): void {
     // A peer that has its reply need not send the rest of its snapshot.
-    if (this.#snapshot !== null && this.#slots.length === 0) this.destroy();
+    const isSnapshotDone = this.#snapshot !== null && this.#slots.length === 0;
+    if (isSnapshotDone || error === TRUST_CHANGED) this.destroy();
     else this.#closeWithError(error);
   }
 

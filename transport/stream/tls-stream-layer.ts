@@ -22,6 +22,7 @@ import { catchListenerErrors } from './catch-listener-errors.ts';
 import { isMemberChain, isSignedBy, type TrustedCAs, watchExpiry } from './certificates.ts';
 import { hostLookup } from './host-lookup.ts';
 import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer-certificate.ts';
+import { Reconnector, trustOf } from './reconnector.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import {
   openSocket,
@@ -122,6 +123,7 @@ export class TLSStreamLayer implements StreamLayer {
   readonly #rejectionLogger: Logger;
   /** Connections with a handshake in progress, by remote address. */
   readonly #handshakes = new Map<ServerAddress, net.Socket>();
+  readonly #reconnector: Reconnector;
   #options: CheckedOptions;
   #context: tls.SecureContext;
   #expiryTimer: TimerHandle | null = null;
@@ -132,6 +134,7 @@ export class TLSStreamLayer implements StreamLayer {
     this.#address = address;
     this.#logger = newNetLogger(options.logger);
     this.#rejectionLogger = rateLimitLogs(this.#logger, systemClock);
+    this.#reconnector = new Reconnector(trustOf(options), systemClock, this.#logger);
     this.#options = options;
     this.#context = tls.createSecureContext(options.context);
     server.on('connection', (socket: net.Socket) => this.#onConnection(socket));
@@ -159,12 +162,16 @@ export class TLSStreamLayer implements StreamLayer {
     return this.#address;
   }
 
-  /** Stops listening and aborts pending handshakes. Accepted connections stay open. */
+  /**
+   * Stops listening and aborts pending handshakes. Accepted connections stay open, except those
+   * that {@link TLSStreamLayer.setCredentials} has yet to close.
+   */
   async close(): Promise<void> {
     this.#server.close();
     this.#expiryTimer?.cancel();
-    for (const socket of this.#handshakes.values()) socket.destroy();
+    this.#abortHandshakes();
     this.#accepted.close();
+    this.#reconnector.close();
   }
 
   /**
@@ -200,13 +207,20 @@ export class TLSStreamLayer implements StreamLayer {
       signal,
       names: hostLookup,
     } as const;
-    return openSocket((options) => connect({ ...options, ...settings }), dialOptions);
+    return openSocket((options) => {
+      const socket = connect({ ...options, ...settings });
+      this.#reconnector.track(socket, `to ${address}`);
+      return socket;
+    }, dialOptions);
   }
 
   /**
-   * Replaces the credentials for new connections, so that a certificate can be renewed while the
-   * node runs. Existing connections continue. `serverName`, `allowedNames`, `readerCA` and
-   * `minVersion` are updated if provided; `handshakeTimeout` and `logger` are never changed.
+   * Replaces the credentials, so that a certificate can be renewed or revoked while the node runs.
+   * `serverName`, `allowedNames`, `readerCA` and `minVersion` are updated if provided;
+   * `handshakeTimeout` and `logger` are never changed.
+   *
+   * If the CAs, CRLs or name checks change, the layer closes its open connections within 10 seconds,
+   * one peer at a time, so that every peer is verified again. Otherwise they stay open.
    *
    * Throws a `RaftError` (`ERR_INVALID_CONFIG`) and keeps the old credentials if the new ones are
    * malformed, or if the certificate is outside its validity period, is not signed by `ca`, is
@@ -219,6 +233,8 @@ export class TLSStreamLayer implements StreamLayer {
     this.#server.setSecureContext(buildServerContext(options));
     this.#options = options;
     if (!isSame) this.#watchCertificate();
+    // A handshake in progress would finish with the old CAs and CRLs.
+    if (this.#reconnector.update(trustOf(options))) this.#abortHandshakes();
   }
 
   /** Logs to `logger` unless the options specified one. A node calls this when it starts. */
@@ -231,6 +247,10 @@ export class TLSStreamLayer implements StreamLayer {
     this.#expiryTimer?.cancel();
     if (!this.#server.listening) return;
     this.#expiryTimer = watchExpiry(this.#options.expiry, this.#logger, systemClock);
+  }
+
+  #abortHandshakes(): void {
+    for (const socket of this.#handshakes.values()) socket.destroy();
   }
 
   #onConnection(socket: net.Socket): void {
@@ -252,6 +272,7 @@ export class TLSStreamLayer implements StreamLayer {
     try {
       const connection = new SocketConnection(socket);
       connection.origin = this.#authenticate(socket);
+      this.#reconnector.track(socket, `from ${socket.remoteAddress} ${connection.origin.name}`);
       this.#accepted.push(connection);
     } catch (thrown) {
       this.#reject(socket, simplifyTLSError(asError(thrown)));
