@@ -121,7 +121,7 @@ describe('TLS transport with a shared CA', () => {
     const socket = tls.connect(connectOptions);
     await new Promise((resolve) => socket.once('secureConnect', resolve));
     expect(socket.getProtocol()).toBe('TLSv1.3');
-    socket.destroy();
+    await countReceivedBytes(socket.end());
     expect(
       await countReceivedBytes(tls.connect({ ...connectOptions, maxVersion: 'TLSv1.2' })),
     ).toBe(0);
@@ -345,7 +345,7 @@ describe('TLS client verification', () => {
   });
 
   it('keeps serving members after rejecting many untrusted clients', async () => {
-    const server = await newNode(member);
+    const server = await newNode(member, { handshakeTimeout: GENEROUS_MS });
     const caller = await newNode(member);
     const untrusted = await untrustedCA.member();
     const connectOptions = {

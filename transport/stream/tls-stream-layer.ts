@@ -20,6 +20,7 @@ import { maxIncomingConnections } from '../network/open-files.ts';
 import { AcceptQueue } from './accept-queue.ts';
 import { catchListenerErrors } from './catch-listener-errors.ts';
 import { isMemberChain, isSignedBy, type TrustedCAs, watchExpiry } from './certificates.ts';
+import { HandshakeGate } from './handshake-gate.ts';
 import { hostLookup } from './host-lookup.ts';
 import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer-certificate.ts';
 import { Reconnector, trustOf } from './reconnector.ts';
@@ -42,21 +43,8 @@ import {
 
 export type { PEM, TLSCredentials, TLSOptions } from './tls-options.ts';
 
-/** Maximum concurrent handshakes; beyond that, the oldest is aborted. */
+/** Maximum concurrent handshakes; beyond that, the address with the most loses its oldest. */
 export const MAX_HANDSHAKES = 256;
-
-/**
- * Returns a socket's remote address. A failed TLS socket no longer has one, so this falls back to
- * the underlying TCP socket.
- */
-function remoteAddressOf(socket: net.Socket): ServerAddress {
-  for (const known of [socket, Reflect.get(socket, '_parent')]) {
-    if (known instanceof net.Socket && known.remoteAddress !== undefined) {
-      return joinHostPort(known.remoteAddress, known.remotePort ?? 0);
-    }
-  }
-  return 'unknown';
-}
 
 /** Returns an error describing a client certificate and why OpenSSL rejected it. */
 function verificationError(socket: tls.TLSSocket): Error {
@@ -121,8 +109,7 @@ export class TLSStreamLayer implements StreamLayer {
   readonly #accepted = new AcceptQueue();
   readonly #logger: ComponentLogger;
   readonly #rejectionLogger: Logger;
-  /** Connections with a handshake in progress, by remote address. */
-  readonly #handshakes = new Map<ServerAddress, net.Socket>();
+  readonly #gate: HandshakeGate;
   readonly #reconnector: Reconnector;
   #options: CheckedOptions;
   #context: tls.SecureContext;
@@ -137,9 +124,12 @@ export class TLSStreamLayer implements StreamLayer {
     this.#reconnector = new Reconnector(trustOf(options), systemClock, this.#logger);
     this.#options = options;
     this.#context = tls.createSecureContext(options.context);
-    server.on('connection', (socket: net.Socket) => this.#onConnection(socket));
-    server.on('secureConnection', (socket) => this.#onSecureConnection(socket));
-    server.on('tlsClientError', (error, socket) => this.#reject(socket, simplifyTLSError(error)));
+    this.#gate = new HandshakeGate(server, {
+      maxHandshakes: this.#maxHandshakes,
+      timeoutMs: options.handshakeTimeout,
+      secured: (socket) => this.#onSecureConnection(socket),
+      failed: (client, error) => this.#logRejection(client, error),
+    });
     server.on('error', (error) => this.#accepted.fail(error));
     this.#watchCertificate();
   }
@@ -169,7 +159,7 @@ export class TLSStreamLayer implements StreamLayer {
   async close(): Promise<void> {
     this.#server.close();
     this.#expiryTimer?.cancel();
-    this.#abortHandshakes();
+    this.#gate.abortHandshakes();
     this.#accepted.close();
     this.#reconnector.close();
   }
@@ -234,7 +224,7 @@ export class TLSStreamLayer implements StreamLayer {
     this.#options = options;
     if (!isSame) this.#watchCertificate();
     // A handshake in progress would finish with the old CAs and CRLs.
-    if (this.#reconnector.update(trustOf(options))) this.#abortHandshakes();
+    if (this.#reconnector.update(trustOf(options))) this.#gate.abortHandshakes();
   }
 
   /** Logs to `logger` unless the options specified one. A node calls this when it starts. */
@@ -249,33 +239,16 @@ export class TLSStreamLayer implements StreamLayer {
     this.#expiryTimer = watchExpiry(this.#options.expiry, this.#logger, systemClock);
   }
 
-  #abortHandshakes(): void {
-    for (const socket of this.#handshakes.values()) socket.destroy();
-  }
-
-  #onConnection(socket: net.Socket): void {
-    const address = remoteAddressOf(socket);
-    // Unauthenticated clients never get past the handshake, so they evict only other handshakes.
-    const [oldest] = this.#handshakes;
-    if (this.#handshakes.size >= this.#maxHandshakes && oldest !== undefined) {
-      this.#handshakes.delete(oldest[0]);
-      oldest[1].destroy();
-    }
-    this.#handshakes.set(address, socket);
-    socket.once('close', () => {
-      if (this.#handshakes.get(address) === socket) this.#handshakes.delete(address);
-    });
-  }
-
   #onSecureConnection(socket: tls.TLSSocket): void {
-    this.#handshakes.delete(remoteAddressOf(socket));
     try {
       const connection = new SocketConnection(socket);
       connection.origin = this.#authenticate(socket);
       this.#reconnector.track(socket, `from ${socket.remoteAddress} ${connection.origin.name}`);
       this.#accepted.push(connection);
     } catch (thrown) {
-      this.#reject(socket, simplifyTLSError(asError(thrown)));
+      const client = joinHostPort(socket.remoteAddress ?? 'unknown', socket.remotePort ?? 0);
+      this.#logRejection(client, asError(thrown));
+      socket.destroy();
     }
   }
 
@@ -315,10 +288,9 @@ export class TLSStreamLayer implements StreamLayer {
     return new RaftError('ERR_TLS', text);
   }
 
-  #reject(socket: tls.TLSSocket, error: Error): void {
-    const fields = { 'remote-address': remoteAddressOf(socket), error };
+  #logRejection(client: ServerAddress, error: Error): void {
+    const fields = { 'remote-address': client, error: simplifyTLSError(error) };
     this.#rejectionLogger.warn(fields, 'refused connection');
-    socket.destroy();
   }
 }
 

@@ -109,7 +109,7 @@ describe('TLS peer verification in both directions', () => {
   });
 
   it('truncates and sanitizes the subject quoted in the error', async () => {
-    const subject = nameOf(der(0x0c, `\u202e${'x'.repeat(20_000)}`));
+    const subject = nameOf(der(0x0c, `\u202e${'x'.repeat(5000)}`));
     expect(await rejectionErrors(untrustedCA.issue({ subject }))).toEqual(both(/^[ -~]{400,600}$/));
   });
 

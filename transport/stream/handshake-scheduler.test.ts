@@ -1,0 +1,159 @@
+import { describe, expect, it } from 'vitest';
+import { ManualClock } from '../../dev/fixtures/transport/manual-clock.ts';
+import {
+  type Handshake,
+  HandshakeScheduler,
+  SOURCE_MS_PER_SECOND,
+  TOTAL_MS_PER_SECOND,
+  TURN_BUDGET_MS,
+} from './handshake-scheduler.ts';
+
+/** A scheduler on virtual time, with handshakes whose steps take a given time. */
+function newHarness(maxHandshakes = 1000) {
+  const clock = Object.assign(new ManualClock(), { cpuMs: (): number => clock.nowMs });
+  const turns: (() => void)[] = [];
+  clock.afterIO = (resume) => void turns.push(resume);
+  const scheduler = new HandshakeScheduler(maxHandshakes, clock);
+  const usedMs = new Map<string, number>();
+  const evicted: string[] = [];
+  const admitted: string[] = [];
+
+  /** Adds a handshake with one step for each cost. `name` is its address, a slash and a label. */
+  function add(name: string, costsMs: number[] = [], isMember = false): void {
+    const [source = ''] = name.split('/');
+    const handshake: Handshake = {
+      source,
+      get hasInput() {
+        return costsMs.length > 0;
+      },
+      step() {
+        const costMs = costsMs.shift() ?? 0;
+        clock.nowMs += costMs;
+        usedMs.set(source, (usedMs.get(source) ?? 0) + costMs);
+        if (costsMs.length > 0) return false;
+        if (isMember) admitted.push(name);
+        else scheduler.remove(handshake);
+        return isMember;
+      },
+      evict: () => void evicted.push(name),
+      abort() {},
+    };
+    scheduler.add(handshake);
+    scheduler.wake();
+  }
+
+  function turn(): void {
+    for (const resume of turns.splice(0)) resume();
+  }
+
+  function runUntil(endMs: number, beforeTurn = () => {}): void {
+    while (clock.nowMs < endMs) {
+      beforeTurn();
+      turn();
+      clock.advance(1);
+    }
+  }
+  return { clock, scheduler, usedMs, evicted, admitted, add, turn, runUntil };
+}
+
+describe('handshake pacing', () => {
+  it('yields to the event loop however many handshakes arrive at once', () => {
+    const { clock, add, turn } = newHarness();
+    for (let i = 0; i < 100; i += 1) add(`host${i}`, [1]);
+    turn();
+    expect(clock.nowMs).toBe(TURN_BUDGET_MS);
+    turn();
+    expect(clock.nowMs).toBe(2 * TURN_BUDGET_MS);
+  });
+
+  it.each([false, true])(
+    'bounds the time per second of all addresses (members: %s)',
+    (isMember) => {
+      const { usedMs, add, runUntil } = newHarness();
+      for (let i = 0; i < 100; i += 1) add(`host${i}`, [50], isMember);
+      runUntil(9000);
+      // Nine seconds, plus the initial burst.
+      const totalMs = [...usedMs.values()].reduce((sum, ms) => sum + ms);
+      expect(Math.abs(totalMs - 10 * TOTAL_MS_PER_SECOND)).toBeLessThanOrEqual(50);
+    },
+  );
+
+  it('bounds the time per second of one address, even if it reconnects', () => {
+    const { usedMs, add, runUntil } = newHarness();
+    let added = 0;
+    runUntil(9000, () => {
+      if ((usedMs.get('outsider') ?? 0) < added * 50) return;
+      add('silent');
+      add('outsider', [50]);
+      added += 1;
+    });
+    expect(usedMs.get('outsider')).toBeGreaterThanOrEqual(10 * SOURCE_MS_PER_SECOND);
+    expect(usedMs.get('outsider')).toBeLessThanOrEqual(10 * SOURCE_MS_PER_SECOND + 50);
+  });
+
+  it('serves a member at once while another address waits for its budget', () => {
+    const { admitted, add, turn, runUntil } = newHarness();
+    for (let i = 0; i < 100; i += 1) add('outsider', [150]);
+    runUntil(3000);
+    add('member', [1, 1], true);
+    turn();
+    expect(admitted).toEqual(['member']);
+  });
+
+  it('does not charge an address for handshakes that succeed', () => {
+    const { admitted, add, runUntil } = newHarness();
+    for (let i = 0; i < 200; i += 1) add(`proxy/${i}`, [4, 1], true);
+    runUntil((200 * 5 * 1000) / TOTAL_MS_PER_SECOND);
+    expect(admitted).toHaveLength(200);
+  });
+
+  it('does not charge for a process pause during a step', () => {
+    const { clock, admitted, add, turn } = newHarness();
+    clock.cpuMs = () => 0;
+    add('member', [10_000, 1], true);
+    turn();
+    turn();
+    expect(admitted).toEqual(['member']);
+  });
+
+  it('leaves no timer behind when it aborts all handshakes', () => {
+    const { clock, scheduler, add, runUntil } = newHarness();
+    add('outsider', [500, 500]);
+    runUntil(600);
+    expect(clock.pending).toBe(1);
+    scheduler.abortAll();
+    expect(clock.pending).toBe(0);
+  });
+});
+
+describe('handshake quotas', () => {
+  it('evicts the oldest handshake of the address that has the most', () => {
+    const { evicted, add } = newHarness(4);
+    add('member/1');
+    add('member/2');
+    for (let i = 1; i <= 4; i += 1) add(`outsider/${i}`);
+    add('other/1');
+    expect(evicted.slice(0, 2)).toEqual(['outsider/1', 'outsider/2']);
+    expect(evicted).toHaveLength(3);
+  });
+
+  it('lets one address use every slot until another needs one', () => {
+    const { evicted, add } = newHarness(4);
+    for (let i = 1; i <= 4; i += 1) add(`proxy/${i}`);
+    expect(evicted).toEqual([]);
+    add('member/1');
+    expect(evicted).toEqual(['proxy/1']);
+  });
+
+  it('evicts from the address that connects when two have equally many', () => {
+    const { evicted, add } = newHarness(3);
+    for (const name of ['member/1', 'member/2', 'outsider/1', 'outsider/2']) add(name);
+    expect(evicted).toEqual(['outsider/1']);
+  });
+
+  it('admits a new address when every address has one handshake', () => {
+    const { evicted, add } = newHarness(2);
+    for (const name of ['a', 'b', 'c']) add(name);
+    expect(evicted).toEqual(['a']);
+  });
+});

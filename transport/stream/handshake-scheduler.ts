@@ -1,0 +1,193 @@
+import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
+
+/** No further step starts in an event loop turn once steps have used this much of it. */
+export const TURN_BUDGET_MS = 2;
+/** The time per second that all handshakes together may use. */
+export const TOTAL_MS_PER_SECOND = 250;
+/** The time per second that one address may use for handshakes that have not succeeded. */
+export const SOURCE_MS_PER_SECOND = 100;
+
+/** The resolution of CPU time on the coarsest platform, Windows. */
+const CPU_TICK_MS = 16;
+
+/** The clocks that the scheduler reads. */
+export interface SchedulerClock extends Pick<Clock, 'monotonicMs' | 'setTimer' | 'afterIO'> {
+  /** Returns the CPU time that the process has used. */
+  cpuMs(): number;
+}
+
+/** An incoming handshake, as the scheduler sees it. */
+export interface Handshake {
+  /** The client's IP address. */
+  readonly source: string;
+  /** True if the client has sent bytes that TLS has not processed. */
+  readonly hasInput: boolean;
+  /** Processes the input synchronously. Returns true if that authenticated the client. */
+  step(): boolean;
+  /** Closes the connection to make room for another. */
+  evict(): void;
+  /** Closes the connection without reporting a failure. */
+  abort(): void;
+}
+
+/** A token bucket that holds one second's worth of time, and can be overdrawn. */
+class TimeBudget {
+  readonly #msPerSecond: number;
+  /** The time at which everything spent so far will have been refilled. */
+  #fullAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(msPerSecond: number) {
+    this.#msPerSecond = msPerSecond;
+  }
+
+  /** The time from which more may be spent. */
+  get availableAtMs(): number {
+    return this.#fullAtMs - 1000;
+  }
+
+  isFull(nowMs: number): boolean {
+    return this.#fullAtMs <= nowMs;
+  }
+
+  spend(costMs: number, nowMs: number): void {
+    this.#fullAtMs = Math.max(this.#fullAtMs, nowMs) + (costMs * 1000) / this.#msPerSecond;
+  }
+
+  refund(costMs: number): void {
+    this.#fullAtMs -= (costMs * 1000) / this.#msPerSecond;
+  }
+}
+
+interface Source {
+  readonly budget: TimeBudget;
+  /** The handshakes in progress, oldest first, and the milliseconds that each has used. */
+  readonly handshakes: Map<Handshake, number>;
+}
+
+/**
+ * Decides which incoming handshake runs when. Node runs handshakes on the main thread, where they
+ * compete with heartbeats, and the client decides how expensive they are. A step cannot be
+ * interrupted, so its time is charged afterwards and delays the steps that follow.
+ */
+export class HandshakeScheduler {
+  readonly #maxHandshakes: number;
+  readonly #clock: SchedulerClock;
+  readonly #budget = new TimeBudget(TOTAL_MS_PER_SECOND);
+  readonly #sources = new Map<string, Source>();
+  #count = 0;
+  #isTurnPending = false;
+  #timer: TimerHandle | null = null;
+
+  constructor(maxHandshakes: number, clock: SchedulerClock) {
+    this.#maxHandshakes = maxHandshakes;
+    this.#clock = clock;
+  }
+
+  /**
+   * Adds a handshake. At the limit, the address with the most handshakes loses its oldest. An
+   * address is thus guaranteed an equal share, and may use more while no other address needs it.
+   */
+  add(handshake: Handshake): void {
+    const own = this.#sources.get(handshake.source) ?? {
+      budget: new TimeBudget(SOURCE_MS_PER_SECOND),
+      handshakes: new Map<Handshake, number>(),
+    };
+    this.#sources.set(handshake.source, own);
+    own.handshakes.set(handshake, 0);
+    this.#count += 1;
+
+    const nowMs = this.#clock.monotonicMs();
+    let largest: Source | undefined;
+    for (const [address, source] of this.#sources) {
+      const { size } = source.handshakes;
+      // An address is remembered while it owes time, so that reconnecting does not clear the debt.
+      if (size === 0 && source.budget.isFull(nowMs)) this.#sources.delete(address);
+      if (size > (largest?.handshakes.size ?? 0)) largest = source;
+    }
+    if (this.#count <= this.#maxHandshakes || largest === undefined) return;
+    // On a tie, the new connection's address gives way, unless that would shut it out entirely.
+    if (own.handshakes.size > 1 && own.handshakes.size === largest.handshakes.size) largest = own;
+    const [oldest] = largest.handshakes.keys();
+    if (oldest === undefined) return;
+    this.remove(oldest);
+    oldest.evict();
+  }
+
+  /** Forgets a handshake that has ended. Does nothing if it is already forgotten. */
+  remove(handshake: Handshake): void {
+    if (this.#sources.get(handshake.source)?.handshakes.delete(handshake)) this.#count -= 1;
+    if (this.#count === 0) this.#timer?.cancel();
+  }
+
+  /** Aborts the handshakes in progress. */
+  abortAll(): void {
+    for (const { handshakes } of this.#sources.values()) {
+      for (const handshake of handshakes.keys()) {
+        this.remove(handshake);
+        handshake.abort();
+      }
+    }
+  }
+
+  /** Schedules a turn. Call this when a handshake has received input. */
+  wake(): void {
+    if (this.#isTurnPending) return;
+    this.#isTurnPending = true;
+    this.#clock.afterIO(() => {
+      this.#isTurnPending = false;
+      this.#runTurn();
+    });
+  }
+
+  #runTurn(): void {
+    this.#timer?.cancel();
+    const startMs = this.#clock.monotonicMs();
+    for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      const nowMs = this.#clock.monotonicMs();
+      const waitMs = Math.max(this.#budget.availableAtMs, next.source.budget.availableAtMs) - nowMs;
+      if (waitMs > 0) {
+        this.#timer = this.#clock.setTimer(waitMs, () => this.wake());
+        return;
+      }
+      if (nowMs - startMs >= TURN_BUDGET_MS) {
+        this.wake();
+        return;
+      }
+      this.#step(next.source, next.handshake, nowMs);
+    }
+  }
+
+  /** Returns the oldest handshake with input from the address that owes the least time. */
+  #next(): { source: Source; handshake: Handshake } | undefined {
+    let next: { source: Source; handshake: Handshake } | undefined;
+    for (const source of this.#sources.values()) {
+      if (next && next.source.budget.availableAtMs <= source.budget.availableAtMs) continue;
+      for (const handshake of source.handshakes.keys()) {
+        if (!handshake.hasInput) continue;
+        next = { source, handshake };
+        break;
+      }
+    }
+    return next;
+  }
+
+  #step(source: Source, handshake: Handshake, startMs: number): void {
+    const earlierMs = source.handshakes.get(handshake) ?? 0;
+    const startCpuMs = this.#clock.cpuMs();
+    const isAuthenticated = handshake.step();
+    // A process pause is not the client's doing, and charging for it would lock members out.
+    const costMs = Math.min(
+      this.#clock.monotonicMs() - startMs,
+      this.#clock.cpuMs() - startCpuMs + CPU_TICK_MS,
+    );
+    this.#budget.spend(costMs, startMs);
+    if (isAuthenticated) {
+      // Many members can share an address, for example behind a proxy.
+      source.budget.refund(earlierMs);
+      this.remove(handshake);
+      return;
+    }
+    source.budget.spend(costMs, startMs);
+    if (source.handshakes.has(handshake)) source.handshakes.set(handshake, earlierMs + costMs);
+  }
+}
