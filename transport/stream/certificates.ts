@@ -67,11 +67,14 @@ export function hasIssuerIn(
  * Splits a CA bundle, and marks each intermediate CA whose issuer is not in it as a trust anchor.
  * OpenSSL otherwise insists on the root, which also admits the intermediate's siblings. Node's
  * `allowPartialTrustChain` is not an alternative: `tls.Server` ignores it.
+ *
+ * OpenSSL does not check the validity period of such an anchor, so an expired one loses its mark.
  */
 export function trustAnchors(pem: string): string[] {
   const cas = parseCertificates(pem);
   return (pem.match(PEM_CERTIFICATE) ?? []).map((text) => {
     const certificate = new X509Certificate(text);
+    if (expiryMs(certificate) <= Date.now()) return certificate.toString();
     const hasTrustSettings = text.startsWith('-----BEGIN TRUSTED');
     if (hasTrustSettings || !certificate.ca || hasIssuerIn(certificate, cas)) return text;
     const base64 = Buffer.concat([certificate.raw, TRUST_SETTINGS]).toString('base64');
@@ -89,6 +92,12 @@ export function parseCertificates(pem: string): X509Certificate[] {
 export interface TrustedCAs {
   readonly members: readonly X509Certificate[];
   readonly readers: readonly X509Certificate[];
+}
+
+/** Returns when the next CA expires, in milliseconds since the Unix epoch, or infinity. */
+export function nextCAExpiryMs({ members, readers }: TrustedCAs): number {
+  const nowMs = Date.now();
+  return Math.min(...[...members, ...readers].map(expiryMs).filter((timeMs) => timeMs > nowMs));
 }
 
 /** True if one of `signers` has signed one of `certificates`. */

@@ -10,7 +10,11 @@ import {
   hasIssuerIn,
   type TrustedCAs,
 } from './certificates.ts';
+import { MAX_HANDSHAKE_BYTES } from './handshake-gate.ts';
 
+const RECORD_HEADER_BYTES = 5;
+/** Room for what a real client adds to the handshake, mainly the server name. */
+const HANDSHAKE_MARGIN_BYTES = 256;
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 
@@ -29,13 +33,18 @@ interface MemberCredentials extends NameChecks {
   readonly trustedCAs: TrustedCAs;
 }
 
+interface TrialHandshake {
+  /** `'OK'`, OpenSSL's error code, or `null` if the handshake did not get that far. */
+  readonly code: string | null;
+  /** About how much a client with these credentials sends before it is authenticated. */
+  readonly clientBytes: number;
+}
+
 /**
  * Has OpenSSL verify a member's certificate against the member's own CAs and CRLs, in an in-memory
  * handshake. Only the first round trip runs, because that is all that Node does synchronously.
- *
- * @returns `'OK'`, OpenSSL's error code, or `null` if the handshake did not get that far
  */
-function verifyInHandshake(context: tls.SecureContextOptions): string | null {
+function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
   const secureContext = tls.createSecureContext(context);
   const sent: Buffer[] = [];
   const newWire = () =>
@@ -59,9 +68,15 @@ function verifyInHandshake(context: tls.SecureContextOptions): string | null {
     result = client.authorized ? 'OK' : String(client.authorizationError);
   });
   for (const socket of [server, client]) socket.on('error', () => {});
-  for (const wire of [serverWire, clientWire]) wire.emit('data', Buffer.concat(sent.splice(0)));
+  const hello = Buffer.concat(sent.splice(0));
+  serverWire.emit('data', hello);
+  const reply = Buffer.concat(sent.splice(0));
+  clientWire.emit('data', reply);
   for (const socket of [server, client]) socket.destroy();
-  return result;
+  // After its first record, the ServerHello, the reply has what a client would send next: the same
+  // chain, a signature and a Finished message.
+  const skippedBytes = reply.length === 0 ? 0 : RECORD_HEADER_BYTES + reply.readUInt16BE(3);
+  return { code: result, clientBytes: hello.length + reply.length - skippedBytes };
 }
 
 function remedyFor(code: string, { trustedCAs: { members } }: MemberCredentials): string {
@@ -93,7 +108,7 @@ function unexpected(expected: string, got: X509Certificate): Error {
 /** Throws unless two members with these credentials could connect to each other. */
 export function checkMemberCredentials(credentials: MemberCredentials): void {
   const { chain, context, serverName } = credentials;
-  const code = verifyInHandshake(context);
+  const { code, clientBytes } = verifyInHandshake(context);
   if (code !== 'OK') {
     const reason = chainRejectionReason(chain, Date.now());
     if (reason !== null) throw invalidConfig(reason);
@@ -103,6 +118,13 @@ export function checkMemberCredentials(credentials: MemberCredentials): void {
       const remedy = remedyFor(code, credentials);
       throw invalidConfig(`members would reject this certificate with ${problem}: ${remedy}`);
     }
+  }
+  const handshakeBytes = clientBytes + HANDSHAKE_MARGIN_BYTES;
+  if (handshakeBytes > MAX_HANDSHAKE_BYTES) {
+    throw invalidConfig(
+      `members accept a TLS handshake of at most ${MAX_HANDSHAKE_BYTES} bytes, but this ` +
+        `certificate chain needs about ${handshakeBytes}: use a shorter certificate chain`,
+    );
   }
   // The handshake verified the certificate only as a server's. Without the extension, any use is valid.
   const usages = chain.own.keyUsage ?? [SERVER_AUTH, CLIENT_AUTH];

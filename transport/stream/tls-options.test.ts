@@ -1,6 +1,6 @@
 import tls from 'node:tls';
 import { inspect } from 'node:util';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { TestCA } from '../../dev/fixtures/certificates.ts';
 import { silentLogger } from '../../internal/log/logger.ts';
 import { splitHostPort } from './socket-address.ts';
@@ -16,6 +16,8 @@ const revoked = await ca.member();
 const crl = await ca.revocations();
 const expiredCRL = await ca.revocations({ ageDays: 2, validDays: -1 });
 const otherCRL = await otherCA.revocations();
+const manyNames = (count: number) =>
+  Array.from({ length: count }, (_, i) => `${i}.`.padEnd(60, 'x'));
 const member = await ca.member({ names: ['raft'] });
 
 async function open(options: TLSOptions, role: TLSRole = 'member'): Promise<TLSStreamLayer> {
@@ -26,8 +28,11 @@ async function open(options: TLSOptions, role: TLSRole = 'member'): Promise<TLSS
 }
 
 /** True if a server with these options accepts the client's certificate. */
-async function admits(options: TLSOptions, { cert, key }: TLSOptions): Promise<boolean> {
-  const layer = await open(options);
+async function admits(options: TLSOptions, client: TLSOptions): Promise<boolean> {
+  return isAdmittedBy(await open(options), client);
+}
+
+async function isAdmittedBy(layer: TLSStreamLayer, { cert, key }: TLSOptions): Promise<boolean> {
   const { host, port } = splitHostPort(layer.addr());
   const socket = tls.connect({ host, port, cert, key, rejectUnauthorized: false });
   const isAdmitted = await new Promise<boolean>((resolve) => {
@@ -59,6 +64,11 @@ describe('loading TLS options', async () => {
     ['the wrong name', { serverName: 'web' }, 'expected a certificate for web'],
     ['a client-only certificate', await ca.member({ usages: [CLIENT_AUTH] }), 'both server and'],
     ['a server-only certificate', await ca.member({ usages: [SERVER_AUTH] }), 'both server and'],
+    [
+      'a chain that is too long',
+      await ca.member({ names: manyNames(170) }),
+      'a shorter certificate',
+    ],
   ])('rejects %s at startup and on renewal', async (_what, options, message) => {
     const bad = { ...member, ...options };
     await expect(open(bad)).rejects.toMatchObject({
@@ -69,6 +79,11 @@ describe('loading TLS options', async () => {
     expect(() => layer.setCredentials(bad)).toThrow(message);
     const ends = await Promise.all([layer.accept(), layer.dial(layer.addr(), 0)]);
     for (const end of ends) end.destroy();
+  });
+
+  it('accepts a large certificate that fits in a handshake', async () => {
+    const large = await ca.member({ names: manyNames(110) });
+    expect(await admits(large, large)).toBe(true);
   });
 
   it('lets a client use a client-only certificate from another CA', async () => {
@@ -146,6 +161,32 @@ describe('an intermediate CA', async () => {
     const options = { ...insider, ca: [ours.pem, root.pem], crl: crls };
     expect(await admits(options, insider)).toBe(true);
     expect(await admits(options, outsider)).toBe(false);
+  });
+
+  it('is rejected once it has expired', async () => {
+    const stale = await issue(await root.intermediate('stale', -1));
+    await expect(open(stale)).rejects.toThrow('has not expired');
+  });
+
+  it('admits no one if it had expired at startup', async () => {
+    const stale = await issue(await root.intermediate('stale', -1));
+    expect(await admits({ ...insider, ca: [ours.pem, String(stale.ca)] }, stale)).toBe(false);
+  });
+
+  it.each(['incoming', 'outgoing'])('fails %s connections once it expires', async (direction) => {
+    const brief = await issue(await root.intermediate('brief', 1));
+    const layer = await open({ ...insider, ca: [ours.pem, String(brief.ca)] });
+    const peer = await open({ ...brief, ca: root.pem });
+    const connect = async () => {
+      if (direction === 'incoming') return isAdmittedBy(layer, brief);
+      const connection = await layer.dial(peer.addr(), 0).catch(() => null);
+      connection?.destroy();
+      return connection !== null;
+    };
+    expect(await connect()).toBe(true);
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * 86_400_000 });
+    onTestFinished(() => void vi.useRealTimers());
+    expect(await connect()).toBe(false);
   });
 
   it('reports the expiry of a root above it', async () => {

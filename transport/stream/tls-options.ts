@@ -8,6 +8,7 @@ import {
   certificateExpiry,
   type Expiry,
   isSignedBy,
+  nextCAExpiryMs,
   parseCertificates,
   parseChain,
   type TrustedCAs,
@@ -168,6 +169,8 @@ export interface CheckedOptions {
   readonly expiry: Expiry;
   readonly context: tls.SecureContextOptions;
   readonly trustedCAs: TrustedCAs;
+  /** When to call {@link withoutExpiredAnchors}, in milliseconds since the Unix epoch. */
+  readonly nextCAExpiryMs: number;
   readonly readerCA: TLSOptions['readerCA'];
   readonly minVersion: MinVersion;
   readonly handshakeTimeout: number;
@@ -200,9 +203,26 @@ export function resolveTLSOptions(given: TLSOptions, role: TLSRole = 'member'): 
   const trustedCAs = parseCAs(options);
   const readerCA =
     options.readerCA === undefined ? undefined : trustAnchors(bundleText(options.readerCA));
-  const trust = { trustedCAs, readerCA, serverName, allowedNames };
+  const trust = {
+    trustedCAs,
+    nextCAExpiryMs: nextCAExpiryMs(trustedCAs),
+    readerCA,
+    serverName,
+    allowedNames,
+  };
   if (role === 'member') checkMemberCredentials({ ...trust, context, chain });
   return { ...trust, context, chain, expiry, minVersion, handshakeTimeout, logger };
+}
+
+/** Returns the options without the trust anchors that have expired since they were loaded. */
+export function withoutExpiredAnchors(options: CheckedOptions): CheckedOptions {
+  const { context, readerCA, trustedCAs } = options;
+  return {
+    ...options,
+    nextCAExpiryMs: nextCAExpiryMs(trustedCAs),
+    context: { ...context, ca: trustAnchors(bundleText(context.ca ?? [])) },
+    readerCA: readerCA === undefined ? undefined : trustAnchors(bundleText(readerCA)),
+  };
 }
 
 /**

@@ -39,6 +39,7 @@ import {
   type TLSOptions,
   type TLSRole,
   updateTLSOptions,
+  withoutExpiredAnchors,
 } from './tls-options.ts';
 
 export type { PEM, TLSCredentials, TLSOptions } from './tls-options.ts';
@@ -130,6 +131,7 @@ export class TLSStreamLayer implements StreamLayer {
       secured: (socket) => this.#onSecureConnection(socket),
       failed: (client, error) => this.#logRejection(client, error),
     });
+    server.on('connection', () => this.#dropExpiredAnchors());
     server.on('error', (error) => this.#accepted.fail(error));
     this.#watchCertificate();
   }
@@ -179,6 +181,7 @@ export class TLSStreamLayer implements StreamLayer {
     timeout: number,
     signal?: AbortSignal,
   ): Promise<StreamConnection> {
+    this.#dropExpiredAnchors();
     const name = this.#options.serverName ?? splitHostPort(address).host;
     const settings = {
       ...(net.isIP(name) === 0 ? { servername: name } : {}),
@@ -214,14 +217,13 @@ export class TLSStreamLayer implements StreamLayer {
    *
    * Throws a `RaftError` (`ERR_INVALID_CONFIG`) and keeps the old credentials if the new ones are
    * malformed, or if the certificate is outside its validity period, is not signed by `ca`, is
-   * revoked or does not match `serverName`: see {@link newTLSStreamLayer}. It also throws if the layer uses `crl` and the new credentials omit it.
+   * revoked or does not match `serverName`: see {@link newTLSStreamLayer}. It also throws if the
+   * layer uses `crl` and the new credentials omit it.
    */
   setCredentials(credentials: TLSOptions): void {
     const options = updateTLSOptions(this.#options, credentials, splitHostPort(this.#address).host);
     const isSame = options.expiry.description === this.#options.expiry.description;
-    this.#context = tls.createSecureContext(options.context);
-    this.#server.setSecureContext(buildServerContext(options));
-    this.#options = options;
+    this.#useOptions(options);
     if (!isSame) this.#watchCertificate();
     // A handshake in progress would finish with the old CAs and CRLs.
     if (this.#reconnector.update(trustOf(options))) this.#gate.abortHandshakes();
@@ -231,6 +233,18 @@ export class TLSStreamLayer implements StreamLayer {
   useLogger(logger: Logger): void {
     this.#logger.useLogger(logger);
     if (this.#options.logger === undefined) this.#watchCertificate();
+  }
+
+  #useOptions(options: CheckedOptions): void {
+    this.#context = tls.createSecureContext(options.context);
+    this.#server.setSecureContext(buildServerContext(options));
+    this.#options = options;
+  }
+
+  /** OpenSSL would keep trusting an intermediate CA that is a trust anchor after it expires. */
+  #dropExpiredAnchors(): void {
+    if (Date.now() < this.#options.nextCAExpiryMs) return;
+    this.#useOptions(withoutExpiredAnchors(this.#options));
   }
 
   #watchCertificate(): void {
