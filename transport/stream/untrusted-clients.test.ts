@@ -93,7 +93,9 @@ describe('TLS peer verification in both directions', () => {
       issuer: NON_STRING_NAME,
       extensions: [CA_EXTENSION],
     });
-    const options = { serverName: 'raft.internal', readerCA: untrustedCA.pem };
+    const extensions = [extension(ALT_NAMES, der(0x30, der(0x82, 'raft.internal')))];
+    const member = trustedCA.issue({ extensions });
+    const options = { ...member, serverName: 'raft.internal', readerCA: untrustedCA.pem };
     const texts = await rejectionErrors({ ...own, cert: own.cert + added.cert }, options);
     expect(texts).toEqual(both('Host: raft.internal'));
   });
