@@ -88,6 +88,11 @@ export function parseCertificates(pem: string): X509Certificate[] {
   return (pem.match(PEM_CERTIFICATE) ?? []).map((text) => new X509Certificate(text));
 }
 
+/** True if a certificate begins but does not end, so that `parseCertificates` would skip it. */
+export function hasIncompleteCertificate(pem: string): boolean {
+  return /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----/.test(pem.replace(PEM_CERTIFICATE, ''));
+}
+
 /** The CAs for cluster members and for read-only clients. */
 export interface TrustedCAs {
   readonly members: readonly X509Certificate[];

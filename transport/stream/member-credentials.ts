@@ -17,6 +17,8 @@ const RECORD_HEADER_BYTES = 5;
 const HANDSHAKE_MARGIN_BYTES = 256;
 const SERVER_AUTH = '1.3.6.1.5.5.7.3.1';
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+/** The type of the TLS record with which a server aborts a handshake (RFC 8446, section 5.1). */
+const ALERT_RECORD = 21;
 
 /** The checks that members apply to the names in each other's certificates. */
 interface NameChecks {
@@ -34,7 +36,7 @@ interface MemberCredentials extends NameChecks {
 }
 
 interface TrialHandshake {
-  /** `'OK'`, OpenSSL's error code, or `null` if the handshake did not get that far. */
+  /** `'OK'`, OpenSSL's error code, `'HANDSHAKE_FAILURE'`, or `null` if there is no verdict. */
   readonly code: string | null;
   /** About how much a client with these credentials sends before it is authenticated. */
   readonly clientBytes: number;
@@ -71,7 +73,8 @@ function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
   const hello = Buffer.concat(sent.splice(0));
   serverWire.emit('data', hello);
   const reply = Buffer.concat(sent.splice(0));
-  clientWire.emit('data', reply);
+  if (reply[0] === ALERT_RECORD) result = 'HANDSHAKE_FAILURE';
+  else clientWire.emit('data', reply);
   for (const socket of [server, client]) socket.destroy();
   // After its first record, the ServerHello, the reply has what a client would send next: the same
   // chain, a signature and a Finished message.
@@ -80,6 +83,7 @@ function verifyInHandshake(context: tls.SecureContextOptions): TrialHandshake {
 }
 
 function remedyFor(code: string, { trustedCAs: { members } }: MemberCredentials): string {
+  if (code === 'HANDSHAKE_FAILURE') return 'use a key that TLS 1.3 supports, such as RSA or P-256';
   if (code === 'CERT_REVOKED') return 'issue a new certificate';
   if (code === 'INVALID_PURPOSE') return 'issue one for both server and client authentication';
   if (code === 'CRL_HAS_EXPIRED') return 'pass a current CRL';

@@ -1,3 +1,4 @@
+import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import tls from 'node:tls';
 import { inspect } from 'node:util';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -51,15 +52,36 @@ const daysLeft = (layer: TLSStreamLayer) =>
   Math.round((layer.certificateExpiry.getTime() - Date.now()) / 86_400_000);
 
 describe('loading TLS options', async () => {
+  const pkcs8 = { type: 'pkcs8', format: 'pem' } as const;
+  const ed25519Key = generateKeyPairSync('ed25519').privateKey.export(pkcs8);
+  const encryption = { cipher: 'aes-256-cbc', passphrase: 'secret' };
+  const encryptedKey = createPrivateKey(member.key).export({ ...pkcs8, ...encryption });
+
   it.each<[string, object, string]>([
     ['an unknown option', { servername: 'raft' }, 'did you mean serverName?'],
     ['allowedNames that is not a list', { allowedNames: 'raft' }, 'tls.allowedNames must be'],
     ['a path in place of a CRL', { crl: 'crl.pem' }, 'crl must be complete CRLs'],
     ['a truncated CRL', { crl: crl + otherCRL.slice(0, 90) }, 'crl must be complete CRLs'],
+    [
+      'a truncated CA bundle',
+      { ca: `${ca.pem}\n${otherCA.pem.slice(0, 90)}` },
+      'ca contains an incomplete',
+    ],
+    ['a key of another type', { key: ed25519Key }, 'key does not belong to the first certificate'],
+    ['swapped cert and key', { cert: member.key, key: member.cert }, 'cert and key are swapped'],
+    ['a path in place of cert', { cert: 'tls.crt' }, 'cert contains no PEM certificate'],
+    ['a path in place of key', { key: 'tls.key' }, 'key contains no PEM private key'],
+    ['a missing passphrase', { key: encryptedKey }, 'passphrase is missing or incorrect'],
+    [
+      'a wrong passphrase',
+      { key: encryptedKey, passphrase: 'x' },
+      'passphrase is missing or incorrect',
+    ],
     ['a revoked certificate', { ...revoked, crl }, 'CERT_REVOKED'],
     ['an expired CRL', { crl: expiredCRL }, 'CRL_HAS_EXPIRED'],
     ["only another CA's CRL", { crl: otherCRL }, 'UNABLE_TO_GET_CRL'],
     ['an expired certificate', await ca.member({ validDays: -1 }), 'has not expired'],
+    ['a curve that TLS 1.3 lacks', await ca.member({ curve: 'secp256k1' }), 'HANDSHAKE_FAILURE'],
     ['the wrong CA', { ca: otherCA.pem }, 'is signed by a configured CA'],
     ['the wrong name', { serverName: 'web' }, 'expected a certificate for web'],
     ['a client-only certificate', await ca.member({ usages: [CLIENT_AUTH] }), 'both server and'],

@@ -7,6 +7,7 @@ import {
   type Chain,
   certificateExpiry,
   type Expiry,
+  hasIncompleteCertificate,
   isSignedBy,
   nextCAExpiryMs,
   parseCertificates,
@@ -95,6 +96,9 @@ function assertCAs(name: string, ca: PEM | PEM[]): void {
         },
       );
     }
+    if (hasIncompleteCertificate(pemText(caCert))) {
+      throw invalidConfig(`${name} contains an incomplete certificate: check for a truncated file`);
+    }
   }
 }
 
@@ -104,6 +108,26 @@ function pemText(pem: PEM): string {
 
 function bundleText(pems: PEM | PEM[]): string {
   return [pems].flat().map(pemText).join('\n');
+}
+
+/** Names a common reason why `cert` or `key` cannot be read, which OpenSSL's errors do not. */
+function findPEMMistake({ cert, key, passphrase = '' }: TLSCredentials): string | null {
+  const hasCertificate = (pem: PEM) => pemText(pem).includes('CERTIFICATE-----');
+  const hasKey = (pem: PEM) => pemText(pem).includes('PRIVATE KEY-----');
+  const hint = '(pass the contents of a file, not its path)';
+  if (!hasCertificate(cert)) {
+    return hasKey(cert) && hasCertificate(key)
+      ? 'cert and key are swapped'
+      : `cert contains no PEM certificate ${hint}`;
+  }
+  if (!hasKey(key)) return `key contains no PEM private key ${hint}`;
+  if (!pemText(key).includes('ENCRYPTED')) return null;
+  try {
+    createPrivateKey({ key, passphrase });
+    return null;
+  } catch {
+    return 'key is encrypted, and passphrase is missing or incorrect';
+  }
 }
 
 /** Builds the TLS context for both directions. Throws if the credentials are invalid. */
@@ -127,7 +151,11 @@ function buildContext(
   };
   try {
     const chain = parseChain(pemText(cert), bundleText(ca));
-    createPrivateKey(passphrase === undefined ? key : { key, passphrase });
+    const privateKey = createPrivateKey(passphrase === undefined ? key : { key, passphrase });
+    // OpenSSL compares the two only if they are of the same type, such as RSA.
+    if (!chain.own.checkPrivateKey(privateKey)) {
+      throw new Error('key does not belong to the first certificate in cert');
+    }
     tls.createSecureContext(options);
     const expiry = lists.reduce(
       (first, list) => (list.expiry.timeMs < first.timeMs ? list.expiry : first),
@@ -136,9 +164,8 @@ function buildContext(
     return { context: options, chain, expiry };
   } catch (error) {
     const cause = simplifyTLSError(asError(error));
-    throw invalidConfig(`cert and key must be a matching PEM pair: ${cause.message}`, {
-      cause,
-    });
+    const reason = findPEMMistake(credentials) ?? cause.message;
+    throw invalidConfig(`cert and key must be a matching PEM pair: ${reason}`, { cause });
   }
 }
 
