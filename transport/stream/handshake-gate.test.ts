@@ -100,6 +100,15 @@ it('frees the slot of a client that hangs up during the handshake', async () => 
   expect(refusals()).toEqual(['Error: socket hang up']);
 });
 
+it('logs the TLS error, not the hang-up or the size, if a client does not speak TLS', async () => {
+  const { target, refusals } = await newLayer();
+  for (const size of [6, 2 * MAX_HANDSHAKE_BYTES]) {
+    await waitForClose(net.connect(target).end(Buffer.alloc(size, 9)));
+  }
+  await until(() => refusals().length === 2);
+  expect(refusals()).toEqual([expect.stringContaining('tls: '), expect.stringContaining('tls: ')]);
+});
+
 it.runIf(hasSecondAddress)("keeps a member's handshake while another host floods", async () => {
   const { layer, target, refusals } = await newLayer();
   const { near, far } = await connectByHand(target, member);

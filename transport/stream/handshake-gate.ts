@@ -106,7 +106,7 @@ class GatedStream extends Duplex implements Handshake {
       const text =
         `expected a TLS handshake of at most ${MAX_HANDSHAKE_BYTES} bytes, got a longer one: ` +
         'use a shorter certificate chain';
-      this.#refuse(new RaftError('ERR_TLS', text));
+      this.#refuseSoon(new RaftError('ERR_TLS', text));
       return false;
     }
     // A member sends its first request right behind the handshake.
@@ -168,7 +168,7 @@ class GatedStream extends Duplex implements Handshake {
 
   #onEnd(): void {
     if (this.#state === 'authenticated') this.push(null);
-    else if (this.#held === null) this.#refuse(socketError('ECONNRESET', 'socket hang up'));
+    else if (this.#held === null) this.#refuseSoon(socketError('ECONNRESET', 'socket hang up'));
   }
 
   #onSecured(socket: tls.TLSSocket): void {
@@ -180,6 +180,11 @@ class GatedStream extends Duplex implements Handshake {
     this.#gate.secured(socket);
     if (socket.destroyed) this.abort();
     else this.#state = 'authenticated';
+  }
+
+  /** TLS reports its errors asynchronously. If the last input caused one, that error is logged. */
+  #refuseSoon(error: Error): void {
+    systemClock.afterIO(() => this.#refuse(error));
   }
 
   #refuse(error: Error): void {
