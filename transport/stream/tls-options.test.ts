@@ -123,6 +123,13 @@ describe('loading TLS options', async () => {
     (await open({ ...member, allowedNames: ['another-member'] })).setCredentials(renewal);
   });
 
+  it('rejects a renewal that no longer matches the advertised host', async () => {
+    const layer = await newTLSStreamLayer('127.0.0.1:0', 'raft:1', member);
+    onTestFinished(() => layer.close());
+    const renewal = await ca.member({ names: ['web'] });
+    expect(() => layer.setCredentials(renewal)).toThrow('expected a certificate for raft');
+  });
+
   it('quotes no part of a key or passphrase', async () => {
     const layer = await open(member);
     const key = String(member.key);

@@ -26,8 +26,10 @@ describe('RequestServer with a hostile client', () => {
   it('disconnects a read-only client at the header of a large proposal', async () => {
     const { untrusted, send } = await serveUntrustedClient(async () => null);
     untrusted.origin = { kind: 'reader' };
-    await send(greeting, request(RequestKind.Propose, 'x'.repeat(5000)).subarray(0, 9));
+    const sent = send(greeting, request(RequestKind.Propose, 'x'.repeat(5000)).subarray(0, 9));
+    // Check before the virtual clock runs, because the stall timeout also closes the connection.
     expect(untrusted.isOpen).toBe(false);
+    await sent;
   });
 
   it('stops reading from a read-only client with 64 KiB of pending requests', async () => {
