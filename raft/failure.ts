@@ -79,3 +79,9 @@ export async function storeStep<T>(failure: string, work: () => T | PromiseLike<
 export function failureOf(error: Error, clock: Clock): NodeFailure {
   return { ...reasonOf(error), timeMs: clock.wallTime().getTime() };
 }
+
+/** The error with which the TLS layer closes a healthy connection after `setCredentials`. */
+export const TRUST_CHANGED = new RaftError(
+  'ERR_CONNECTION_LOST',
+  'connection closed to verify the peer again, because the TLS trust settings changed',
+);

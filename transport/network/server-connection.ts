@@ -7,14 +7,11 @@ import { RingBuffer } from '../../internal/ring-buffer.ts';
 import type { Clock } from '../../internal/time/clock.ts';
 import { runMicrotask } from '../../internal/time/microtask.ts';
 import { asError } from '../../raft/errors.ts';
+import { TRUST_CHANGED } from '../../raft/failure.ts';
 import { isHeartbeat, type RPCRequest } from '../../raft/ports/messages.ts';
 import { type PeerName, RPC, type RPCResponse } from '../../raft/ports/transport.ts';
 import type { Inbox } from '../inbox.ts';
-import {
-  type StreamConnection,
-  type StreamHandler,
-  TRUST_CHANGED,
-} from '../stream/stream-layer.ts';
+import type { StreamConnection, StreamHandler } from '../stream/stream-layer.ts';
 import type { TransportLimits } from '../transport-limits.ts';
 import type {
   ConnectionLimiter,

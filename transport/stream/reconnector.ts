@@ -1,6 +1,6 @@
 import type { Logger } from '../../internal/log/logger.ts';
 import type { Clock, TimerHandle } from '../../internal/time/clock.ts';
-import { TRUST_CHANGED } from './stream-layer.ts';
+import { TRUST_CHANGED } from '../../raft/failure.ts';
 import type { CheckedOptions } from './tls-options.ts';
 
 /** The time that one peer has to reconnect before the next is disconnected. */

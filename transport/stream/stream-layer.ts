@@ -160,12 +160,6 @@ export function guardedHandler(handler: StreamHandler, stream: StreamConnection)
   };
 }
 
-/** The error with which the TLS layer closes a healthy connection after `setCredentials`. */
-export const TRUST_CHANGED = new RaftError(
-  'ERR_CONNECTION_LOST',
-  'connection closed to verify the peer again, because the TLS trust settings changed',
-);
-
 /** True for a read-only client, whose certificate was issued by `readerCA`. */
 export function isReader(stream: StreamConnection): boolean {
   return stream.origin?.kind === 'reader';

@@ -447,3 +447,9 @@ it('advises stopping a diverged server before a snapshot overwrites it', () => {
 it('warns that an unreachable server may have a newer log than the survivor', () => {
   expect(adviceOf({ ...MINORITY, b: CONNECTION_REFUSED })).toContain('Check c first');
 });
+
+it('points to the certificates, not the network, if the leader fails a TLS handshake', () => {
+  const advice = adviceOf({ a: lost('dial tcp 10.0.0.3:7400: certificate revoked (CN=c)') });
+  expect(advice).toMatch(/^check the certificates, CAs and CRLs/);
+  expect(adviceOf({ a: lost('i/o timeout') })).not.toContain('certificates');
+});

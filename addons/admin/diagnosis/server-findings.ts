@@ -187,10 +187,12 @@ function availabilityProblem(cluster: ClusterView, server: ServerView): Problem 
       };
     case 'partitioned': {
       const reason = follower?.failure ? failureText(follower.failure) : 'no response';
+      const checkTLS = `check the certificates, CAs and CRLs of ${id} and the leader: see docs/operations/tls.md`;
       return {
         code: 'server-partitioned',
         cause: `${id} is running, but the leader cannot reach it: ${reason}.`,
         advice: [
+          ...(/certificate|\bCRL\b|\btls:/.test(reason) ? [checkTLS] : []),
           step(
             `unless ${id} has just started, check the network from the leader to ${address}`,
             ['check-links'],

@@ -1,12 +1,16 @@
 import type { PeerInput } from '../../core/input.ts';
 import type { Progress } from '../../core/state-parts.ts';
 import { ErrPipelineShutdown, hasCode } from '../../errors.ts';
-import { type Reason, reasonOf } from '../../failure.ts';
+import { type Reason, reasonOf, TRUST_CHANGED } from '../../failure.ts';
 
 /** Tracked separately, because a follower may respond to heartbeats but fail to accept entries. */
 type Traffic = 'heartbeats' | 'entries';
 
 const REJECTED = 'its responses are rejected: see the leader logs for the reason';
+
+/** A deliberate disconnection does not explain why the follower then fails to reconnect. */
+const isCause = (error: Error | undefined): boolean =>
+  error !== undefined && error !== TRUST_CHANGED;
 
 /** Keeps the first error of each follower since its last success: later ones hide the cause. */
 export class PeerFailures {
@@ -26,7 +30,10 @@ export class PeerFailures {
     const errors = [...(this.#errors.get(peer)?.values() ?? [])];
     // Prefer a remote error: a stopping follower sends its reason on one connection and just closes
     // the others.
-    const error = errors.find((candidate) => hasCode(candidate, 'ERR_REMOTE')) ?? errors[0];
+    const error =
+      errors.find((candidate) => hasCode(candidate, 'ERR_REMOTE')) ??
+      errors.find(isCause) ??
+      errors[0];
     if (error !== undefined) return reasonOf(error);
     if (peer.heartbeatFailures === 0) return null;
     return { code: '', summary: REJECTED, detail: '', entry: '' };
@@ -35,7 +42,7 @@ export class PeerFailures {
   #update(peer: Progress, traffic: Traffic, error: Error | undefined): void {
     const errors = this.#errors.get(peer);
     if (error === undefined) errors?.delete(traffic);
-    else if (error !== ErrPipelineShutdown && errors?.has(traffic) !== true) {
+    else if (error !== ErrPipelineShutdown && !isCause(errors?.get(traffic))) {
       this.#errors.set(peer, (errors ?? new Map<Traffic, Error>()).set(traffic, error));
     }
   }
