@@ -28,6 +28,9 @@ const PLATFORM_NEUTRAL = [
   '^addons/gossip/(core/|wire/(?!node-cipher)|messages|serf-|state-codec|tags)',
 ];
 
+/** Loaded in browsers too, but its types refer to those of `node:tls`. */
+const TLS_OPTIONS = '^transport/stream/read-tls-options\\.ts$';
+
 /** The simulator's invariants, and the helpers that they call. */
 const INVARIANTS = [
   '^testing/sim/invariants/',
@@ -134,7 +137,12 @@ export default {
     forbid(
       'platform-neutral',
       { path: PLATFORM_NEUTRAL },
-      { dependencyTypes: ['core', 'local'], pathNot: PLATFORM_NEUTRAL },
+      { dependencyTypes: ['core', 'local'], pathNot: [...PLATFORM_NEUTRAL, TLS_OPTIONS] },
+    ),
+    forbid(
+      'tls-options-load-anywhere',
+      { path: TLS_OPTIONS },
+      { dependencyTypesNot: ['type-only'], pathNot: PLATFORM_NEUTRAL },
     ),
     // An invariant that ran the code under test would share its bugs. Wire constants are exempt.
     forbid(

@@ -1,4 +1,5 @@
 // Imports nothing from Node.js at run time, because replicas also check their options in a browser.
+import type tls from 'node:tls';
 import { checkMethods, throwInvalidSecret } from '../../internal/checks.ts';
 import type { Logger } from '../../internal/log/logger.ts';
 import { isBytes } from '../../internal/type-guards.ts';
@@ -10,7 +11,58 @@ import {
   oneOf,
   type Validator,
 } from '../../internal/validators.ts';
-import type { PEM, TLSOptions } from './tls-options.ts';
+
+/** PEM text, as a string or as the bytes of a file. */
+export type PEM = string | Buffer;
+
+/** This member's certificate and key, and the certificate authorities (CAs) that it trusts. */
+export interface TLSCredentials {
+  /**
+   * The CAs that issue member certificates. The system trust store is not used. To trust an
+   * intermediate CA but not its siblings, pass it without its root.
+   */
+  readonly ca: PEM | PEM[];
+  /** This member's certificate, followed by any intermediate certificates. */
+  readonly cert: PEM;
+  /** The private key of the certificate. */
+  readonly key: PEM;
+  /** The passphrase of the private key, if it is encrypted. */
+  readonly passphrase?: string;
+  /**
+   * Certificate revocation lists (CRLs) signed by the CAs, concatenated or as an array. Once set,
+   * this option is required in every renewal; pass `[]` to disable revocation checking.
+   */
+  readonly crl?: PEM | PEM[];
+}
+
+/** Options for a {@link TLSStreamLayer}. */
+export interface TLSOptions extends TLSCredentials {
+  /**
+   * A name that every member's certificate must contain, such as `server.raft.internal`. It is
+   * checked on both incoming and outgoing connections. If unset, clients verify the host they
+   * dialed, and servers accept any certificate issued by `ca`.
+   */
+  readonly serverName?: string;
+  /**
+   * Restricts which certificates are accepted on incoming and outgoing connections. Pass a list of
+   * names, of which a certificate must match at least one, or a synchronous predicate. The peer is
+   * rejected if the predicate throws or returns anything but `true`, including a promise. Default:
+   * any certificate that satisfies `serverName` and `ca`.
+   */
+  readonly allowedNames?: readonly string[] | ((certificate: tls.PeerCertificate) => boolean);
+  /**
+   * The CAs for read-only clients, such as monitoring, which may only query status. They must be
+   * independent of `ca`: neither may have signed the other. `serverName` and `allowedNames` do not
+   * apply to these clients. If `crl` is set, it must also include a CRL from these CAs.
+   */
+  readonly readerCA?: PEM | PEM[];
+  /** The oldest TLS version to accept. Default `TLSv1.3`. */
+  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
+  /** The handshake timeout in milliseconds; must be positive. Default: 10,000. */
+  readonly handshakeTimeout?: number;
+  /** Logs rejected peers. Default: the node's logger. */
+  readonly logger?: Logger;
+}
 
 /** Checks that a value has the methods of a logger. */
 export const readLogger: Validator<Logger> = (name, value) => {

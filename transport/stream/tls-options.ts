@@ -16,7 +16,7 @@ import {
   trustAnchors,
 } from './certificates.ts';
 import { checkMemberCredentials, checkRenewedNames } from './member-credentials.ts';
-import { readTLS } from './read-tls-options.ts';
+import { type PEM, readTLS, type TLSCredentials, type TLSOptions } from './read-tls-options.ts';
 import { parseRevocationLists } from './revocation-lists.ts';
 import { simplifyTLSError } from './socket-connection.ts';
 
@@ -27,58 +27,6 @@ type MinVersion = 'TLSv1.2' | 'TLSv1.3';
 
 /** A member accepts and opens connections. A client, such as the CLI, only opens them. */
 export type TLSRole = 'member' | 'client';
-
-/** PEM text, as a string or as the bytes of a file. */
-export type PEM = string | Buffer;
-
-/** This member's certificate and key, and the certificate authorities (CAs) that it trusts. */
-export interface TLSCredentials {
-  /**
-   * The CAs that issue member certificates. The system trust store is not used. To trust an
-   * intermediate CA but not its siblings, pass it without its root.
-   */
-  readonly ca: PEM | PEM[];
-  /** This member's certificate, followed by any intermediate certificates. */
-  readonly cert: PEM;
-  /** The private key of the certificate. */
-  readonly key: PEM;
-  /** The passphrase of the private key, if it is encrypted. */
-  readonly passphrase?: string;
-  /**
-   * Certificate revocation lists (CRLs) signed by the CAs, concatenated or as an array. Once set,
-   * this option is required in every renewal; pass `[]` to disable revocation checking.
-   */
-  readonly crl?: PEM | PEM[];
-}
-
-/** Options for a {@link TLSStreamLayer}. */
-export interface TLSOptions extends TLSCredentials {
-  /**
-   * A name that every member's certificate must contain, such as `server.raft.internal`. It is
-   * checked on both incoming and outgoing connections. If unset, clients verify the host they
-   * dialed, and servers accept any certificate issued by `ca`.
-   */
-  readonly serverName?: string;
-  /**
-   * Restricts which certificates are accepted on incoming and outgoing connections. Pass a list of
-   * names, of which a certificate must match at least one, or a synchronous predicate. The peer is
-   * rejected if the predicate throws or returns anything but `true`, including a promise. Default:
-   * any certificate that satisfies `serverName` and `ca`.
-   */
-  readonly allowedNames?: readonly string[] | ((certificate: tls.PeerCertificate) => boolean);
-  /**
-   * The CAs for read-only clients, such as monitoring, which may only query status. They must be
-   * independent of `ca`: neither may have signed the other. `serverName` and `allowedNames` do not
-   * apply to these clients. If `crl` is set, it must also include a CRL from these CAs.
-   */
-  readonly readerCA?: PEM | PEM[];
-  /** The oldest TLS version to accept. Default `TLSv1.3`. */
-  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
-  /** The handshake timeout in milliseconds; must be positive. Default: 10,000. */
-  readonly handshakeTimeout?: number;
-  /** Logs rejected peers. Default: the node's logger. */
-  readonly logger?: Logger;
-}
 
 /** Requires a valid CA. Otherwise Node would trust any certificate from a system CA. */
 function assertCAs(name: string, ca: PEM | PEM[]): void {

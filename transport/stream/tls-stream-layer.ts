@@ -23,6 +23,7 @@ import { isMemberChain, isSignedBy, type TrustedCAs, watchExpiry } from './certi
 import { HandshakeGate } from './handshake-gate.ts';
 import { hostLookup } from './host-lookup.ts';
 import { describePeer, MAX_QUOTED_LENGTH, verifiedPeerCertificate } from './peer-certificate.ts';
+import type { TLSOptions } from './read-tls-options.ts';
 import { Reconnector, trustOf } from './reconnector.ts';
 import { joinHostPort, listenOn, splitHostPort } from './socket-address.ts';
 import {
@@ -36,13 +37,12 @@ import {
   buildServerContext,
   type CheckedOptions,
   resolveTLSOptions,
-  type TLSOptions,
   type TLSRole,
   updateTLSOptions,
   withoutExpiredAnchors,
 } from './tls-options.ts';
 
-export type { PEM, TLSCredentials, TLSOptions } from './tls-options.ts';
+export type { PEM, TLSCredentials, TLSOptions } from './read-tls-options.ts';
 
 /** Maximum concurrent handshakes; beyond that, the address with the most loses its oldest. */
 export const MAX_HANDSHAKES = 256;
