@@ -6,10 +6,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { TestCA } from '../../fixtures/certificates.ts';
 import { ATTACKS, type Credentials, type Request, type Response } from './messages.ts';
 
-const DEADLINE_MS = 88_000;
+const DEADLINE_MS = 150_000;
 const WRITERS = 64;
-const COST_ROUNDS = 7;
-const COST_RUN_MS = 800;
+const COST_ROUNDS = 31;
+const COST_RUN_MS = 300;
+const WARM_UP_MS = 4000;
 const FLOOD_RUN_MS = 4000;
 const MAX_REJOIN_MS = 10_000;
 const MIN_FLOOD_RATIO = 0.5;
@@ -102,7 +103,7 @@ async function meterCPU(cluster: Cluster): Promise<() => Promise<string>> {
 /** Alternates between the clusters, so that both see the same machine. */
 async function measureCost(gated: Cluster, ungated: Cluster, writers: number): Promise<void> {
   const rounds: { on: number; off: number }[] = [];
-  for (const cluster of [gated, ungated]) await write(cluster, writers, 1500);
+  for (const cluster of [gated, ungated]) await write(cluster, writers, WARM_UP_MS);
   const [gatedCPU, ungatedCPU] = [await meterCPU(gated), await meterCPU(ungated)];
   for (let round = 0; round < COST_ROUNDS; round += 1) {
     const { rate: on } = await write(gated, writers, COST_RUN_MS);
