@@ -13,7 +13,8 @@ export function hasSecret(text: string): boolean {
 }
 
 /** Quotes an address for an error message, unless it has a user name, a password or a query. */
-export function quoteAddress(address: string): string {
+export function quoteAddress(address: unknown): string {
+  if (typeof address !== 'string') return `a value of type ${typeof address}`;
   const isSecret = /[@?]/.test(address) || hasSecret(address);
   return isSecret ? REDACTED : JSON.stringify(address);
 }
