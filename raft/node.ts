@@ -438,4 +438,7 @@ export interface ObservationSink {
  * Decides which observations an observer gets; it must not block. It is declared as a method so
  * that a filter may name a more specific node type, as in `Observation<Raft>`. Go: `FilterFn`.
  */
-export type FilterFn = { filter(observation: Observation): boolean }['filter'];
+export type FilterFn = {
+  /** Returns true to send the observation to the observer. */
+  filter(observation: Observation): boolean;
+}['filter'];

@@ -72,7 +72,12 @@ export interface ClosableReader extends AsyncIterable<Uint8Array> {
  * iterable. When the library has finished with a reader, even an unread one, it calls the
  * iterator's `return()`, and then the reader's `close()` or `Symbol.asyncDispose` if it has one.
  */
-export interface OpenSnapshot<Reader = AsyncIterable<Uint8Array> & { close?(): unknown }> {
+export interface OpenSnapshot<
+  Reader = AsyncIterable<Uint8Array> & {
+    /** Releases the reader's resources. May return a promise. */
+    close?(): unknown;
+  },
+> {
   /** The metadata. */
   readonly meta: SnapshotMeta;
   /**
