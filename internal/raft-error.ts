@@ -60,6 +60,7 @@ export type RaftErrorCode =
   | 'ERR_PEER_ID_MISMATCH'
   // State machines
   | 'ERR_INVALID_FSM_RESULT'
+  | 'ERR_FROZEN_TIMESTAMP'
   | 'ERR_FSM_APPLY'
   | 'ERR_FSM_RESTORE'
   | 'ERR_MALFORMED_COMMAND'

@@ -3,6 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { pack, unpack } from 'msgpackr/pack';
 import { describe, expect, it } from 'vitest';
 import { fc, runs } from '../dev/fixtures/fast-check.ts';
+import { Timestamp } from '../internal/time/timestamp.ts';
 import { readItems, writeItems } from '../raft/typed/item-frames.ts';
 import { TimeSlices } from '../raft/typed/time-slicer.ts';
 import { msgpackCodec } from './msgpack-codec.ts';
@@ -108,6 +109,7 @@ describe('msgpackCodec', () => {
   it.each<[string, unknown]>([
     ['a Set', new Set()],
     ['a Map', new Map()],
+    ['a Timestamp; convert it with new Date(log.appendedAt)', new Timestamp(1, 2)],
     ['a Float64Array', new Float64Array(2)],
     ['an ArrayBuffer', new ArrayBuffer(2)],
     ['an Error', new Error('no')],

@@ -1,5 +1,8 @@
+import { deepStrictEqual } from 'node:assert';
+import { inspect } from 'node:util';
+import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
-import { sharedTimestamp, Timestamp, ZERO_TIME } from './timestamp.ts';
+import { frozenTimestamp, sharedTimestamp, Timestamp, ZERO_TIME } from './timestamp.ts';
 
 describe('Timestamp', () => {
   it('extends Date with nanoseconds and a zone offset (S200)', () => {
@@ -9,6 +12,10 @@ describe('Timestamp', () => {
     expect([moment.unixSeconds, moment.nanoseconds]).toEqual([1_700_000_000, 123_456_789]);
     expect(moment.zoneOffsetSeconds).toBe(3600);
     expect(new Timestamp(0, 0).zoneOffsetSeconds).toBeNull();
+  });
+
+  it('has working setters unless it is frozen', () => {
+    expect(new Timestamp(0, 0).setUTCMinutes(1, 2)).toBe(62_000);
   });
 
   it('distinguishes UTC from an offset of 0, as Go does', () => {
@@ -52,5 +59,60 @@ describe('sharedTimestamp', () => {
     sharedTimestamp(5, 7, null);
     const { unixSeconds, nanoseconds, zoneOffsetSeconds } = sharedTimestamp(...fields);
     expect([unixSeconds, nanoseconds, zoneOffsetSeconds]).toEqual(fields);
+  });
+});
+
+describe('frozenTimestamp', () => {
+  const ISO = '2023-11-14T22:13:20.123Z';
+  const original = () => new Timestamp(1_700_000_000, 123_456_789);
+
+  it('shares one copy in UTC among equal times', () => {
+    const stored = sharedTimestamp(5, 7, null);
+    const first = frozenTimestamp(stored);
+    expect(first).not.toBe(stored);
+    expect(frozenTimestamp(new Timestamp(5, 7, 3600))).toBe(first);
+    expect(frozenTimestamp(new Timestamp(5, 8, 3600))).toMatchObject({ zoneOffsetSeconds: null });
+    expect(frozenTimestamp(new Timestamp(5, 9)).nanoseconds).toBe(9);
+    expect(frozenTimestamp(new Timestamp(6, 9)).unixSeconds).toBe(6);
+    expect(frozenTimestamp(new Date(-1)).getTime()).toBe(-1);
+  });
+
+  it('rejects every setter and assignment', () => {
+    const time = frozenTimestamp(original());
+    const setters = Object.getOwnPropertyNames(Date.prototype).filter((key) => /^set/.test(key));
+    expect(setters).toContain('setUTCHours');
+    for (const name of setters) {
+      const message = expect.stringMatching(`${name}.*new Date`);
+      expect(() => Reflect.get(time, name).call(time, 1)).toThrow(
+        expect.objectContaining({ code: 'ERR_FROZEN_TIMESTAMP', message }),
+      );
+    }
+    expect(() => Object.assign(time, { nanoseconds: 0 })).toThrow(TypeError);
+    expect(time.toISOString()).toBe(ISO);
+  });
+
+  it('does not reuse a copy that was changed through Date.prototype', () => {
+    const stored = original();
+    Date.prototype.setTime.call(frozenTimestamp(stored), 7);
+    expect([stored.toISOString(), frozenTimestamp(stored).toISOString()]).toEqual([ISO, ISO]);
+  });
+
+  it.each<[string, (time: Date) => Date]>([
+    ['new Date', (time) => new Date(time)],
+    ['its constructor, as in date-fns', (time) => Reflect.construct(time.constructor, [+time])],
+    ['structuredClone', (time) => structuredClone({ time }).time],
+    ['msgpackr', (time) => unpack(pack({ time })).time],
+  ])('yields a writable Date when copied with %s', (_name, copyOf) => {
+    const copy = copyOf(frozenTimestamp(original()));
+    expect(copy.toISOString()).toBe(ISO);
+    expect(copy.setUTCHours(0, 0, 0, 0)).toBe(Date.UTC(2023, 10, 14));
+  });
+
+  it('prints and compares like any other date', () => {
+    const time = frozenTimestamp(original());
+    expect(JSON.stringify(time)).toBe(`"${ISO}"`);
+    expect(inspect(time)).toContain(ISO);
+    expect(time).toEqual(new Date(ISO));
+    deepStrictEqual(time, original());
   });
 });

@@ -1,7 +1,7 @@
 import { requireSync } from '../../internal/callbacks.ts';
 import { assertOptions } from '../../internal/checks.ts';
 import { copyForUser } from '../../internal/slab.ts';
-import { Timestamp } from '../../internal/time/timestamp.ts';
+import { frozenTimestamp, Timestamp } from '../../internal/time/timestamp.ts';
 import { hasMethod } from '../../internal/type-guards.ts';
 import type { NodeFailure } from '../node-status.ts';
 
@@ -64,7 +64,10 @@ export interface Log {
   readonly data: Uint8Array | null;
   /** Opaque bytes stored alongside the command, for middleware. An FSM gets `null` if empty. */
   readonly extensions: Uint8Array | null;
-  /** When the entry was appended, by the leader's clock; Go's zero time if unset. */
+  /**
+   * When the entry was appended, by the leader's clock; Go's zero time if unset. An FSM gets a frozen
+   * copy, which entries with equal times may share: see {@link Timestamp}.
+   */
   readonly appendedAt: Timestamp;
 }
 
@@ -128,17 +131,16 @@ export function copyCommand(data: Uint8Array | null): Uint8Array {
 /**
  * Copies an entry for the FSM, normalized to be identical on every server. Removes whatever depends
  * on the caller, transport or store: `Buffer` versus `Uint8Array`, `null` versus empty, the time
- * zone and extra fields.
+ * zone and extra fields. Consecutive copies with equal times share one frozen `appendedAt`.
  */
 export function copyLog({ index, term, type, data, extensions, appendedAt }: Log): AppliedLog {
-  const { unixSeconds, nanoseconds } = Timestamp.from(appendedAt);
   return {
     index,
     term,
     type,
     data: copyCommand(data),
     extensions: extensions?.length ? new Uint8Array(extensions) : null,
-    appendedAt: new Timestamp(unixSeconds, nanoseconds),
+    appendedAt: frozenTimestamp(appendedAt),
   };
 }
 

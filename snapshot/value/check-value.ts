@@ -1,5 +1,6 @@
 /** Validates a value before encoding, rejecting anything that msgpackr would not round-trip. */
 
+import { Timestamp } from '../../internal/time/timestamp.ts';
 import {
   BYTE_ARRAY_COST,
   BYTE_ORDER_MARK,
@@ -294,6 +295,9 @@ function checkedBigint(value: bigint): bigint {
 }
 
 function checkedDate(date: object): Date {
+  // Decoding would return a plain `Date`, without the nanoseconds.
+  if (date instanceof Timestamp)
+    throw new UnsupportedValue('a Timestamp; convert it with new Date(log.appendedAt)');
   assertNoExtraKeys(date, 0, 'a Date');
   const timeMs = Date.prototype.getTime.call(date);
   if (Number.isNaN(timeMs)) throw new UnsupportedValue('an invalid Date');

@@ -135,7 +135,7 @@ it('passes the state machine a command and an entry that share no memory with th
   const { fsm } = newFSM({
     apply(command: Uint8Array, { data, appendedAt }) {
       for (const bytes of [command, data]) buffers.push(bytes?.fill(0).buffer);
-      appendedAt.setTime(5);
+      Date.prototype.setTime.call(appendedAt, 5);
     },
     snapshot: () => [],
     async restore() {},

@@ -28,6 +28,7 @@ const plain = (...bytes: number[]): string => describeBytes(new Uint8Array(bytes
 class InspectingFSM implements CheckingFSM {
   readonly seen: unknown[] = [];
   readonly checked: string[] = [];
+  readonly times: Date[] = [];
 
   checkCommand(data: Uint8Array | null): void {
     this.checked.push(describeBytes(data));
@@ -41,7 +42,8 @@ class InspectingFSM implements CheckingFSM {
     this.seen.push([describeBytes(data), describeBytes(extensions), ...rest]);
     data?.fill(9);
     extensions?.fill(9);
-    appendedAt.setTime(7);
+    this.times.push(appendedAt);
+    expect(() => appendedAt.setTime(7)).toThrow('new Date(log.appendedAt)');
   }
 
   snapshot(): FSMSnapshot {
@@ -114,6 +116,10 @@ describe.each([InspectingFSM, InspectingBatchFSM])(
       cluster.connect();
       await node.start();
       await cluster.time.until(() => restarted.seen.length === 4, 'it has applied them again');
+      for (const { times } of [first, second, restarted]) expect(new Set(times).size).toBe(1);
+      // This bypasses the setters, but must not reach the log that the recovery reads.
+      for (const { times } of [first, second, restarted])
+        for (const time of times) Date.prototype.setTime.call(time, 7);
       for (const one of cluster.nodes) await one.stop();
       const { config, store, snaps, transport, id, address } = node;
       const servers = [{ id, address, suffrage: 0 as const }];
