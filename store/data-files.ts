@@ -22,8 +22,21 @@ export const FORMAT_KEY = 'format';
 /** Format identifiers, keyed by the function that opens the store. */
 export const STORE_FORMATS = {
   newWALStore: 'quorate wal 3',
-  newLMDBStore: 'quorate lmdb 2',
+  newLMDBStore: 'quorate lmdb 3',
 } as const;
+
+/** The LMDB store's format in 1.0.0-rc.2, without blocks. The first change to the log raises it. */
+const PREVIOUS_LMDB_FORMAT = 'quorate lmdb 2';
+
+/** The name of the function that opens a store. */
+export type Opener = keyof typeof STORE_FORMATS;
+
+/** Returns the function that opens a store in `format`, or `null` if this release has none. */
+export function openerOf(format: string | null): Opener | null {
+  if (format === STORE_FORMATS.newWALStore) return 'newWALStore';
+  const isLMDB = format === STORE_FORMATS.newLMDBStore || format === PREVIOUS_LMDB_FORMAT;
+  return isLMDB ? 'newLMDBStore' : null;
+}
 
 const MIN_FREE_BYTES = 1 << 20;
 /** Worst-case space amplification: a record one third of a page long may occupy a full page. */

@@ -2,7 +2,6 @@ import { copyBytes } from '../internal/bytes.ts';
 import { throwInvalid } from '../internal/checks.ts';
 import { crc32 } from '../internal/checksum/crc32.ts';
 import { RaftError } from '../internal/raft-error.ts';
-import { allocate } from '../internal/slab.ts';
 import { sharedTimestamp, Timestamp } from '../internal/time/timestamp.ts';
 import { isBytes, isDate } from '../internal/type-guards.ts';
 import { CORRUPTION_ADVICE } from '../raft/errors.ts';
@@ -17,16 +16,18 @@ export const KEY_BYTES = 8;
 export const RECORD_HEADER_BYTES = KEY_BYTES + 4;
 
 /** Size of the version byte and checksum that prefix every record. */
-const ENVELOPE_BYTES = 5;
-const LOG_HEADER_BYTES = 35;
+export const ENVELOPE_BYTES = 5;
 const CHECKSUM = 1;
-const TYPE = 5;
-const FLAGS = 6;
-const TERM = 7;
-const SECONDS = 15;
-const NANOSECONDS = 23;
-const ZONE = 27;
-const EXTENSIONS_LENGTH = 31;
+
+/** Size of an entry's fixed fields, which precede its extensions and data. Their offsets follow. */
+const FIELDS_BYTES = 30;
+const TYPE = 0;
+const FLAGS = 1;
+const TERM = 2;
+const SECONDS = 10;
+const NANOSECONDS = 18;
+const ZONE = 22;
+const EXTENSIONS_LENGTH = 26;
 
 const HAS_EXTENSIONS = 1;
 const HAS_DATA = 2;
@@ -37,11 +38,19 @@ export const TWO_TO_32 = 4_294_967_296;
 /** Lengths are 32-bit, which matches LMDB's own limit on value size. */
 const MAX_RECORD_BYTES = TWO_TO_32 - 1;
 
-/** Entries are identified by index, to avoid building a string on every read. */
-const nameOf = (what: string | number): string => (typeof what === 'number' ? `log ${what}` : what);
+/**
+ * What an error is about: a description, an entry's index, or a function that returns either. The
+ * last two avoid building a string on every read.
+ */
+export type Subject = string | number | (() => string | number);
 
-/** Creates an `ERR_STORE_CORRUPT` error. `what` is a description or an entry index. */
-export function corrupt(what: string | number, detail: string): RaftError {
+function nameOf(what: Subject): string {
+  if (typeof what === 'function') return nameOf(what());
+  return typeof what === 'number' ? `log ${what}` : what;
+}
+
+/** Creates an `ERR_STORE_CORRUPT` error. */
+export function corrupt(what: Subject, detail: string): RaftError {
   const text = `${nameOf(what)} is corrupt on disk: ${detail}; ${CORRUPTION_ADVICE}`;
   return new RaftError('ERR_STORE_CORRUPT', text);
 }
@@ -59,7 +68,8 @@ export function getUint32(bytes: Uint8Array, offset: number): number {
   return high * 65_536 + low;
 }
 
-function getInt64(bytes: Uint8Array, offset: number): number {
+/** Reverses {@link setInt64}. */
+export function getInt64(bytes: Uint8Array, offset: number): number {
   return (getUint32(bytes, offset) | 0) * TWO_TO_32 + getUint32(bytes, offset + 4);
 }
 
@@ -89,22 +99,29 @@ export interface KeyedRecord {
  * Writes version and checksum. The checksum includes the key, so that a record under a wrong key is
  * detected.
  */
-function writeEnvelope(
+export function writeEnvelope(
   record: Uint8Array,
   view: DataView,
   offset: number,
   end: number,
   keySum: number,
-) {
-  record[offset] = RECORD_VERSION;
-  view.setUint32(offset + CHECKSUM, crc32(record, offset + ENVELOPE_BYTES, end, keySum));
+  version = RECORD_VERSION,
+): void {
+  record[offset] = version;
+  const checksum = crc32(record, offset + ENVELOPE_BYTES, end, keySum);
+  view.setUint32(offset + CHECKSUM, checksum ^ (version - 1));
 }
 
 /**
- * Throws unless `record` has a supported version and a valid checksum. `keySum` is the checksum of
- * its key.
+ * Throws unless `record` has a version up to `maxVersion` and a valid checksum. `keySum` is the
+ * checksum of its key. Returns the version.
  */
-function checkEnvelope(record: Uint8Array, keySum: number, what: string | number): void {
+export function checkEnvelope(
+  record: Uint8Array,
+  keySum: number,
+  what: Subject,
+  maxVersion = RECORD_VERSION,
+): number {
   const version = record[0] ?? 0;
   if (version < RECORD_VERSION) throw corrupt(what, `invalid record version ${version}`);
   if (record.length < ENVELOPE_BYTES) {
@@ -118,13 +135,14 @@ function checkEnvelope(record: Uint8Array, keySum: number, what: string | number
     const expectedHex = stored.toString(16);
     throw corrupt(what, `expected checksum ${expectedHex}, got ${actualHex}`);
   }
-  if (version > RECORD_VERSION) {
+  if (version > maxVersion) {
     throw new RaftError(
       'ERR_STORE_VERSION',
       `${nameOf(what)} has record version ${version}, written by a newer release; ` +
-        `this release supports version ${RECORD_VERSION}`,
+        `this release supports version ${maxVersion}`,
     );
   }
+  return version;
 }
 
 /** Encodes a stable value: version, checksum, and a copy of the bytes. */
@@ -135,14 +153,13 @@ export function encodeValue(key: Uint8Array, value: Uint8Array): KeyedRecord {
   return { key: copyBytes(key), record };
 }
 
-function recordSizeBytes(log: Log): number {
-  return LOG_HEADER_BYTES + (log.extensions?.length ?? 0) + (log.data?.length ?? 0);
-}
-
 const isBytesOrNull = (value: unknown): boolean => value === null || isBytes(value);
 
-/** Validates an entry before anything is written, since untyped callers can pass any value. */
-function checkEncodable(log: Log): void {
+/**
+ * Returns the size of an entry's body: its fixed fields, extensions and data. Throws
+ * `ERR_INVALID_ARGUMENT` for an invalid entry, since untyped callers can pass any value.
+ */
+export function bodyBytes(log: Log): number {
   const { type, data, extensions, appendedAt } = log;
   if (!isLogType(type)) throwInvalid(`type of log ${log.index}`, 'a LogType', type);
   if (!isBytesOrNull(data)) throwInvalid(`data of log ${log.index}`, 'bytes or null', data);
@@ -151,12 +168,16 @@ function checkEncodable(log: Log): void {
   if (!isDate(appendedAt) || Number.isNaN(appendedAt.getTime())) {
     throwInvalid(`appendedAt of log ${log.index}`, 'a valid Date', appendedAt);
   }
-  if (recordSizeBytes(log) > MAX_RECORD_BYTES) {
-    throwInvalid(`log ${log.index}`, `${MAX_RECORD_BYTES} bytes or less`, recordSizeBytes(log));
+  const sizeBytes = FIELDS_BYTES + (extensions?.length ?? 0) + (data?.length ?? 0);
+  const recordBytes = ENVELOPE_BYTES + sizeBytes;
+  if (recordBytes > MAX_RECORD_BYTES) {
+    throwInvalid(`log ${log.index}`, `${MAX_RECORD_BYTES} bytes or less`, recordBytes);
   }
+  return sizeBytes;
 }
 
-function writeRecord(log: Log, bytes: Uint8Array, view: DataView, offset: number): number {
+/** Writes an entry's body at `offset`, and returns the end offset. */
+export function writeBody(log: Log, bytes: Uint8Array, view: DataView, offset: number): number {
   const { extensions, data } = log;
   const appendedAt = Timestamp.from(log.appendedAt);
   const zone = appendedAt.zoneOffsetSeconds;
@@ -172,7 +193,7 @@ function writeRecord(log: Log, bytes: Uint8Array, view: DataView, offset: number
   view.setUint32(offset + NANOSECONDS, appendedAt.nanoseconds);
   view.setInt32(offset + ZONE, zone ?? 0);
   view.setUint32(offset + EXTENSIONS_LENGTH, extensions?.length ?? 0);
-  let end = offset + LOG_HEADER_BYTES;
+  let end = offset + FIELDS_BYTES;
   if (extensions !== null) {
     bytes.set(extensions, end);
     end += extensions.length;
@@ -189,8 +210,7 @@ function writeRecord(log: Log, bytes: Uint8Array, view: DataView, offset: number
  * for an invalid entry.
  */
 export function entryBytes(log: Log): number {
-  checkEncodable(log);
-  return RECORD_HEADER_BYTES + recordSizeBytes(log);
+  return RECORD_HEADER_BYTES + ENVELOPE_BYTES + bodyBytes(log);
 }
 
 /**
@@ -206,7 +226,7 @@ export function writeEntry(
 ): number {
   const start = offset + RECORD_HEADER_BYTES;
   setInt64(view, offset, log.index);
-  const end = writeRecord(log, bytes, view, start);
+  const end = writeBody(log, bytes, view, start + ENVELOPE_BYTES);
   view.setUint32(offset + KEY_BYTES, end - start);
   writeEnvelope(bytes, view, start, end, crc32(bytes, offset, offset + KEY_BYTES, seed));
   return end;
@@ -216,26 +236,15 @@ const scratchKey = new Uint8Array(KEY_BYTES);
 const scratchKeyView = new DataView(scratchKey.buffer);
 
 /** The checksum of an entry's index, as {@link writeEntry} computes it. */
-function keyChecksum(index: number, seed: number): number {
+export function keyChecksum(index: number, seed: number): number {
   setInt64(scratchKeyView, 0, index);
   return crc32(scratchKey, 0, KEY_BYTES, seed);
 }
 
 /** Encodes an entry as a key and record. Throws `ERR_INVALID_ARGUMENT` for an invalid entry. */
 export function encodeLog(log: Log): KeyedRecord {
-  return encodeLogInto(log, new Uint8Array(entryBytes(log)));
-}
-
-/**
- * Like {@link encodeLog}, but faster because small entries share a buffer. Unsuitable for
- * IndexedDB, which would store the whole buffer with each record.
- */
-export function encodeLogPooled(log: Log): KeyedRecord {
-  return encodeLogInto(log, allocate(entryBytes(log)));
-}
-
-function encodeLogInto(log: Log, bytes: Uint8Array): KeyedRecord {
-  writeEntry(log, bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0, 0);
+  const bytes = new Uint8Array(entryBytes(log));
+  writeEntry(log, bytes, new DataView(bytes.buffer), 0, 0);
   return { key: bytes.subarray(0, KEY_BYTES), record: bytes.subarray(RECORD_HEADER_BYTES) };
 }
 
@@ -248,31 +257,48 @@ function encodeLogInto(log: Log, bytes: Uint8Array): KeyedRecord {
  */
 export function decodeRecord(index: number, record: Uint8Array, seed = 0, take = plainView): Log {
   checkEnvelope(record, keyChecksum(index, seed), index);
-  if (record.length < LOG_HEADER_BYTES) {
-    throw corrupt(index, `expected ${LOG_HEADER_BYTES} bytes or more, got ${record.length}`);
+  const minBytes = ENVELOPE_BYTES + FIELDS_BYTES;
+  if (record.length < minBytes) {
+    throw corrupt(index, `expected ${minBytes} bytes or more, got ${record.length}`);
   }
-  const type = recordType(record);
-  const flags = record[FLAGS] ?? 0;
+  return decodeBody(index, record, ENVELOPE_BYTES, record.length, take);
+}
+
+/** Decodes the body from `start` to `end` of a verified record; see {@link decodeRecord}. */
+export function decodeBody(
+  index: number,
+  record: Uint8Array,
+  start: number,
+  end: number,
+  take = plainView,
+): Log {
+  const type = record[start + TYPE] ?? 0;
+  const flags = record[start + FLAGS] ?? 0;
   if (!isLogType(type)) throw corrupt(index, `unknown entry type ${logTypeToString(type)}`);
   if ((flags & ~KNOWN_FLAGS) !== 0) throw corrupt(index, `unknown flags ${flags}`);
-  const term = getInt64(record, TERM);
+  const term = getInt64(record, start + TERM);
   if (!Number.isSafeInteger(term) || term < 0) throw corrupt(index, `term ${term} is out of range`);
-  const dataStart = LOG_HEADER_BYTES + getUint32(record, EXTENSIONS_LENGTH);
-  if (dataStart > record.length) throw corrupt(index, 'extensions exceed the record length');
-  const zone = (flags & IN_UTC) === 0 ? getUint32(record, ZONE) | 0 : null;
+  const fieldsEnd = start + FIELDS_BYTES;
+  const dataStart = fieldsEnd + getUint32(record, start + EXTENSIONS_LENGTH);
+  if (dataStart > end) throw corrupt(index, 'extensions exceed the record length');
+  const zone = (flags & IN_UTC) === 0 ? getUint32(record, start + ZONE) | 0 : null;
   return {
     index,
     term,
     type,
-    extensions: (flags & HAS_EXTENSIONS) === 0 ? null : take(record, LOG_HEADER_BYTES, dataStart),
-    data: (flags & HAS_DATA) === 0 ? null : take(record, dataStart, record.length),
-    appendedAt: sharedTimestamp(getInt64(record, SECONDS), getUint32(record, NANOSECONDS), zone),
+    extensions: (flags & HAS_EXTENSIONS) === 0 ? null : take(record, fieldsEnd, dataStart),
+    data: (flags & HAS_DATA) === 0 ? null : take(record, dataStart, end),
+    appendedAt: sharedTimestamp(
+      getInt64(record, start + SECONDS),
+      getUint32(record, start + NANOSECONDS),
+      zone,
+    ),
   };
 }
 
 /** Returns a record's entry type, without verifying the checksum. */
 export function recordType(record: Uint8Array): number {
-  return record[TYPE] ?? 0;
+  return record[ENVELOPE_BYTES + TYPE] ?? 0;
 }
 
 /** Returns a plain `Uint8Array` view; `subarray` on a `Buffer` would return another `Buffer`. */

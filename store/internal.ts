@@ -14,6 +14,7 @@ export {
   hasSegments,
   LOCK_FILE,
   nullIfMissing,
+  openerOf,
   RESET_MARKER_FILE,
   STORE_FORMATS,
 } from './data-files.ts';
@@ -31,6 +32,7 @@ export { openError, readError, writeError } from './lmdb/lmdb-errors.ts';
 export type { LMDBFile } from './lmdb/lmdb-file.ts';
 export { decodeSummary } from './lmdb/log-summary.ts';
 export { PageReader } from './lmdb/page-reader.ts';
+export { type StoredBlock, storedBlocks } from './lmdb/stored-blocks.ts';
 export { LOCK_SUFFIX, listMapFiles, mapFileName, newestMapFile } from './map-files.ts';
 export type { SegmentEnd } from './stable-keys.ts';
 export { dataBytes } from './store-telemetry.ts';

@@ -16,6 +16,8 @@ import {
   DATA_FILE,
   extendFile,
   FORMAT_KEY,
+  type Opener,
+  openerOf,
   STORE_FORMATS,
 } from '../data-files.ts';
 import { DirectoryLock } from '../directory-lock.ts';
@@ -50,9 +52,6 @@ const SETTINGS = {
 
 type Bytes = Database<Uint8Array, Uint8Array>;
 type Root = RootDatabase<Uint8Array, Uint8Array>;
-
-/** The name of the function that opens a store, which identifies its format. */
-type Opener = keyof typeof STORE_FORMATS;
 
 /** Reads a numeric field from lmdb-js's loosely typed statistics. */
 export function readStatistic(stats: object, name: string): number {
@@ -137,10 +136,10 @@ async function checkFormat(root: Root, path: string, opener: Opener): Promise<vo
     return;
   }
   const format = utf8ToString(found);
-  if (format === expected) return;
-  for (const [other, name] of Object.entries(STORE_FORMATS)) {
-    if (format !== name) continue;
-    throw new RaftError('ERR_STORE_FORMAT', `wrong store type: open it with ${other}`);
+  const actual = openerOf(format);
+  if (actual === opener) return;
+  if (actual !== null) {
+    throw new RaftError('ERR_STORE_FORMAT', `wrong store type: open it with ${actual}`);
   }
   throw new RaftError('ERR_STORE_FORMAT', `unrecognized store format ${JSON.stringify(format)}`);
 }

@@ -29,6 +29,7 @@ export interface BinaryDatabase {
     readonly reverse?: boolean;
     readonly limit?: number;
   }): Iterable<Uint8Array>;
+  getStats(): object;
   put(key: Uint8Array, value: Uint8Array): unknown;
   remove(key: Uint8Array): unknown;
 }

@@ -116,7 +116,8 @@ describe('LMDBStore', () => {
     for (let time = 0; time < 2; time += 1) {
       const { data } = store.getLog(7);
       expect(data).toEqual(new Uint8Array(100));
-      expect(data?.buffer.byteLength).toBeLessThan(1000);
+      // Small copies share a slab of 8 KiB, but must not keep the block of 40 kB alive.
+      expect(data?.buffer.byteLength).toBeLessThanOrEqual(8192);
       data?.fill(9);
     }
     expect(store.getLogRange(6, 8, 1e6).map(({ data }) => data?.[0])).toEqual([0, 0, 0]);
@@ -227,7 +228,7 @@ describe('opening an LMDBStore', () => {
 
   it('reports the index of a corrupt record and still reads the others', async () => {
     const store = await openStore();
-    await store.storeLogs(entries(1, 3));
+    for (const log of entries(1, 3)) await store.storeLog(log);
     await store.setUint64(KEY_CURRENT_TERM, 5);
     await store.close();
     await tamper('logs', (db) => db.put(encodeUint64(2), new Uint8Array(60).fill(1)));

@@ -1,13 +1,14 @@
 import { utf8, utf8ToString } from '../../internal/bytes.ts';
-import { isTracked } from '../../raft/ports/log.ts';
+import { allocate } from '../../internal/slab.ts';
 import {
   corrupt,
   decodeUint64,
   decodeValue,
-  encodeUint64,
   encodeValue,
   type KeyedRecord,
+  setInt64,
 } from '../entry-codec.ts';
+import { type IndexRange, includes, union } from './index-ranges.ts';
 
 /**
  * Log metadata that lets a node start without scanning the log. Stored in the root database, whose
@@ -16,39 +17,57 @@ import {
 export interface LogSummary {
   /** The commit index at the time of the last append. */
   readonly commitIndex: number;
-  /** The indexes of entries that match {@link isTracked}, in ascending order. */
+  /**
+   * The indexes in the log: one range, unless the log has gaps. The blocks have no say in this, so
+   * a corrupt block cannot pass for a gap. Empty in a summary that 1.0.0-rc.2 wrote.
+   */
+  readonly ranges: readonly IndexRange[];
+  /** The indexes of entries that match `isTracked`, in ascending order. */
   readonly tracked: readonly number[];
 }
 
-/** One transaction: deletes the entries from `min` to `max`, then stores others. */
-export interface LogChange {
-  readonly min: number;
-  readonly max: number;
-  /** The types of the stored entries, by index. */
-  readonly stored: ReadonlyMap<number, number>;
-  readonly commitIndex: number;
-}
-
+const INTEGER_BYTES = 8;
 const COMMIT_KEY = utf8('commit');
 
-export const EMPTY_SUMMARY: LogSummary = { commitIndex: 0, tracked: [] };
+export const EMPTY_SUMMARY: LogSummary = { commitIndex: 0, ranges: [], tracked: [] };
 
-/** Returns the summary after a change, reusing the `tracked` array if it is unchanged. */
-export function summaryAfter(before: LogSummary, change: LogChange): LogSummary {
-  const { min, max, stored } = change;
-  const kept = before.tracked.filter((index) => (index < min || index > max) && !stored.has(index));
-  const added: number[] = [];
-  for (const [index, type] of stored) if (isTracked(type)) added.push(index);
-  const isSame = added.length === 0 && kept.length === before.tracked.length;
+/**
+ * Returns the summary after a change, reusing the `tracked` array if it is unchanged.
+ *
+ * @param kept the entries that the change neither deletes nor overwrites
+ * @param added the summary of the entries that it stores
+ */
+export function summaryAfter(
+  before: LogSummary,
+  kept: readonly IndexRange[],
+  added: LogSummary,
+): LogSummary {
+  const tracked = before.tracked.filter((index) => includes(kept, index));
+  const isSame = added.tracked.length === 0 && tracked.length === before.tracked.length;
   return {
-    commitIndex: stored.size > 0 ? change.commitIndex : before.commitIndex,
-    tracked: isSame ? before.tracked : [...kept, ...added].sort((a, b) => a - b),
+    commitIndex: added.ranges.length > 0 ? added.commitIndex : before.commitIndex,
+    ranges: union(kept, added.ranges),
+    tracked: isSame ? before.tracked : [...tracked, ...added.tracked].sort((a, b) => a - b),
   };
+}
+
+/** The commit index and the ranges share a record, because every append changes both. */
+function encodeCommit({ commitIndex, ranges }: LogSummary): KeyedRecord {
+  const bytes = allocate(INTEGER_BYTES * (1 + 2 * ranges.length));
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  setInt64(view, 0, commitIndex);
+  let offset = INTEGER_BYTES;
+  for (const { first, last } of ranges) {
+    setInt64(view, offset, first);
+    setInt64(view, offset + INTEGER_BYTES, last);
+    offset += 2 * INTEGER_BYTES;
+  }
+  return encodeValue(COMMIT_KEY, bytes);
 }
 
 /** Encodes a summary. The tracked list can be long, so it is omitted if `stored` already has it. */
 export function encodeSummary(summary: LogSummary, stored: LogSummary | null): KeyedRecord[] {
-  const commit = encodeValue(COMMIT_KEY, encodeUint64(summary.commitIndex));
+  const commit = encodeCommit(summary);
   if (summary.tracked === stored?.tracked) return [commit];
   return [commit, encodeValue(utf8('tracked'), utf8(JSON.stringify(summary.tracked)))];
 }
@@ -65,8 +84,16 @@ export function decodeSummary(recordOf: (key: string) => Uint8Array | undefined)
     if (record === undefined) throw corrupt(what, `the key "${key}" is missing`);
     return decodeValue(utf8(key), record, what);
   };
+  const commit = read('commit', 'the commit index');
+  const integerAt = (offset: number): number =>
+    decodeUint64(commit.subarray(offset, offset + INTEGER_BYTES), 'the commit index');
+  const ranges: IndexRange[] = [];
+  for (let offset = INTEGER_BYTES; offset < commit.length; offset += 2 * INTEGER_BYTES) {
+    ranges.push({ first: integerAt(offset), last: integerAt(offset + INTEGER_BYTES) });
+  }
   return {
-    commitIndex: decodeUint64(read('commit', 'the commit index'), 'the commit index'),
+    commitIndex: integerAt(0),
+    ranges,
     tracked: JSON.parse(utf8ToString(read('tracked', 'the list of tracked indexes'))),
   };
 }

@@ -1,0 +1,251 @@
+import { utf8, utf8ToString } from '../../internal/bytes.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import { collectRange } from '../arguments.ts';
+import { FORMAT_KEY, STORE_FORMATS } from '../data-files.ts';
+import { corrupt, decodeUint64, encodeUint64, setInt64 } from '../entry-codec.ts';
+import {
+  type IndexRange,
+  includes,
+  intersect,
+  pushRange,
+  rangeOf,
+  subtract,
+} from './index-ranges.ts';
+import { type LMDBEnvironment, readStatistic } from './lmdb-environment.ts';
+import { type BinaryDatabase, readBinary, readError } from './lmdb-errors.ts';
+import { type Batch, describeBlock, encodeBatch, LogBlock } from './log-block.ts';
+import {
+  decodeSummary,
+  EMPTY_SUMMARY,
+  encodeSummary,
+  type LogSummary,
+  summaryAfter,
+} from './log-summary.ts';
+
+type KeyRange = Parameters<BinaryDatabase['getKeys']>[0];
+
+const FORMAT = { key: utf8(FORMAT_KEY), record: utf8(STORE_FORMATS.newLMDBStore) };
+
+/** The key of a lookup, which lmdb-js copies before it returns. */
+const lookupKey = encodeUint64(0);
+const lookupKeyView = new DataView(lookupKey.buffer);
+
+/**
+ * The log of an LMDB store: blocks of entries, and a summary that says which indexes exist.
+ *
+ * - A block's key is its last index, and blocks never overlap. An entry is therefore in the first
+ *   block whose key is at or after its index.
+ * - Every entry in a block is in the log, except that the first block may start with entries that
+ *   compaction has deleted. Compaction therefore neither reads nor writes a block.
+ *
+ * The caller must let each write settle before it starts the next, and must not write again after a
+ * failure.
+ */
+export class BlockLog {
+  readonly #environment: LMDBEnvironment;
+  #summary: LogSummary;
+  #hasCurrentFormat: boolean;
+  /** The block that was read last. */
+  #cached: LogBlock | null = null;
+  /**
+   * The entries that an unconfirmed transaction keeps, if it removes any. LMDB shows a transaction
+   * to readers shortly before it reports success, and may also show one that failed a later check.
+   */
+  #keptByPendingWrite: readonly IndexRange[] | null = null;
+
+  /** Reads the summary and the keys at both ends of the log, but no block. */
+  constructor(environment: LMDBEnvironment) {
+    this.#environment = environment;
+    const format = this.#rootRecord(FORMAT_KEY) ?? new Uint8Array();
+    this.#hasCurrentFormat = utf8ToString(format) === STORE_FORMATS.newLMDBStore;
+    this.#summary = this.#readSummary();
+  }
+
+  get summary(): LogSummary {
+    return this.#summary;
+  }
+
+  /** The first index, or 0 if the log is empty. */
+  get first(): number {
+    return this.#summary.ranges[0]?.first ?? 0;
+  }
+
+  /** The last index, or 0 if the log is empty. */
+  get last(): number {
+    return this.#summary.ranges.at(-1)?.last ?? 0;
+  }
+
+  /** Returns an entry, or `undefined` if it is not in the log. */
+  get(index: number): Log | undefined {
+    this.#startRead();
+    return this.#find(index);
+  }
+
+  /** Returns a range of entries; see {@link collectRange}. */
+  getRange(first: number, last: number, maxBytes: number): Log[] | undefined {
+    this.#startRead();
+    return collectRange(first, last, maxBytes, (index) => this.#find(index));
+  }
+
+  /** Deletes a range, which may be empty, and stores a batch, in one transaction. */
+  async replace(deleted: IndexRange, batch: Batch, commitIndex: number): Promise<void> {
+    const before = this.#summary;
+    const { logs, root } = this.#environment;
+    const isAppend = deleted.first > deleted.last && (batch.ranges[0]?.first ?? 0) > this.last;
+    // Appends rely on the owner check in `commit`. Other writes read first, or may not commit.
+    if (!isAppend) this.#environment.checkOwner();
+    const replaced = isAppend ? [] : [deleted, ...batch.ranges];
+    const kept = replaced.reduce(subtract, before.ranges);
+    if (kept === before.ranges && batch.blocks.length === 0) return;
+
+    const added = { commitIndex, ranges: batch.ranges, tracked: batch.tracked };
+    const after = summaryAfter(before, kept, added);
+    const metadata = encodeSummary(after, this.last === 0 ? null : before);
+    if (!this.#hasCurrentFormat) metadata.push(FORMAT);
+    let removedKeys: readonly Uint8Array[] = [];
+    let { blocks } = batch;
+    if (!isAppend) {
+      const cut = this.#blocksToCut(kept, after);
+      const rest = cut.flatMap((block) =>
+        intersect(kept, block).flatMap((part) => block.entries(part)),
+      );
+      blocks = [...encodeBatch(rest).blocks, ...blocks];
+      removedKeys = [
+        ...replaced.flatMap((range) => this.#keysIn(range)),
+        ...cut.map(({ last }) => encodeUint64(last)),
+      ];
+      this.#keptByPendingWrite = kept;
+    }
+    await this.#environment.commit(() => {
+      for (const key of removedKeys) logs.remove(key);
+      for (const { key, record } of blocks) logs.put(key, record);
+      for (const { key, record } of metadata) root.put(key, record);
+    }, blocks);
+    this.#summary = after;
+    this.#hasCurrentFormat = true;
+    if (!isAppend) this.#cached = null;
+    this.#keptByPendingWrite = null;
+  }
+
+  /** Reads and verifies the blocks that a write keeps only in part, and must therefore rewrite. */
+  #blocksToCut(kept: readonly IndexRange[], after: LogSummary): LogBlock[] {
+    const cut = new Map<number, LogBlock>();
+    const add = (index: number): void => {
+      const block = this.#readBlock(index);
+      if (block === undefined) throw this.#missingBlock(index);
+      cut.set(block.last, block);
+    };
+    for (const { first, last } of kept) {
+      if (this.#sharesBlockWithNext(last)) add(last);
+      if (first === after.ranges[0]?.first) continue;
+      // A block that is no longer the first must drop the entries that compaction left in it.
+      if (first === this.first || this.#sharesBlockWithNext(first - 1)) add(first);
+    }
+    return [...cut.values()];
+  }
+
+  #sharesBlockWithNext(index: number): boolean {
+    return includes(this.#summary.ranges, index) && this.#keyAtOrAfter(index) !== index;
+  }
+
+  /** Ensures that one read never combines entries from before and after a pending write. */
+  #startRead(): void {
+    if (this.#keptByPendingWrite !== null) this.#cached = null;
+  }
+
+  #find(index: number): Log | undefined {
+    if (!Number.isInteger(index) || !includes(this.#summary.ranges, index)) return undefined;
+    const cached = this.#cached;
+    if (cached !== null && index >= cached.first && index <= cached.last)
+      return cached.entry(index);
+    const block = this.#readBlock(index);
+    if (block === undefined) {
+      if (includes(this.#keptByPendingWrite ?? this.#summary.ranges, index)) {
+        throw this.#missingBlock(index);
+      }
+      return undefined;
+    }
+    if (block.first < block.last) this.#cached = block;
+    return block.entry(index);
+  }
+
+  /** Reads and verifies the block that holds `index`. Returns `undefined` if no block does. */
+  #readBlock(index: number): LogBlock | undefined {
+    // A lookup is much cheaper than a cursor, and it finds every block of one entry.
+    const exact = this.#blockRecord(index);
+    const key = exact === undefined ? this.#keyAtOrAfter(index) : index;
+    if (key === undefined) return undefined;
+    const record = exact ?? this.#blockRecord(key);
+    if (record === undefined) return undefined;
+    const block = new LogBlock(key, record, () => this.#describe(index, key));
+    return block.first <= index ? block : undefined;
+  }
+
+  #missingBlock(index: number): Error {
+    return corrupt(index, 'its block is missing, or has a corrupt key');
+  }
+
+  /** Names the block that should hold `index`, without trusting its content. */
+  #describe(index: number, key: number): string {
+    const previous = this.#firstKey({ start: encodeUint64(index - 1), reverse: true }) ?? 0;
+    const start = rangeOf(this.#summary.ranges, index)?.first ?? index;
+    return describeBlock({ first: Math.max(previous + 1, start), last: key });
+  }
+
+  #readSummary(): LogSummary {
+    const last = this.#firstKey({ reverse: true }, 'the last key of the log');
+    if (last === undefined) return EMPTY_SUMMARY;
+    const summary = decodeSummary((key) => this.#rootRecord(key));
+    const expected = summary.ranges.at(-1)?.last;
+    if (expected === undefined) return { ...summary, ranges: this.#rangesOfRecords(last) };
+    if (last === expected) return summary;
+    throw corrupt('the last key of the log', `expected ${expected}, got ${last}`);
+  }
+
+  /** Finds the indexes of a log that 1.0.0-rc.2 wrote, with one key per entry. */
+  #rangesOfRecords(last: number): IndexRange[] {
+    const first = this.#firstKey({}, 'the first key of the log') ?? last;
+    const count = readStatistic(this.#environment.logs.getStats(), 'entryCount');
+    if (count === last - first + 1) return [{ first, last }];
+    const ranges: IndexRange[] = [];
+    for (const key of this.#keys({})) {
+      const index = decodeUint64(key, 'a log key');
+      pushRange(ranges, index, index);
+    }
+    return ranges;
+  }
+
+  #rootRecord(key: string): Uint8Array | undefined {
+    const { root, path } = this.#environment;
+    return readBinary(root, utf8(key), `the key "${key}"`, path);
+  }
+
+  #blockRecord(key: number): Uint8Array | undefined {
+    const { logs, path } = this.#environment;
+    setInt64(lookupKeyView, 0, key);
+    return readBinary(logs, lookupKey, `log ${key}`, path);
+  }
+
+  #keyAtOrAfter(index: number): number | undefined {
+    return this.#firstKey({ start: encodeUint64(index) });
+  }
+
+  #firstKey(range: KeyRange, what = 'a log key'): number | undefined {
+    const [key] = this.#keys({ ...range, limit: 1 });
+    return key === undefined ? undefined : decodeUint64(key, what);
+  }
+
+  #keysIn({ first, last }: IndexRange): Uint8Array[] {
+    if (first > last) return [];
+    return this.#keys({ start: encodeUint64(first), end: encodeUint64(last + 1) });
+  }
+
+  #keys(range: KeyRange): Uint8Array[] {
+    const { logs, path } = this.#environment;
+    try {
+      return [...logs.getKeys(range)];
+    } catch (thrown) {
+      throw readError(thrown, 'the log', path);
+    }
+  }
+}

@@ -1,0 +1,86 @@
+import { utf8ToString } from '../../internal/bytes.ts';
+import type { Log } from '../../raft/ports/log.ts';
+import { corrupt, decodeUint64 } from '../entry-codec.ts';
+import { type IndexRange, intersect } from './index-ranges.ts';
+import { describeBlock, LogBlock } from './log-block.ts';
+import { decodeSummary } from './log-summary.ts';
+import type { CorruptionHandler, PageReader } from './page-reader.ts';
+
+/** Consecutive entries that the log should contain. The range does not depend on a block's bytes. */
+export interface StoredBlock extends IndexRange {
+  /**
+   * Verifies the block, and returns entries `first` to `last`. Throws `ERR_STORE_CORRUPT` if it is
+   * corrupt or missing, and `ERR_STORE_VERSION` if a newer release wrote it.
+   */
+  read(): Log[];
+}
+
+/** Returns the log's ranges, or none if the summary is corrupt or 1.0.0-rc.2 wrote it. */
+async function readRanges(file: PageReader): Promise<readonly IndexRange[]> {
+  const records = new Map<string, Uint8Array>();
+  for await (const { key, record } of file.root(() => {})) records.set(utf8ToString(key), record);
+  try {
+    return decodeSummary((key) => records.get(key)).ranges;
+  } catch {
+    return [];
+  }
+}
+
+function missing(range: IndexRange): StoredBlock {
+  const read = (): never => {
+    throw corrupt(describeBlock(range), 'it is missing, or has a corrupt key');
+  };
+  return { ...range, read };
+}
+
+/** Yields the entries of the record under the key `last`, after any missing ones before them. */
+function* blocksUpTo(
+  last: number,
+  record: Uint8Array,
+  expected: readonly IndexRange[] | null,
+): Generator<StoredBlock, void> {
+  const range = { first: expected?.at(-1)?.first ?? last, last };
+  let block: LogBlock;
+  try {
+    block = new LogBlock(last, record, () => describeBlock(range));
+  } catch (error) {
+    yield* expected?.slice(0, -1).map(missing) ?? [];
+    const read = (): never => {
+      throw error;
+    };
+    return yield { ...range, read };
+  }
+  yield* intersect(expected ?? [], { first: 1, last: block.first - 1 }).map(missing);
+  for (const { first } of intersect(expected ?? [block], block)) {
+    yield { first, last, read: () => block.entries({ first, last }) };
+  }
+}
+
+/**
+ * Yields the log of an LMDB store in index order, without opening the store. Omits the entries that
+ * compaction left in the first block. Does not report a corrupt summary; `decodeSummary` does.
+ *
+ * @param onCorruption called for each unreadable page or key
+ */
+export async function* storedBlocks(
+  file: PageReader,
+  onCorruption: CorruptionHandler,
+): AsyncGenerator<StoredBlock, void> {
+  const ranges = await readRanges(file);
+  let next = 1;
+  for await (const { key, record } of file.database('logs', onCorruption)) {
+    let last: number;
+    try {
+      last = decodeUint64(key, 'a log key');
+    } catch (error) {
+      onCorruption(error);
+      continue;
+    }
+    const expected = intersect(ranges, { first: next, last });
+    // Without a summary, or with a key that it does not expect, only the block knows its range.
+    const isExpected = expected.at(-1)?.last === last;
+    yield* blocksUpTo(last, record, isExpected ? expected : null);
+    if (isExpected) next = last + 1;
+  }
+  yield* intersect(ranges, { first: next, last: Number.MAX_SAFE_INTEGER }).map(missing);
+}
