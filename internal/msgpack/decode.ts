@@ -50,9 +50,11 @@ export class Decoder {
 
   /** Skips `bytes` if they come next: a fast path for the bytes that our encoder writes. */
   takeIfNext(bytes: Uint8Array): boolean {
+    const input = this.#bytes;
     const at = this.#at;
-    for (let i = 0; i < bytes.length; i += 1) if (this.#bytes[at + i] !== bytes[i]) return false;
-    this.#at = at + bytes.length;
+    const { length } = bytes;
+    for (let i = 0; i < length; i += 1) if (input[at + i] !== bytes[i]) return false;
+    this.#at = at + length;
     return true;
   }
 

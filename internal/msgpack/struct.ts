@@ -141,13 +141,8 @@ export class Struct<T> {
     const fields = isArray ? this.#declared : this.#sorted;
     const count = isArray ? from.arrayHeader(Number.MAX_SAFE_INTEGER) : from.mapHeader();
     for (let i = 0, next = 0; i < count; i += 1, next += 1) {
-      let field = fields[next];
-      // Comparing with the key that most likely comes next is faster than decoding it.
-      if (!isArray && !(field !== undefined && from.takeIfNext(field.encodedKey))) {
-        const key = from.text();
-        next = fields.findIndex((other) => other.key === key);
-        field = fields[next];
-      }
+      if (!isArray) next = this.#readKey(from, next);
+      const field = fields[next];
       try {
         if (field === undefined) from.skip();
         else field.read(from, into);
@@ -158,6 +153,21 @@ export class Struct<T> {
       }
     }
     return into;
+  }
+
+  /**
+   * Consumes a key and returns the position of its field, or -1 if it is unknown. Keys normally
+   * arrive in order, from position `expected`, except that optional fields may be missing. Comparing
+   * their bytes is much faster than decoding them.
+   */
+  #readKey(from: Decoder, expected: number): number {
+    const fields = this.#sorted;
+    for (let at = expected; at < fields.length; at += 1) {
+      const field = fields[at];
+      if (field !== undefined && from.takeIfNext(field.encodedKey)) return at;
+    }
+    const key = from.text();
+    return fields.findIndex((field) => field.key === key);
   }
 }
 

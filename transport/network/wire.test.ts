@@ -68,6 +68,14 @@ describe('request codec', () => {
     expect(new TextDecoder().decode(encoded).includes('Restoring')).toBe(restoring);
   });
 
+  it('matches the keys that follow an omitted field without decoding them', () => {
+    const { type, struct } = frame(new AppendEntriesRequest({ rpcHeader, term: 7 }));
+    const decoder = new Decoder(struct);
+    const text = vi.spyOn(decoder, 'text');
+    expect(decodeRequest(type, decoder)).toMatchObject({ term: 7 });
+    expect(text).not.toHaveBeenCalled();
+  });
+
   it.each(requests.map((r) => [r.kind, r] as const))('round-trips %s', (_k, r) => {
     const { type, struct } = frame(r);
     const buffer = new ReceiveBuffer();
