@@ -197,10 +197,12 @@ const BLOCKING: Readonly<Record<BlockingEffect['kind'], true>> = {
   receiveSnapshot: true,
   storeRestore: true,
 };
+/** Every effect is looked up, and a set is faster than `in` with a variable key. */
+const BLOCKING_KINDS: ReadonlySet<string> = new Set(Object.keys(BLOCKING));
 
 /** Returns true if later effects in the list must wait for this one. */
 export function isBlockingEffect(effect: Effect): effect is BlockingEffect {
-  return effect.kind in BLOCKING;
+  return BLOCKING_KINDS.has(effect.kind);
 }
 
 /**
