@@ -59,6 +59,27 @@ describe('copyForUser', () => {
     expect([kept.byteOffset % 8, changed.byteOffset % 8]).toEqual([0, 0]);
   });
 
+  it('returns copies that overlap neither each other nor other buffers in the pool', () => {
+    const sources = Array.from({ length: 200 }, (_, i) => Buffer.alloc(65 + 4 * i + (i % 3), i));
+    const copies = sources.map((source) => {
+      Buffer.allocUnsafe(100).fill(255);
+      return copyForUser(source);
+    });
+    expect(sources.filter((source, i) => !source.equals(copies[i] ?? Buffer.of()))).toEqual([]);
+  });
+
+  it('gives each copy its own buffer if the Buffer pool is disabled', () => {
+    const { poolSize } = Buffer;
+    Buffer.poolSize = 0;
+    try {
+      // The first few copies use up the current block.
+      const copies = Array.from({ length: 5 }, () => copyForUser(new Uint8Array(1024)));
+      expect(copies.at(-1)?.buffer.byteLength).toBe(1024);
+    } finally {
+      Buffer.poolSize = poolSize;
+    }
+  });
+
   it('never shares a buffer with log entries', () => {
     const entries = Array.from({ length: 100 }, () => pooledCopy(new Uint8Array(256)));
     const blocks = new Set(entries.map(({ buffer }) => buffer));

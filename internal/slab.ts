@@ -8,6 +8,9 @@ const LARGEST_INLINE_BYTES = 64;
 const LARGEST_SHARED_BYTES = 1024;
 const ENTRY_SLAB_BYTES = 65_536;
 const LARGEST_SHARED_ENTRY_BYTES = 8192;
+/** `Buffer.allocUnsafe` uses its pool only for less than 4 KiB. A multiple of the alignment. */
+const USER_BLOCK_BYTES = 4088;
+const USER_ALIGNMENT_BYTES = 8;
 /**
  * A large incoming command needs this many buffers, for chunks and messages, in addition to its
  * copy.
@@ -17,10 +20,18 @@ const BUFFERS_PER_COPY = 4;
 /** Node's `Buffer` overrides `slice` to return a view instead of a copy. */
 const copyingSlice = Uint8Array.prototype.slice;
 
+/** The unused part of a block from the `Buffer` pool. */
+interface UserBlock {
+  readonly buffer: ArrayBufferLike;
+  offset: number;
+  readonly end: number;
+}
+
 let slab = new ArrayBuffer(SLAB_BYTES);
 let used = 0;
 let entrySlab = new ArrayBuffer(0);
 let entrySlabUsedBytes = 0;
+let userBlock: UserBlock | null = null;
 
 /**
  * Copies `bytes` from `start` to `end`. Medium-sized copies share a slab: a separate buffer for
@@ -78,10 +89,22 @@ export function allocate(size: number): Uint8Array {
  */
 export function copyForUser(bytes: Uint8Array): Uint8Array {
   const { length } = bytes;
-  const isPooled = length > LARGEST_INLINE_BYTES && length <= LARGEST_SHARED_BYTES;
-  if (!isPooled || globalThis.Buffer === undefined) return new Uint8Array(bytes);
-  const { buffer, byteOffset } = globalThis.Buffer.allocUnsafe(length);
-  const copy = new Uint8Array(buffer, byteOffset, length);
+  if (length <= LARGEST_INLINE_BYTES || length > LARGEST_SHARED_BYTES) return new Uint8Array(bytes);
+  if (userBlock === null || userBlock.offset + length > userBlock.end) userBlock = newUserBlock();
+  if (userBlock === null) return new Uint8Array(bytes);
+  const copy = new Uint8Array(userBlock.buffer, userBlock.offset, length);
+  userBlock.offset += Math.ceil(length / USER_ALIGNMENT_BYTES) * USER_ALIGNMENT_BYTES;
   copy.set(bytes);
   return copy;
+}
+
+/**
+ * Takes room for several copies from the `Buffer` pool, because a `Buffer` for each would double
+ * the cost. Returns null without a pool: transferring one copy would then detach its neighbors.
+ */
+function newUserBlock(): UserBlock | null {
+  if (globalThis.Buffer === undefined) return null;
+  const { buffer, byteOffset } = globalThis.Buffer.allocUnsafe(USER_BLOCK_BYTES);
+  const isPooled = buffer.byteLength > USER_BLOCK_BYTES;
+  return isPooled ? { buffer, offset: byteOffset, end: byteOffset + USER_BLOCK_BYTES } : null;
 }
