@@ -1,12 +1,12 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
 import { needs } from '../fixtures/needs.ts';
 import { temporaryDirectory } from '../fixtures/real-world.ts';
-import { git, lastRelease, RELEASES } from './history.ts';
+import { git, lastRelease, RC2_COMMIT } from './history.ts';
 
-it('finds the last release by tag, falling back to the last fixture commit', async (context) => {
+it('finds the last release by tag, falling back to 1.0.0-rc.2', async (context) => {
   needs(context, 'git');
   const directory = await temporaryDirectory(context.onTestFinished);
   const commit = (file: string): string => {
@@ -17,15 +17,11 @@ it('finds the last release by tag, falling back to the last fixture commit', asy
     return git(['rev-parse', 'HEAD'], directory);
   };
   git(['init'], directory);
-  mkdirSync(join(directory, RELEASES), { recursive: true });
   commit('first');
-  expect(() => lastRelease(directory)).toThrow('got neither');
-
-  const fixtures = commit(`${RELEASES}/1.0.0`);
   const candidate = commit('candidate');
   const final = commit('final');
   commit('later');
-  expect(lastRelease(directory).commit).toBe(fixtures);
+  expect(lastRelease(directory).commit).toBe(RC2_COMMIT);
   git(['update-ref', 'refs/tags/v1.0.0-rc.1', candidate], directory);
   git(['update-ref', 'refs/tags/v1.0.0', final], directory);
   expect(lastRelease(directory).commit).toBe(final);

@@ -3,18 +3,15 @@ import { ROOT } from '../root.ts';
 
 /** The directory with one fixture folder per release, relative to the repository root. */
 export const RELEASES = 'dev/release/directories/releases';
-/** Records a deliberate break in rolling upgrades. */
-const BASELINE = 'dev/release/upgrade/baseline.md';
+/** The commit of 1.0.0-rc.2, which was never published and has no tag. */
+export const RC2_COMMIT = 'a32d179a9aed0824e8dac2e4a81dbc4fef9b3bac';
 
 /** Runs git and returns its trimmed stdout. @throws Error if git fails */
 export function git(args: readonly string[], cwd = ROOT): string {
   return execFileSync('git', args, { cwd, encoding: 'utf8', stdio: 'pipe' }).trim();
 }
 
-/**
- * Returns the commit of the newest `v*` tag before HEAD. In a clone without tags, returns the last
- * commit that changed the fixtures (the final step of a release) or the upgrade baseline.
- */
+/** Returns the commit of the newest `v*` tag before HEAD, or {@link RC2_COMMIT} if there is none. */
 export function lastRelease(cwd = ROOT): { readonly commit: string; readonly why: string } {
   if (git(['rev-parse', '--is-shallow-repository'], cwd) === 'true') {
     throw new Error('expected the whole history, got a shallow clone: run "git fetch --unshallow"');
@@ -23,7 +20,5 @@ export function lastRelease(cwd = ROOT): { readonly commit: string; readonly why
     const tag = git(['describe', '--tags', '--abbrev=0', '--match', 'v[0-9]*', 'HEAD^'], cwd);
     return { commit: git(['rev-parse', `${tag}^{commit}`], cwd), why: `it has the tag ${tag}` };
   }
-  const commit = git(['log', '-1', '--format=%H', '--', RELEASES, BASELINE], cwd);
-  if (commit === '') throw new Error(`expected a tag v* or a commit of ${RELEASES}, got neither`);
-  return { commit, why: 'there is no v* tag, and it last changed the fixtures or the baseline' };
+  return { commit: RC2_COMMIT, why: 'there is no v* tag, and it is 1.0.0-rc.2' };
 }

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { fingerprint } from '../../fixtures/fingerprint.ts';
 import { PeerProcess } from '../../processes/cluster/peer-process.ts';
 import { freeAddress } from '../../processes/cluster/ports.ts';
 import { waitFor } from '../../processes/cluster/wait.ts';
@@ -55,6 +56,10 @@ export class UpgradeCluster {
     await Promise.all(ids.map((id) => this.#start(id, build)));
   }
 
+  kindOf(id: string): ServerOptions['kind'] | undefined {
+    return this.#kinds[id];
+  }
+
   /** Restarts a member on the given build and transfers leadership to it. */
   async roll(id: string, build: Build, needsSnapshot: boolean): Promise<void> {
     await this.#stop(id);
@@ -77,6 +82,19 @@ export class UpgradeCluster {
     await this.#waitForWrites('');
   }
 
+  /**
+   * Stops a member and starts it on a build that is expected to exit. The member stays stopped.
+   * Returns the build's output, and fingerprints of the data directory before and after.
+   */
+  async failToStart(id: string, build: Build) {
+    await this.#stop(id);
+    const before = await fingerprint(join(this.#directory, id));
+    const member = this.#spawn(id, build);
+    await this.#until(`${id} to exit with ${build.name}`, async () => member.hasExited);
+    await member.exited;
+    return { log: member.log, before, after: await fingerprint(join(this.#directory, id)) };
+  }
+
   /** Returns each member's state once it has applied all writes acknowledged before this call. */
   states(): Promise<State[]> {
     const last = this.acknowledged.at(-1) ?? '';
@@ -93,10 +111,15 @@ export class UpgradeCluster {
     this.#isWriting = false;
   }
 
-  async #start(id: string, { name, root }: Build): Promise<PeerProcess> {
+  #spawn(id: string, { root }: Build): PeerProcess {
     const options = { id, kind: this.#kinds[id], peers: this.#peers };
     const text = JSON.stringify({ ...options, data: join(this.#directory, id) });
-    const member = new PeerProcess([process.execPath, join(root, SERVER), text]);
+    return new PeerProcess([process.execPath, join(root, SERVER), text]);
+  }
+
+  async #start(id: string, build: Build): Promise<PeerProcess> {
+    const { name } = build;
+    const member = this.#spawn(id, build);
     this.#running.set(id, member);
     void member.exited.then((code) => {
       if (code === 0 && this.#running.get(id) !== member) return;
@@ -110,8 +133,9 @@ export class UpgradeCluster {
   async #stop(id: string): Promise<void> {
     const member = this.#running.get(id);
     this.#running.delete(id);
-    member?.closeInput();
-    await this.#until(`${id} to close`, async () => member?.hasExited);
+    if (member === undefined) return;
+    member.closeInput();
+    await this.#until(`${id} to close`, async () => member.hasExited);
   }
 
   async #keepWriting(id: string, member: PeerProcess): Promise<void> {

@@ -5,11 +5,12 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { GENEROUS_MS } from '../../fixtures/real-world.ts';
 import { killChildren } from '../../processes/cluster/program.ts';
 import { ROOT } from '../../root.ts';
-import { lastRelease } from '../history.ts';
+import { lastRelease, RC2_COMMIT } from '../history.ts';
 import { buildRelease } from './build-release.ts';
 import { type State, UpgradeCluster } from './upgrade-cluster.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'quorate-'));
+const { commit, why } = lastRelease();
 const released = { name: 'the last release', root: directory };
 const current = { name: 'the current build', root: ROOT };
 
@@ -28,7 +29,6 @@ const STEPS = [
 ] as const;
 
 beforeAll(async () => {
-  const { commit, why } = lastRelease();
   console.log(`the last release is commit ${commit}: ${why}`);
   await buildRelease(commit, directory);
 });
@@ -39,11 +39,25 @@ afterAll(async () => {
 
 const isJob = (line: string): boolean => line.startsWith('job ');
 
+/** 1.0.0-rc.2 cannot read LMDB blocks. Every later release must support the rollback. */
+const canRollBackLMDB = commit !== RC2_COMMIT;
+
+/** Checks that the last release refuses a member's data, and that the member can then resume. */
+async function expectRefusedRollback(cluster: UpgradeCluster, id: string): Promise<void> {
+  const { log, before, after } = await cluster.failToStart(id, released);
+  expect(log).toContain('ERR_STORE_VERSION');
+  expect(log).toContain('written by a newer release');
+  expect(after).toEqual(before);
+  await cluster.roll(id, current, false);
+}
+
 /** Rolls forward and back, and checks every member after each step. */
 async function rollAll(cluster: UpgradeCluster, check: (state: State) => void): Promise<void> {
   await cluster.startAll(released);
   for (const [id, build, needsSnapshot] of STEPS) {
-    await cluster.roll(id, build, needsSnapshot);
+    const isRefused = build === released && cluster.kindOf(id) === 'lmdb' && !canRollBackLMDB;
+    if (isRefused) await expectRefusedRollback(cluster, id);
+    else await cluster.roll(id, build, needsSnapshot);
     const states = await cluster.states();
     const longest = states
       .map(({ lines }) => lines)
@@ -73,11 +87,16 @@ async function rollAll(cluster: UpgradeCluster, check: (state: State) => void): 
   console.log(`${cluster.acknowledged.length} writes were acknowledged`);
 }
 
-// These run concurrently, because both are mostly idle.
+// These run concurrently, because they are mostly idle.
 describe.concurrent('rolling upgrade from the last release and rollback, under load', () => {
   it('applies every acknowledged write exactly once on three Raft nodes', async () => {
     const kinds = { a: 'wal', b: 'lmdb', c: 'wal' } as const;
     await rollAll(new UpgradeCluster(join(directory, 'plain'), kinds), () => {});
+  });
+
+  it('applies every acknowledged write exactly once on three LMDB nodes', async () => {
+    const kinds = { a: 'lmdb', b: 'lmdb', c: 'lmdb' } as const;
+    await rollAll(new UpgradeCluster(join(directory, 'lmdb'), kinds), () => {});
   });
 
   it('applies writes exactly once on three replicas while an old diskless worker keeps its lock', async () => {
