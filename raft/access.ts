@@ -85,7 +85,7 @@ export async function readStoppedLog(
   readonly latest: Configuration;
   readonly loss: DataLoss | null;
 }> {
-  const { terms: stored } = await readIntactTerms(logs, snapshot?.index ?? 0);
+  const { terms: stored } = await readIntactTerms(logs, snapshot);
   const { terms, loss } = await findUsableLog(stable, stored, snapshot, skipped);
   const self = selfOf(defaultConfig(), trans);
   const { latest } = await readConfigurations({ logs, self }, terms, snapshot);

@@ -40,7 +40,7 @@ export async function getConfiguration(
   checkComponents({ logs, stable, snaps, trans });
   const [newest = null] = await snaps.list();
   const sources = { logs: new CheckedLogs(logs), self: selfOf(conf, trans) };
-  const { terms: stored } = await readIntactTerms(sources.logs, newest?.index ?? 0);
+  const { terms: stored } = await readIntactTerms(sources.logs, newest);
   const skipped = await skippedSnapshots(snaps, newest);
   const { terms, loss } = await findUsableLog(stable, stored, newest, skipped);
   if (loss !== null) throw dataLossError(loss);

@@ -89,7 +89,7 @@ async function readLog(
 ): Promise<UsableLog> {
   // Matches Go's message for an unreadable store.
   await recoveryStep('failed to find last log', () => logs.lastIndex());
-  const { terms } = await readIntactTerms(logs, snapshot?.index ?? 0);
+  const { terms } = await readIntactTerms(logs, snapshot);
   const skipped = await recoveryStep('failed to list snapshots', () =>
     skippedSnapshots(snaps, snapshot),
   );

@@ -110,7 +110,7 @@ export async function readInitialState(
   const snapshotIndex = snapshot?.index ?? 0;
   const snapshotTerm = snapshot?.term ?? 0;
   const stored = await startupStep('failed to read log', () =>
-    readTermsAtStartup(logs, snapshotIndex, log),
+    readTermsAtStartup(logs, snapshot, log),
   );
   const skipped = await skippedSnapshots(sources.snaps, snapshot);
   const { terms, loss } = await findUsableLog(stable, stored, snapshot, skipped);

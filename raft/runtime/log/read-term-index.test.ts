@@ -96,35 +96,36 @@ describe('readTermIndex', () => {
   });
 });
 
-describe('startup with a corrupt entry in a log of entries 1 to 6', () => {
+describe('startup with a corrupt entry in a log of entries 1 to 4 in term 1, and 5 and 6 in term 3', () => {
   const corruption = new RaftError('ERR_STORE_CORRUPT', 'corrupt on disk');
 
-  function start(corrupt: number, snapshotIndex: number) {
-    const { store } = storeOf(1, [6], null);
+  function start({ corrupt = 0, index = 0, term = 1, commitIndex = 0 }) {
+    const { store } = storeOf(1, [4, 2], null);
     const getLog = store.getLog.bind(store);
-    store.getLog = (index) => (index === corrupt ? Promise.reject(corruption) : getLog(index));
-    return { store, terms: readTermsAtStartup(store, snapshotIndex, silentLogger) };
+    store.getLog = (at) => (at === corrupt ? Promise.reject(corruption) : getLog(at));
+    Object.assign(store, { stageCommitIndex() {}, getCommitIndex: () => commitIndex });
+    return { store, terms: readTermsAtStartup(store, { index, term }, silentLogger) };
   }
 
   it.each([
-    { corrupt: 1, snapshotIndex: 4, left: [4, 6] },
-    { corrupt: 6, snapshotIndex: 6, left: [0, 0] },
-  ])(
-    'deletes the entries that the snapshot covers: %o',
-    async ({ corrupt, snapshotIndex, left }) => {
-      const { store, terms } = start(corrupt, snapshotIndex);
-      const { firstIndex, lastIndex } = await terms;
-      expect([firstIndex, lastIndex]).toEqual(left);
-      expect([await store.firstIndex(), await store.lastIndex()]).toEqual(left);
-    },
-  );
+    { corrupt: 1, index: 4, left: [4, 6] },
+    { corrupt: 6, index: 6, term: 3, left: [0, 0] },
+    { corrupt: 3, index: 3, left: [4, 6] },
+    { corrupt: 4, index: 4, commitIndex: 4, left: [5, 6] },
+  ])('deletes the entries that the snapshot covers: %o', async ({ left, ...scenario }) => {
+    const { store, terms } = start(scenario);
+    const { firstIndex, lastIndex } = await terms;
+    expect([firstIndex, lastIndex]).toEqual(left);
+    expect([await store.firstIndex(), await store.lastIndex()]).toEqual(left);
+  });
 
-  it.each([4, 6])(
-    'rejects and deletes nothing if entry %i is corrupt and the snapshot is at 4',
-    async (corrupt) => {
-      const { store, terms } = start(corrupt, 4);
-      await expect(terms).rejects.toBe(corruption);
-      expect([await store.firstIndex(), await store.lastIndex()]).toEqual([1, 6]);
-    },
-  );
+  it.each([
+    { why: 'is not covered', corrupt: 6, index: 4, commitIndex: 6 },
+    { why: 'may precede entries of another history', corrupt: 4, index: 4, commitIndex: 3 },
+    { why: 'precedes entries of another history', corrupt: 3, index: 3, term: 2 },
+  ])('rejects and deletes nothing if the corrupt entry $why', async (scenario) => {
+    const { store, terms } = start(scenario);
+    await expect(terms).rejects.toBe(corruption);
+    expect([await store.firstIndex(), await store.lastIndex()]).toEqual([1, 6]);
+  });
 });

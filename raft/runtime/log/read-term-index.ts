@@ -2,7 +2,8 @@ import type { Logger } from '../../../internal/log/logger.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
 import { TermIndex, type TermRun } from '../../core/term-index.ts';
 import { asError, ErrLogNotFound, hasCode } from '../../errors.ts';
-import type { LogStore } from '../../ports/log.ts';
+import { isCommitTracking, type LogStore } from '../../ports/log.ts';
+import type { SnapshotEnd } from '../../ports/stable.ts';
 
 /** The term of a stored entry, undefined when there is none. */
 type ReadTerm = (index: number) => Promise<number | undefined>;
@@ -50,35 +51,52 @@ export async function readTermIndex(
 
 /**
  * Like {@link readTermIndex}, but tolerates corruption that the snapshot covers by omitting the
- * covered entries. If entries follow the snapshot, the entry at the snapshot index must be intact,
- * because its term shows whether they belong to the same history (rule 8).
+ * covered entries.
  */
 export async function readIntactTerms(
   logs: LogStore,
-  snapshotIndex: number,
+  snapshot: SnapshotEnd | null,
 ): Promise<{ readonly terms: TermIndex; readonly corruption: Error | null }> {
   try {
-    return { terms: await readTermIndex(logs, snapshotIndex), corruption: null };
+    return { terms: await readTermIndex(logs, snapshot?.index ?? 0), corruption: null };
+  } catch (error) {
+    if (snapshot === null || !hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
+    return { terms: await readTermsFromSnapshot(logs, snapshot), corruption: asError(error) };
+  }
+}
+
+/**
+ * Reads the terms of the entries that follow a snapshot. The term of the entry at the snapshot's
+ * index shows whether they belong to the same history (rule 8). If that entry is corrupt, either of
+ * two facts shows the same: the entry was committed, or the leader that created the snapshot's last
+ * entry also created the next one (Log Matching, §5.3).
+ */
+async function readTermsFromSnapshot(
+  logs: LogStore,
+  { index, term }: SnapshotEnd,
+): Promise<TermIndex> {
+  if ((await logs.lastIndex()) <= index) return new TermIndex();
+  try {
+    return await readTermIndex(logs, index, index);
   } catch (error) {
     if (!hasCode(error, 'ERR_STORE_CORRUPT')) throw error;
-    const hasLaterEntries = (await logs.lastIndex()) > snapshotIndex;
-    const terms = hasLaterEntries
-      ? await readTermIndex(logs, snapshotIndex, snapshotIndex)
-      : new TermIndex();
-    return { terms, corruption: asError(error) };
+    const later = await readTermIndex(logs, index, index + 1);
+    const isCommitted = isCommitTracking(logs) && (await logs.getCommitIndex()) >= index;
+    if (isCommitted || later.termAt(index + 1) === term) return later;
+    throw error;
   }
 }
 
 /** Like {@link readIntactTerms}, but also deletes the omitted entries. */
 export async function readTermsAtStartup(
   logs: LogStore,
-  snapshotIndex: number,
+  snapshot: SnapshotEnd | null,
   log: Logger,
 ): Promise<TermIndex> {
-  const { terms, corruption } = await readIntactTerms(logs, snapshotIndex);
+  const { terms, corruption } = await readIntactTerms(logs, snapshot);
   if (corruption === null) return terms;
   log.error({ error: corruption }, 'log is corrupt, deleting the entries that the snapshot covers');
-  const last = terms.lastIndex > 0 ? snapshotIndex - 1 : await logs.lastIndex();
+  const last = terms.lastIndex > 0 ? terms.firstIndex - 1 : await logs.lastIndex();
   await logs.deleteRange(await logs.firstIndex(), last);
   return terms;
 }
