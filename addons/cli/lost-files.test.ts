@@ -43,16 +43,21 @@ it('detects a truncated log segment and a missing manifest', async (context) => 
 });
 
 it.each([
-  [2, 'none'],
-  [3, 'replace-node'],
+  [2, 2, 0, 'none'],
+  [3, 1, 0, 'none'],
+  [3, 2, 3, 'none'],
+  [3, 2, 2, 'replace-node'],
 ] as const)(
-  'reports whether a snapshot at index 3 covers corrupt entry %i',
-  async (corruptIndex, remedy) => {
+  'reports whether a snapshot at index 3 covers corrupt entry %i (next term %i, commit index %i)',
+  async (corruptIndex, nextTerm, commitIndex, remedy) => {
     const directory = await temporaryDirectory(onTestFinished);
     const path = join(directory, 'raft');
     const store = await newWALStore({ path });
-    await store.setUint64(new TextEncoder().encode('CurrentTerm'), 1);
-    for (let index = 1; index <= 5; index += 1) await store.storeLog(logOf(index, 1, 10));
+    await store.setUint64(new TextEncoder().encode('CurrentTerm'), nextTerm);
+    for (let index = 1; index <= 5; index += 1) {
+      store.stageCommitIndex(Math.min(commitIndex, index));
+      await store.storeLog(logOf(index, index > 3 ? nextTerm : 1, 10));
+    }
     await store.close();
     const snapshots = await newFileSnapshotStoreWithLogger(directory, 1, silentLogger);
     await (await snapshots.create(1, 3, 1, voters('a'), 1, newInmemTransport('a')[1])).close();

@@ -2,7 +2,7 @@ import { dirname } from 'node:path';
 import type { LogStore, StableStore } from '../../index.ts';
 import { IDENTITY, KEY_CURRENT_TERM, readRecord, readStoppedLog } from '../../raft/internal.ts';
 import { parseSnapshotName } from '../../snapshot/internal.ts';
-import { STORE_FORMATS } from '../../store/internal.ts';
+import { openerOf } from '../../store/internal.ts';
 import { newLMDBStore } from '../../store/lmdb/index.ts';
 import { newWALStore } from '../../store/wal/index.ts';
 import { newInmemTransport } from '../../transport/index.ts';
@@ -22,7 +22,7 @@ export interface Stores {
 /** Reads the format first, because trying the wrong opener would record a startup failure. */
 async function openStore(file: string) {
   const path = dirname(file);
-  const isLMDB = (await readStoredFormat(file)) === STORE_FORMATS.newLMDBStore;
+  const isLMDB = openerOf(await readStoredFormat(file)) === 'newLMDBStore';
   return isLMDB ? newLMDBStore({ path }) : newWALStore({ path });
 }
 

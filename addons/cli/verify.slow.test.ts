@@ -99,12 +99,12 @@ describe('verify', () => {
     expect(await hash()).toBe(before);
   });
 
-  it("reports a corrupt entry's index and the remedy", async () => {
-    await store(range(1, 200));
+  it("reports a corrupt block's index range and the remedy", async () => {
+    for (const first of [1, 51, 101]) await store(range(first, first + 49));
     await corrupt(dataFile(), new Uint8Array(100).fill(77), 50);
     const { isGood, lines } = await verify(directory);
     expect([isGood, lines.length]).toEqual([false, 4]);
-    expect(lines[2]).toMatch(/^bad: .*data\.mdb, index 77: .*expected checksum/);
+    expect(lines[2]).toMatch(/^bad: .*data\.mdb, indexes 51 to 100: .*expected checksum/);
     expect(lines[3]).toMatch(/^do: .*quorate reset.*addVoter/);
   });
 
@@ -138,7 +138,7 @@ describe('verify', () => {
   });
 
   it('detects corruption within a large value', async () => {
-    await store([...range(1, 5), entry(6, 1, 20_000)]);
+    await store([...range(1, 5), entry(6, 1, 70_000)]);
     await corrupt(dataFile(), new Uint8Array(100).fill(6), 90);
     expect(await text()).toMatch(/index 6: .*expected checksum/);
   });
@@ -162,8 +162,8 @@ describe('verify', () => {
     ]);
   });
 
-  it('reports a corrupt entry once, whether it is first or in the middle of the log', async () => {
-    await store(range(1, 5));
+  it('reports a corrupt block once, whether it is first or in the middle of the log', async () => {
+    for (const first of [1, 3, 5]) await store(range(first, first + 1));
     const bad = async () => (await text()).match(/^bad: /gm);
     const intact = await readFile(dataFile());
     for (const index of [1, 3]) {
@@ -175,8 +175,8 @@ describe('verify', () => {
 
   it('does not mistake a corrupt format marker for a newer release', async () => {
     await store(range(1, 5));
-    await corrupt(dataFile(), utf8('quorate lmdb 2'));
-    expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 2"/m);
+    await corrupt(dataFile(), utf8('quorate lmdb 3'));
+    expect(await text()).toMatch(/^bad: .*its format is "Zuorate lmdb 3"/m);
     expect(await text()).toMatch(/^do: Do not start the server on this data: .*quorate reset/m);
   });
 
@@ -216,8 +216,8 @@ describe('verify', () => {
   it('detects a value that extends past its page', async () => {
     await store(range(7, 8));
     const bytes = await readFile(dataFile());
-    // The key of an entry, and its record, which begins with its version.
-    const node = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 7, 1]);
+    // The key of the block, and its record, which begins with its version.
+    const node = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 8, 2]);
     let at = bytes.indexOf(node);
     expect(at).toBeGreaterThan(0);
     for (; at >= 0; at = bytes.indexOf(node, at + 1)) bytes.writeUInt16LE(0xffff, at - 8);
@@ -261,7 +261,8 @@ describe('verify', () => {
     bytes.fill(0, pageOf(bytes, 3), pageOf(bytes, 3) + 4096);
     await writeFile(dataFile(), bytes);
     expect(await text()).toMatch(/data\.mdb: page \d+ is corrupt/);
-    expect(await text()).toMatch(/log: 3 entries, 1 to 4/);
+    expect((await text()).match(/index(es)? \d+/g)).toEqual(['index 3']);
+    expect(await text()).toMatch(/log: 4 entries, 1 to 4/);
   });
 
   it('reports a truncated or zeroed data file', async () => {

@@ -39,6 +39,13 @@ export interface VerifyResult {
   readonly lines: readonly string[];
 }
 
+/** Returns the first index at or after `from` that is not in a corrupt record or block. */
+function skipUnreadable({ unreadable }: StoredLog, from: number): number {
+  let index = from;
+  for (const { first, last } of unreadable) if (first <= index && index <= last) index = last + 1;
+  return index;
+}
+
 /** Checks the order of the entries, and the current term. */
 function checkOrder(path: string, log: StoredLog, covered: number): Finding[] {
   const found: Finding[] = [];
@@ -47,13 +54,9 @@ function checkOrder(path: string, log: StoredLog, covered: number): Finding[] {
   log.runs.forEach((run, at) => {
     const before = log.runs[at - 1];
     if (before === undefined) return;
-    const missing: number[] = [];
-    for (let index = before.last + 1; index < run.first; index += 1) {
-      if (index > covered && !log.unreadable.has(index)) missing.push(index);
-      if (missing.length > 1) break;
-    }
-    if (missing.length > 0) {
-      add(`index ${missing[0]}`, `missing: the log resumes at ${run.first}, no snapshot covers it`);
+    const missing = skipUnreadable(log, Math.max(before.last, covered) + 1);
+    if (missing < run.first) {
+      add(`index ${missing}`, `missing: the log resumes at ${run.first}, no snapshot covers it`);
     }
     if (run.term < before.term) {
       add(`index ${run.first}`, `its term ${run.term} is below ${before.term}, the term before it`);
@@ -86,7 +89,7 @@ function checkContinuity(path: string, log: StoredLog, snapshots: StoredSnapshot
   const isReplaced = newest !== undefined && lastTerm < newest.term;
   const first = isReplaced ? 0 : (log.runs[0]?.first ?? 0);
   const covered = newest?.index ?? 0;
-  if (first > covered + 1 && !log.unreadable.has(covered + 1)) {
+  if (first > covered + 1 && skipUnreadable(log, covered + 1) === covered + 1) {
     const until =
       newest === undefined ? 'there is no valid snapshot' : `snapshots end at ${covered}`;
     add(`index ${covered + 1}`, `missing: the log starts at ${first}, and ${until}`, true);
@@ -125,14 +128,21 @@ function remedyOfSnapshot(bad: BadSnapshot, log: StoredLog | null, { good }: Sto
 }
 
 /**
- * Clears the remedy for an entry covered by the snapshot. The entry at the snapshot's index is
- * still needed if later entries exist.
+ * Returns the highest index at which startup tolerates a corrupt entry. The entry at the snapshot's
+ * index is needed if nothing else shows that later entries continue the snapshot (rule 8).
  */
-function unlessCovered(finding: Finding, log: StoredLog | null, covered: number): Finding {
+function lastUnneededIndex(log: StoredLog | null, { good: [snapshot] }: StoredSnapshots): number {
+  if (snapshot === undefined) return 0;
+  const { index, term } = snapshot;
+  if (log === null || log.lastIndex <= index) return index;
+  const isContinued = log.commitIndex >= index || hasEntry(log, { index: index + 1, term });
+  return isContinued ? index : index - 1;
+}
+
+/** Clears the remedy for corrupt entries that end at or before `unneeded`. */
+function unlessCovered(finding: Finding, unneeded: number): Finding {
   const { index = Number.POSITIVE_INFINITY, remedy } = finding;
-  const isFollowed = (log?.runs.at(-1)?.last ?? 0) > covered;
-  const isCovered = index < covered || (index === covered && !isFollowed);
-  return isCovered && remedy === 'replace-node' ? { ...finding, remedy: 'none' } : finding;
+  return index <= unneeded && remedy === 'replace-node' ? { ...finding, remedy: 'none' } : finding;
 }
 
 function formatFindings(findings: readonly Finding[]): string[] {
@@ -150,13 +160,13 @@ function formatFindings(findings: readonly Finding[]): string[] {
 
 function describe(log: StoredLog | null, snapshots: StoredSnapshots): string[] {
   const { good, hasCheckpoint, bad, unfinished } = snapshots;
-  const first = log?.runs[0]?.first ?? 0;
-  const last = log?.runs.at(-1)?.last ?? 0;
   const term = log?.currentTerm ?? 'unknown';
   return [
     ...(log === null
       ? []
-      : [`log: ${log.entries} entries, ${first} to ${last}; current term ${term}`]),
+      : [
+          `log: ${log.entries} entries, ${log.firstIndex} to ${log.lastIndex}; current term ${term}`,
+        ]),
     `snapshots: ${good.length} valid, ${bad.length} corrupt, ${unfinished.length} unfinished`,
     ...(hasCheckpoint ? [IN_A_DATABASE] : []),
   ];
@@ -239,7 +249,8 @@ export async function verify(directory: string): Promise<VerifyResult> {
   }
   const pending = await readPending(places);
   const isGood = findings.length === 0 && pending !== UNFINISHED_RESTORE;
-  const classified = findings.map((finding) => unlessCovered(finding, log, covered));
+  const unneeded = lastUnneededIndex(log, snapshots);
+  const classified = findings.map((finding) => unlessCovered(finding, unneeded));
   const facts = [...describe(log, snapshots), ...(await describeFailure(directory))];
   if (pending !== null) facts.push(pending.what, ...pending.advice.map((step) => `do: ${step}`));
   const good = (await readStoredRecord(stores, DATABASES_RECORD)).length === 0 ? 'ok' : UNCHECKED;

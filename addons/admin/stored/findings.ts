@@ -10,7 +10,7 @@ export type Remedy = 'replace-node' | 'drop-snapshot' | 'newer-release' | 'none'
 
 /** A problem in a data directory. */
 export interface Finding {
-  /** The file and, if applicable, the log index. */
+  /** The file and, if applicable, the log index or range of indexes. */
   readonly where: string;
   /** What is wrong there. */
   readonly what: string;

@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { decodeConfiguration, LogType } from '../../../index.ts';
+import { decodeConfiguration, type Log, LogType } from '../../../index.ts';
 import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
 import { nodeFileSystem } from '../../../internal/files/node-file-system.ts';
 import { RaftError } from '../../../internal/raft-error.ts';
@@ -24,7 +24,6 @@ import {
   decodeSummary,
   decodeUint64,
   decodeValue,
-  encodeUint64,
   FORMAT_KEY,
   frameAt,
   KEY_SEGMENTS,
@@ -32,11 +31,14 @@ import {
   type ManifestEntry,
   nextSector,
   nullIfMissing,
+  openerOf,
   PageReader,
   readSegment,
   readWatermark,
   type SegmentEnd,
   STORE_FORMATS,
+  type StoredBlock,
+  storedBlocks,
   type Watermark,
 } from '../../../store/internal.ts';
 import { NotADataDirectory } from './data-paths.ts';
@@ -54,20 +56,30 @@ const VERSIONED_KEYS = [
   'Restoring',
 ].map((name) => stableRecord(name, () => null, null));
 
-/** A contiguous, inclusive range of indexes in one term. */
-interface Run {
+/** A contiguous, inclusive range of indexes. */
+interface Range {
   readonly first: number;
   last: number;
+}
+
+/** A range of entries in one term. */
+interface Run extends Range {
   readonly term: number;
 }
 
 /** The readable content of a store. */
 export interface StoredLog {
+  /** The number of entries, including corrupt ones. */
   readonly entries: number;
+  /** The bounds of the log, including corrupt entries; 0 if it is empty. */
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** The commit index that was stored with the last entry; 0 if it is unknown. */
+  readonly commitIndex: number;
   /** Oldest first; two neighbours differ in term or have a gap between them. */
   readonly runs: readonly Run[];
-  /** Indexes whose records are corrupt. */
-  readonly unreadable: ReadonlySet<number>;
+  /** The ranges of the corrupt records and blocks. */
+  readonly unreadable: readonly Range[];
   /** `null` when it cannot be read. */
   readonly currentTerm: number | null;
   readonly voteTerm: number;
@@ -81,12 +93,13 @@ export interface StoredLog {
 type Report = (where: string, error: unknown, index?: number) => void;
 
 /**
- * Checks the store format and, for a log kept in LMDB, its summary.
+ * Checks the store format and, for a log kept in LMDB, its summary. Returns the summary's commit
+ * index, or 0 if there is none.
  *
  * @param isConsistent whether the file's page structure is consistent
  * @throws NotADataDirectory if a consistent file belongs to another program
  */
-async function checkRoot(file: PageReader, isConsistent: boolean, report: Report): Promise<void> {
+async function checkRoot(file: PageReader, isConsistent: boolean, report: Report): Promise<number> {
   const records = new Map<string, Uint8Array>();
   for await (const { key, record } of file.root((error) => report('', error))) {
     records.set(utf8ToString(key), record);
@@ -94,75 +107,106 @@ async function checkRoot(file: PageReader, isConsistent: boolean, report: Report
   const format = records.get(FORMAT_KEY);
   if (format === undefined) {
     // A running node may have reused the page.
-    if (!isConsistent || records.size === 0 || (await file.hasChanged())) return;
+    if (!isConsistent || records.size === 0 || (await file.hasChanged())) return 0;
     const text = `${file.path} is another program's database, not a quorate store`;
     throw new NotADataDirectory(text);
   }
   const found = utf8ToString(format);
-  const known: readonly string[] = Object.values(STORE_FORMATS);
-  if (!known.includes(found)) {
+  if (openerOf(found) === null) {
+    const known = Object.values(STORE_FORMATS);
     const text = `its format is ${JSON.stringify(found)}, expected "${known.join('" or "')}"`;
-    return report('', new RaftError('ERR_STORE_FORMAT', text));
+    report('', new RaftError('ERR_STORE_FORMAT', text));
+    return 0;
   }
   try {
     const { done: hasNoEntries } = await file.database('logs', () => {}).next();
-    if (!hasNoEntries) decodeSummary((key) => records.get(key));
+    return hasNoEntries ? 0 : decodeSummary((key) => records.get(key)).commitIndex;
   } catch (error) {
     report('', error);
+    return 0;
   }
 }
 
 /** The entries that were read so far. */
 class EntriesRead {
   readonly runs: Run[] = [];
-  readonly unreadable = new Set<number>();
+  readonly unreadable: Range[] = [];
   entries = 0;
+  firstIndex = 0;
+  lastIndex = 0;
   readonly #report: Report;
 
   constructor(report: Report) {
     this.#report = report;
   }
 
-  add({ key, record, seed }: EntryOnDisk): void {
-    this.entries += 1;
-    let index = 0;
+  add({ first, last, read }: StoredBlock): void {
+    this.entries += last - first + 1;
+    this.firstIndex ||= first;
+    this.lastIndex = last;
     try {
-      index = decodeUint64(key, 'a log key');
-      const { term, type, data } = decodeRecord(index, record, seed);
-      const last = this.runs.at(-1);
-      if (last !== undefined && last.term === term && last.last === index - 1) last.last = index;
-      else this.runs.push({ first: index, last: index, term });
+      for (const log of read()) this.#addEntry(log);
+    } catch (error) {
+      this.#addUnreadable({ first, last }, error);
+    }
+  }
+
+  #addEntry({ index, term, type, data }: Log): void {
+    const run = this.runs.at(-1);
+    if (run !== undefined && run.term === term && run.last === index - 1) run.last = index;
+    else this.runs.push({ first: index, last: index, term });
+    try {
       if (type === LogType.LogConfiguration) decodeConfiguration(data ?? new Uint8Array());
     } catch (error) {
-      this.unreadable.add(index);
-      this.#report(index === 0 ? '' : `index ${index}`, error, index || undefined);
+      this.#addUnreadable({ first: index, last: index }, error);
     }
+  }
+
+  #addUnreadable({ first, last }: Range, error: unknown): void {
+    this.unreadable.push({ first, last });
+    const where = first === last ? `index ${last}` : `indexes ${first} to ${last}`;
+    this.#report(where, error, last || undefined);
   }
 }
 
-/** An entry as stored on disk. */
-export interface EntryOnDisk {
+/** An entry as stored in a log segment. */
+interface SegmentEntry {
   readonly file: string;
-  readonly key: Uint8Array;
+  readonly index: number;
   readonly record: Uint8Array;
   /** The seed of its checksum. */
   readonly seed: number;
+  /** The commit index when the entry was written. */
+  readonly commitIndex: number;
 }
 
 /**
- * Reads the entries of a store, in LMDB or in separate files.
+ * Reads the log of a store of either type. Each entry in a log segment counts as a block of one
+ * entry, and comes with the commit index at the time it was written.
  *
  * @param reportSegment called for corruption in segment files
  */
-export async function* entriesOnDisk(
+export async function* blocksOnDisk(
+  file: PageReader,
+  report: Report,
+  acknowledged?: SegmentEnd,
+  reportSegment = report,
+): AsyncGenerator<StoredBlock & { readonly commitIndex?: number }, void> {
+  yield* storedBlocks(file, (error) => report('', error));
+  for await (const entry of segmentEntries(file, report, acknowledged, reportSegment)) {
+    const { index, record, seed, commitIndex } = entry;
+    const read = () => [decodeRecord(index, record, seed)];
+    yield { first: index, last: index, commitIndex, read };
+  }
+}
+
+/** Reads the entries in a store's log segments. An LMDB store has none. */
+export async function* segmentEntries(
   file: PageReader,
   report: Report,
   acknowledged: SegmentEnd = { segment: '', last: 0 },
   reportSegment = report,
-): AsyncGenerator<EntryOnDisk, void> {
-  for await (const { key, record } of file.database('logs', (error) => report('', error))) {
-    yield { file: file.path, key, record, seed: 0 };
-  }
+): AsyncGenerator<SegmentEntry, void> {
   for await (const { key, record } of file.database('stable', () => {})) {
     if (!bytesEqual(key, KEY_SEGMENTS)) continue;
     let list: readonly ManifestEntry[] = [];
@@ -186,7 +230,7 @@ async function* entriesOf(
   [name, first, last]: ManifestEntry,
   acknowledged: SegmentEnd,
   report: Report,
-): AsyncGenerator<EntryOnDisk, void> {
+): AsyncGenerator<SegmentEntry, void> {
   const file = join(directory, name);
   const seed = checksumSeed(name);
   const read = await readFile(file);
@@ -209,7 +253,7 @@ async function* entriesOf(
       if (index < first || index > end) continue;
       found += 1;
       hasLast ||= index === end;
-      yield { file, key: encodeUint64(index), record, seed };
+      yield { file, index, record, seed, commitIndex: frame?.commitIndex ?? 0 };
     }
     start = frame?.end ?? nextSector(start);
   }
@@ -306,18 +350,19 @@ export async function readLog(
       () => null,
       (thrown: unknown) => asError(asError(thrown).cause ?? thrown),
     );
-    await checkRoot(file, pageError === null, report);
+    let commitIndex = await checkRoot(file, pageError === null, report);
     const found = new EntriesRead(report);
-    for await (const entry of entriesOnDisk(file, report, watermark, reportSegment)) {
-      found.add(entry);
+    for await (const block of blocksOnDisk(file, report, watermark, reportSegment)) {
+      found.add(block);
+      commitIndex = block.commitIndex ?? commitIndex;
     }
-    const { entries, runs, unreadable } = found;
+    const { entries, firstIndex, lastIndex, runs, unreadable } = found;
     const { segments, ...terms } = await readStableValues(file, report);
     await checkIsNewest(file, watermark, segments).catch((error) => report('', error));
     // Never report a file as intact if the store would fail to open it.
     if (isIntact && pageError !== null) report('', pageError);
     const isInUse = await file.hasChanged();
-    return { entries, runs, unreadable, ...terms, isInUse };
+    return { entries, firstIndex, lastIndex, commitIndex, runs, unreadable, ...terms, isInUse };
   } finally {
     await file.close();
   }

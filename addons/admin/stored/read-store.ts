@@ -3,15 +3,9 @@
 import type { Log } from '../../../index.ts';
 import { bytesEqual, utf8ToString } from '../../../internal/bytes.ts';
 import { parseRecord, type StableRecord } from '../../../raft/internal.ts';
-import {
-  decodeRecord,
-  decodeUint64,
-  decodeValue,
-  FORMAT_KEY,
-  PageReader,
-} from '../../../store/internal.ts';
+import { decodeValue, FORMAT_KEY, PageReader } from '../../../store/internal.ts';
 import { throwUnlessCorruption } from './findings.ts';
-import { entriesOnDisk } from './read-log.ts';
+import { blocksOnDisk } from './read-log.ts';
 
 /**
  * Reads a stable record, treating a corrupt one as absent. Throws other errors, such as `EACCES`.
@@ -51,14 +45,14 @@ export async function readStoredFormat(path: string): Promise<string | null> {
   }
 }
 
-/** Yields the readable entries, oldest first, and calls `failed` for the others. */
+/** Yields the readable entries, oldest first, and calls `failed` for each corrupt record or block. */
 export async function* readStoredEntries(
   file: PageReader,
   failed: (error: unknown) => void,
 ): AsyncGenerator<Log, void> {
-  for await (const { key, record, seed } of entriesOnDisk(file, (_, error) => failed(error))) {
+  for await (const { read } of blocksOnDisk(file, (_, error) => failed(error))) {
     try {
-      yield decodeRecord(decodeUint64(key, 'a log key'), record, seed);
+      yield* read();
     } catch (error) {
       failed(error);
     }

@@ -65,6 +65,27 @@ describe('corruption injection', () => {
     }
   });
 
+  it('corrupts whole blocks, and marks one as needed if it ends after the snapshot', async () => {
+    const lmdb = await newLMDBStore({ path: join(directory, 'raft') });
+    await lmdb.setUint64(KEY_CURRENT_TERM, 1);
+    for (const first of [1, 4, 7])
+      await lmdb.storeLogs([0, 1, 2].map((at) => logOf(first + at, 1)));
+    await lmdb.deleteRange(1, 1);
+    await lmdb.close();
+    await snapshot(5);
+    const blocks = (await recordTargets(directory, 8)).filter(({ lastIndex }) => lastIndex);
+    expect(blocks).toMatchObject([
+      { name: 'the block of logs 2 to 3', isNeeded: false },
+      { name: 'the block of logs 4 to 6', isNeeded: true },
+    ]);
+    for (const target of blocks) {
+      await flipBit(target, seededRandom(1));
+      const { lines, mayStart } = await verify(directory);
+      expect(lines.join('\n')).toContain(`${target.name} is corrupt`);
+      expect(mayStart).toBe(!target.isNeeded);
+    }
+  });
+
   it('corrupts snapshots, marking one as needed if no other snapshot connects to the log', async () => {
     await store(21, 40);
     await snapshot(20);

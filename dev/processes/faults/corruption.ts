@@ -1,15 +1,17 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { entriesOnDisk, readLog } from '../../../addons/admin/stored/read-log.ts';
+import { readLog, segmentEntries } from '../../../addons/admin/stored/read-log.ts';
 import { readSnapshots } from '../../../addons/admin/stored/read-snapshots.ts';
 import { utf8ToString } from '../../../internal/bytes.ts';
 import { type Random, randomInteger } from '../../../internal/random.ts';
 import { decodeUint64 } from '../../../store/entry-codec.ts';
+import { describeBlock } from '../../../store/lmdb/log-block.ts';
 import { PageReader } from '../../../store/lmdb/page-reader.ts';
+import { storedBlocks } from '../../../store/lmdb/stored-blocks.ts';
 import { checksumSeed, readSegment } from '../../../store/wal/segment-frame.ts';
 import { runProgram } from '../cluster/program.ts';
 
-/** A record or file to corrupt in a stopped node's data directory. */
+/** A record, block or file to corrupt in a stopped node's data directory. */
 export interface CorruptionTarget {
   /** The name that corruption reports use for the target. */
   readonly name: string;
@@ -18,6 +20,8 @@ export interface CorruptionTarget {
   readonly bytes: Uint8Array | null;
   /** Whether the node needs the target in order to run. */
   readonly isNeeded: boolean;
+  /** The index of the target's last entry, if it is a log record or block. */
+  readonly lastIndex?: number;
 }
 
 const DATABASE = 'raft/data.mdb';
@@ -47,8 +51,8 @@ async function firstOfLastWrite(file: string): Promise<number> {
 }
 
 /**
- * Returns the stable store's records and every live log record up to `lastIndex` that is known to
- * be acknowledged. Ignores copies in stale pages.
+ * Returns the stable store's records and every live log record or block up to `lastIndex` that is
+ * known to be acknowledged. Ignores copies in stale pages.
  */
 export async function recordTargets(
   directory: string,
@@ -58,14 +62,25 @@ export async function recordTargets(
   const path = join(directory, DATABASE);
   const file = await PageReader.open(path);
   const targets: CorruptionTarget[] = [];
+  const addEntries = (where: string, first: number, last: number, record: Uint8Array): void => {
+    if (last > lastIndex) return;
+    const name = describeBlock({ first, last });
+    const bytes = record.slice();
+    targets.push({ name, file: where, bytes, isNeeded: last > covered, lastIndex: last });
+  };
   let newest = path;
   try {
-    for await (const { file: where, key, record } of entriesOnDisk(file, throwAlreadyCorruptAt)) {
-      const index = decodeUint64(key, 'a key of the log');
-      newest = where;
-      if (index > lastIndex) continue;
-      const bytes = record.slice();
-      targets.push({ name: `log ${index}`, file: where, bytes, isNeeded: index > covered });
+    const firstIndexes = new Map<number, number>();
+    for await (const { first, last } of storedBlocks(file, throwAlreadyCorrupt)) {
+      firstIndexes.set(last, first);
+    }
+    for await (const { key, record } of file.database('logs', throwAlreadyCorrupt)) {
+      const last = decodeUint64(key, 'a key of the log');
+      addEntries(path, firstIndexes.get(last) ?? last, last, record);
+    }
+    for await (const entry of segmentEntries(file, throwAlreadyCorruptAt)) {
+      newest = entry.file;
+      addEntries(entry.file, entry.index, entry.index, entry.record);
     }
     for await (const { key, record } of file.database('stable', throwAlreadyCorrupt)) {
       const name = `"${utf8ToString(key)}"`;
@@ -76,7 +91,7 @@ export async function recordTargets(
   }
   const firstUnconfirmed =
     newest === path ? Number.POSITIVE_INFINITY : await firstOfLastWrite(newest);
-  return targets.filter(({ name }) => !(Number(name.split(' ')[1]) >= firstUnconfirmed));
+  return targets.filter((target) => (target.lastIndex ?? 0) < firstUnconfirmed);
 }
 
 /** Returns all snapshots. One is needed if no other snapshot connects to the start of the log. */

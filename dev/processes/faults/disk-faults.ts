@@ -189,9 +189,9 @@ async function corruptRecord(context: FaultContext): Promise<void> {
   await cluster.stop(id);
   const targets = await recordTargets(cluster.node(id).directory, commitIndex);
   const kinds = [
-    targets.filter(({ name, isNeeded }) => name.startsWith('log ') && isNeeded),
+    targets.filter(({ lastIndex, isNeeded }) => lastIndex !== undefined && isNeeded),
     targets.filter(({ isNeeded }) => !isNeeded),
-    targets.filter(({ name }) => !name.startsWith('log ')),
+    targets.filter(({ lastIndex }) => lastIndex === undefined),
   ].filter(({ length }) => length > 0);
   const [kind = []] = shuffled(kinds, random);
   const [target] = shuffled(kind, random);

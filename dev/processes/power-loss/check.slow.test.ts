@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { silentLogger } from '../../../index.ts';
 import { utf8 } from '../../../internal/bytes.ts';
@@ -9,10 +8,10 @@ import {
   KEY_LAST_VOTE_TERM,
 } from '../../../raft/ports/stable.ts';
 import { newFileSnapshotStoreWithLogger } from '../../../snapshot/file/new-file-snapshot-store.ts';
-import { newWALStore } from '../../../store/wal/index.ts';
 import { newInmemTransport } from '../../../transport/index.ts';
 import { temporaryDirectory } from '../../fixtures/real-world.ts';
 import { logOf } from '../../fixtures/runtime.ts';
+import { openStore, type StoreName } from '../peer/stores.ts';
 import { Acknowledged, type AcknowledgedEntry, type Acknowledgement } from './acknowledged.ts';
 import { checkDisk } from './check.ts';
 
@@ -24,10 +23,11 @@ beforeEach(async () => {
 
 /** Writes a data directory as it might look after power loss. */
 async function writeDisk(
+  storeName: StoreName,
   entries: readonly AcknowledgedEntry[],
   { term = 2, voteTerm = 2, candidate = 'peer' } = {},
 ): Promise<void> {
-  const store = await newWALStore({ path: join(directory, 'raft') });
+  const store = await openStore(storeName, directory);
   await store.replaceTail(
     entries[0]?.index ?? 1,
     entries.map(({ index, term: of, text }) => ({ ...logOf(index, of), data: utf8(text) })),
@@ -66,13 +66,15 @@ function acknowledgedBefore(...more: Acknowledgement[]): Acknowledged {
   return acknowledged;
 }
 
-describe('checkDisk', () => {
+describe.each(['wal', 'lmdb'] as const)('checkDisk on %s', (store) => {
+  const check = (acknowledged: Acknowledged) => checkDisk(directory, acknowledged, store);
+
   it('accepts a disk that holds at least everything acknowledged', async () => {
-    await writeDisk([...OLD, entry(6)], { term: 3, voteTerm: 3, candidate: 'other' });
-    await checkDisk(directory, acknowledgedBefore());
+    await writeDisk(store, [...OLD, entry(6)], { term: 3, voteTerm: 3, candidate: 'other' });
+    await check(acknowledgedBefore());
   });
 
-  it.each<[string, AcknowledgedEntry[], Parameters<typeof writeDisk>[1]]>([
+  it.each<[string, AcknowledgedEntry[], Parameters<typeof writeDisk>[2]]>([
     ['entry 5 of term 2 is lost', OLD.slice(0, 4), {}],
     ['entry 5 of term 2 is lost', [...OLD.slice(0, 4), { ...entry(5), text: 'other' }], {}],
     [
@@ -85,19 +87,19 @@ describe('checkDisk', () => {
     ['the vote of term 2 went to other', OLD, { candidate: 'other' }],
     ['LastVoteTerm: term 5 is ahead of the current term 2', OLD, { voteTerm: 5 }],
   ])('reports the violation "%s"', async (text, entries, state) => {
-    await writeDisk(entries, state);
+    await writeDisk(store, entries, state);
     const acknowledged = entries.length > 0 ? acknowledgedBefore() : new Acknowledged();
     if (entries.length === 0) acknowledged.add({ kind: 'vote', term: 2, candidate: 'peer' });
-    await expect(checkDisk(directory, acknowledged)).rejects.toThrow(text);
+    await expect(check(acknowledged)).rejects.toThrow(text);
   });
 
   it('allows missing entries that a snapshot covers, but not a missing snapshot', async () => {
-    await writeDisk([entry(5)]);
+    await writeDisk(store, [entry(5)]);
     await writeSnapshot(4);
-    await checkDisk(directory, acknowledgedBefore());
-    await checkDisk(directory, acknowledgedBefore({ kind: 'snapshot', index: 4 }));
+    await check(acknowledgedBefore());
+    await check(acknowledgedBefore({ kind: 'snapshot', index: 4 }));
     const acknowledged = acknowledgedBefore({ kind: 'snapshot', index: 9 });
-    await expect(checkDisk(directory, acknowledged)).rejects.toThrow('snapshot 9 is lost');
+    await expect(check(acknowledged)).rejects.toThrow('snapshot 9 is lost');
   });
 
   it('requires an interrupted tail replacement to be atomic', async () => {
@@ -105,14 +107,14 @@ describe('checkDisk', () => {
     const acknowledged = acknowledgedBefore();
     acknowledged.setPending(ack);
     const state = { term: 3, voteTerm: 2 };
-    await writeDisk([...OLD.slice(0, 3), entry(4, 3)], state);
-    await expect(checkDisk(directory, acknowledged)).rejects.toThrow('entry 4 of term 2 is lost');
-    await writeDisk([entry(5, 3)], state);
-    await checkDisk(directory, acknowledged);
-    await writeDisk(OLD.slice(3), state);
-    await checkDisk(directory, acknowledged);
+    await writeDisk(store, [...OLD.slice(0, 3), entry(4, 3)], state);
+    await expect(check(acknowledged)).rejects.toThrow('entry 4 of term 2 is lost');
+    await writeDisk(store, [entry(5, 3)], state);
+    await check(acknowledged);
+    await writeDisk(store, OLD.slice(3), state);
+    await check(acknowledged);
     acknowledged.add(ack);
-    await expect(checkDisk(directory, acknowledged)).rejects.toThrow('entry 4 of term 3 is lost');
+    await expect(check(acknowledged)).rejects.toThrow('entry 4 of term 3 is lost');
   });
 });
 
