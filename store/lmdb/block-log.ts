@@ -145,7 +145,8 @@ export class BlockLog {
   }
 
   #sharesBlockWithNext(index: number): boolean {
-    return includes(this.#summary.ranges, index) && this.#keyAtOrAfter(index) !== index;
+    const range = rangeOf(this.#summary.ranges, index);
+    return range !== undefined && index < range.last && this.#keyAtOrAfter(index) !== index;
   }
 
   /** Ensures that one read never combines entries from before and after a pending write. */
@@ -155,9 +156,7 @@ export class BlockLog {
 
   #find(index: number): Log | undefined {
     if (!Number.isInteger(index) || !includes(this.#summary.ranges, index)) return undefined;
-    const cached = this.#cached;
-    if (cached !== null && index >= cached.first && index <= cached.last)
-      return cached.entry(index);
+    if (this.#cached?.canRead(index)) return this.#cached.entry(index);
     const block = this.#readBlock(index);
     if (block === undefined) {
       if (includes(this.#keptByPendingWrite ?? this.#summary.ranges, index)) {

@@ -38,6 +38,9 @@ const LENGTH_BYTES = 4;
  */
 export const MAX_BLOCK_BYTES = 65_536 - PAGE_HEADER_BYTES;
 
+/** An entry up to this size is copied out of its block, so that it does not keep the block alive. */
+const MAX_COPIED_BYTES = 1024;
+
 /** The encoded entries of one write. */
 export interface Batch {
   readonly blocks: readonly KeyedRecord[];
@@ -114,6 +117,8 @@ export class LogBlock implements IndexRange {
   readonly #record: Uint8Array;
   /** The offset of each entry's body. */
   readonly #starts: number[] = [];
+  /** The highest index whose entry shares memory with the block, and may have been modified. */
+  #lastShared = 0;
 
   /**
    * Verifies the record under the key `last`, and takes ownership of it. Throws `ERR_STORE_CORRUPT`
@@ -121,7 +126,8 @@ export class LogBlock implements IndexRange {
    */
   constructor(last: number, record: Uint8Array, what: Subject) {
     this.last = last;
-    this.#record = record;
+    // lmdb-js returns a `Buffer`, whose copies would also be `Buffer`s.
+    this.#record = new Uint8Array(record.buffer, record.byteOffset, record.length);
     if (checkEnvelope(record, keyChecksum(last, 0), what, BLOCK_VERSION) < BLOCK_VERSION) {
       this.first = last;
       this.#starts.push(ENVELOPE_BYTES);
@@ -138,17 +144,26 @@ export class LogBlock implements IndexRange {
     }
   }
 
+  /** Returns whether the block holds `index`, and no earlier read can have exposed its bytes. */
+  canRead(index: number): boolean {
+    return index >= this.first && index <= this.last && index > this.#lastShared;
+  }
+
   /**
-   * Decodes an entry. Its data is a copy, so that it does not keep the block alive. The exception is
-   * a block of one entry, which gives its memory to the entry and must not be read again.
+   * Decodes an entry. The data of a large entry, or of the only one, is a view of the block, because
+   * allocating a copy would cost more than the rest of the read. See {@link canRead}.
    */
   entry(index: number): Log {
     const record = this.#record;
     const start = this.#starts[index - this.first];
     if (start === undefined) throw new RangeError(`log ${index} is not in ${describeBlock(this)}`);
-    if (this.first === this.last) return decodeBody(index, record, start, record.length);
-    const end = start + getUint32(record, start - LENGTH_BYTES);
-    return decodeBody(index, record, start, end, pooledCopy);
+    const isOnly = this.first === this.last;
+    const end = isOnly ? record.length : start + getUint32(record, start - LENGTH_BYTES);
+    if (!isOnly && end - start <= MAX_COPIED_BYTES) {
+      return decodeBody(index, record, start, end, pooledCopy);
+    }
+    this.#lastShared = Math.max(this.#lastShared, index);
+    return decodeBody(index, record, start, end);
   }
 
   /** Decodes a range of entries; see {@link entry}. */

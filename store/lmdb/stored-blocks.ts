@@ -77,10 +77,15 @@ export async function* storedBlocks(
       continue;
     }
     const expected = intersect(ranges, { first: next, last });
-    // Without a summary, or with a key that it does not expect, only the block knows its range.
-    const isExpected = expected.at(-1)?.last === last;
-    yield* blocksUpTo(last, record, isExpected ? expected : null);
-    if (isExpected) next = last + 1;
+    if (ranges.length === 0) {
+      // Without a summary, only the block knows its range.
+      yield* blocksUpTo(last, record, null);
+    } else if (expected.at(-1)?.last === last) {
+      yield* blocksUpTo(last, record, expected);
+      next = last + 1;
+    } else {
+      onCorruption(corrupt('a log key', `${last} is out of order, or not an index in the log`));
+    }
   }
   yield* intersect(ranges, { first: next, last: Number.MAX_SAFE_INTEGER }).map(missing);
 }
